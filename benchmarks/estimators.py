@@ -5,6 +5,7 @@ python -m benchmarks.estimators
 
 import random
 import statistics
+import sys
 import time
 from collections.abc import Callable, Iterator
 
@@ -78,11 +79,11 @@ def row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
         start_s = time.process_time()
         result = run()
         times_s.append(time.process_time() - start_s)
-    print(f"| {work} | {statistics.median(times_s):.2g} | {result} |")
+    sys.stdout.write(f"| {work} | {statistics.median(times_s):.2g} | {result} |\n")
 
 
 if __name__ == "__main__":
-    print("| work | CPU s | unavailability |\n|---|--:|---|")
+    sys.stdout.write("| work | CPU s | unavailability |\n|---|--:|---|\n")
     row("quorum, 10 000 years in SimPy", lambda: f"{simpy_quorum(SIMPY_YEARS):.3g}", rounds=3)
     row("quorum, 1 000 000 years", lambda: shown(estimate(quorum(2000, 8), seed=1, years=1e6)))
     row("quorum at nine nines", lambda: shown(estimate(quorum(55_000, 1), seed=1)))

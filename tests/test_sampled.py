@@ -71,14 +71,17 @@ def test_both_estimators_find_the_unavailability_of_the_quorum(processes, truth)
     system = quorum(2000, 8, processes=processes)
     counted, weighed = estimate(system, seed=1, years=10_000)["it"], estimate(system, seed=1)["it"]
     assert (counted.method, weighed.method) == ("renewal Monte Carlo", "importance sampling")
-    assert agrees(counted, truth) and counted.is_within(0.15)
-    assert agrees(weighed, truth) and weighed.is_within(0.01)
+    assert agrees(counted, truth)
+    assert counted.is_within(0.15)
+    assert agrees(weighed, truth)
+    assert weighed.is_within(0.01)
 
 
 @pytest.mark.parametrize("is_exponential", [True, False])
 def test_nine_nines_are_found_to_one_percent_for_both_kinds_of_repair(is_exponential):
     result = estimate(quorum(55_000, 1, is_exponential=is_exponential), seed=1)["it"]
-    assert agrees(result, two_of_three(55_000, 1)) and result.is_within(0.01)
+    assert agrees(result, two_of_three(55_000, 1))
+    assert result.is_within(0.01)
     assert result.outages_per_year == pytest.approx(6 / 55_000**2 * YEAR_S / HOUR_S, rel=0.1)
 
 
@@ -91,7 +94,8 @@ def test_an_outage_of_two_nodes_lasts_until_the_first_of_two_repairs(mtbf_h, yea
 
 def test_a_year_has_a_poisson_number_of_short_outages():
     result = estimate(alone(part("a", 8760 / 4, 8, is_exponential=False), Effect(0, until_s=360)), seed=1)["it"]
-    assert agrees(result, 0.1 / (8760 / 4 + 8)) and result.is_within(0.01)
+    assert agrees(result, 0.1 / (8760 / 4 + 8))
+    assert result.is_within(0.01)
     assert result.outages_per_year == pytest.approx(8760 / (8760 / 4 + 8), rel=0.02)
     assert result.outage_s == pytest.approx(dict.fromkeys((0.5, 0.9, 0.99), 360), abs=0.01)
     assert result.year_minutes == pytest.approx({0.5: 4 * 6, 0.9: 7 * 6, 0.99: 9 * 6}, abs=0.01)
@@ -102,7 +106,8 @@ def test_estimates_agree_with_decision_diagrams(mtbf_h, years):
     system = moved_pods(mtbf_h)
     results = estimate(system, seed=1, years=years, precision=0.02)
     for name, exact in solve(system).items():
-        assert agrees(results[name], exact.unavailability) and results[name].is_within(0.2), name
+        assert agrees(results[name], exact.unavailability), name
+        assert results[name].is_within(0.2), name
         assert results[name].outages_per_year == pytest.approx(exact.outages_per_s * YEAR_S, rel=0.15), name
 
 
@@ -110,7 +115,8 @@ def test_both_estimators_find_the_same_outages_where_failures_overlap_often():
     subject = subject_of(moved_pods(4), "two")
     count = renewal.count_outages(subject, Streams(1), 20 * YEAR_S)
     weighed = weigh_outages(subject, np.random.default_rng(1), cases=50_000, precision=0.0)
-    assert weighed.interval[0] < count.interval[1] and count.interval[0] < weighed.interval[1]
+    assert weighed.interval[0] < count.interval[1]
+    assert count.interval[0] < weighed.interval[1]
     for length_s in np.quantile(count.lengths_s, [0.5, 0.9]):
         counted_rate = (count.lengths_s > length_s + 1).sum() / count.duration_s
         assert weighed.rates[weighed.lengths_s > length_s + 1].sum() == pytest.approx(counted_rate, rel=0.08)
@@ -141,7 +147,8 @@ def test_a_rare_long_outage_is_not_hidden_by_frequent_short_ones():
     parts = [part("pod", 10, 1 / 3600), part("site", 2e7, 1000)]
     system = System(parts, [Effect(0), Effect(1)], formula, {"it": formula.any_of(map(formula.event, range(2)))})
     result = estimate(system, seed=1)["it"]
-    assert agrees(result, 1 / 36_000 + 1000 / 2e7) and result.is_within(0.01)
+    assert agrees(result, 1 / 36_000 + 1000 / 2e7)
+    assert result.is_within(0.01)
 
 
 def test_the_size_of_windows_and_matrices_changes_no_outage(monkeypatch):
@@ -161,6 +168,10 @@ def test_a_part_fails_by_its_name_whatever_else_is_in_the_system():
     effects = [Effect(3 - effect.part) for effect in system.effects]
     other = replace(system, parts=[part("new", 1, 1), *reversed(system.parts)], effects=effects)
     assert estimate(other, seed=1, years=20) == estimate(system, seed=1, years=20) != estimate(system, seed=2, years=20)
+
+
+def test_frequent_failures_leave_enough_years_for_the_quantiles_of_one():
+    assert None not in estimate(quorum(100, 1), seed=1)["it"].year_minutes.values()
 
 
 def test_the_same_seed_gives_the_same_estimates():

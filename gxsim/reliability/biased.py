@@ -157,7 +157,7 @@ class _States:
         shares = [np.bincount(one.state, one.share, len(one.holds))[1:] for one in self.phases]
         self.first = np.cumsum([0, *map(len, shares)])
         self.part = np.repeat(np.arange(len(shares)), np.diff(self.first))
-        self.share = np.concatenate(shares)
+        self.share = np.concatenate(shares).astype(np.float64)
 
     def ladder(self) -> Proposals:
         """The true chances, and chances by which 1, 2, 4, … parts have failed: in true proportion, and all alike."""

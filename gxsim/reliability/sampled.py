@@ -19,6 +19,7 @@ BEYOND_A_QUANTILE = 10  # so many samples must lie above a quantile for it to be
 EVENTS = 10_000_000
 LEAST_EVENTS = 4096  # of one subject, however many there are
 FIRST_EVENTS = 100_000  # of the first count of a subject
+FIRST_YEARS = 2000  # of it, if the events allow: enough for the quantiles of one year
 MOST_YEARS = 1_000_000  # time is a float: at its end it is exact to 4 ms
 ENOUGH_OUTAGES = 1000  # with so many counted, their rate and lengths are taken from the count
 PARTS_FOR_AN_EVENT = 8  # a drawn moment costs as much as a failure for each so many parts
@@ -74,10 +75,9 @@ def estimate(
 
 def _best(subject: Subject, streams: Streams, *, precision: float, events: int) -> Estimate:
     """A short count; if that is not precise, importance sampling; if a long count promises more, that too."""
-    first_s, longest_s = (
-        min(failures / failure_rate(subject), MOST_YEARS * YEAR_S)
-        for failures in (min(FIRST_EVENTS, events // 4), events // 2)
-    )
+    rate = failure_rate(subject)
+    longest_s = min(events / 2 / rate, MOST_YEARS * YEAR_S)
+    first_s = min(max(FIRST_EVENTS / rate, FIRST_YEARS * YEAR_S), events / 4 / rate, longest_s)
     counted = _counted(count_outages(subject, streams, first_s))
     if counted.is_within(precision):
         return counted
