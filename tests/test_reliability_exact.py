@@ -4,7 +4,7 @@ import itertools
 import math
 import sys
 from collections import Counter
-from dataclasses import replace
+from dataclasses import astuple, replace
 
 import numpy as np
 import pytest
@@ -12,6 +12,7 @@ import pytest
 from gxsim.reliability import cut_sets
 from gxsim.reliability.binary_diagrams import new_manager
 from gxsim.reliability.exact import TooLarge, solve, solve_each
+from gxsim.reliability.rare_events import approximate
 from gxsim.reliability.system import FALSE, TRUE, Effect, Formula, Part, System
 
 SEEDS = range(40)
@@ -177,3 +178,22 @@ def test_results_and_limits_are_the_same_without_cudd(monkeypatch):
     monkeypatch.setitem(sys.modules, "dd.cudd", None)
     assert type(new_manager()).__module__ == "dd.autoref"
     assert results() == with_cudd
+
+
+@pytest.mark.parametrize("seed", [seed for seed in SEEDS if seed % 3])
+def test_the_approximation_has_the_exact_cut_sets_and_overrates_none(seed):
+    system = random_system(seed)
+    gate = system.formula.any_of([*system.subjects.values(), system.formula.event(0)])
+    system = replace(system, subjects={"any": gate})
+    exact, found = solve(system)["any"].cut_sets.unavailability, approximate(system, "any").cut_sets.unavailability
+    assert found.keys() == exact.keys()
+    assert all(found[parts] <= exact[parts] * (1 + 1e-12) for parts in exact)
+
+
+def test_the_approximate_importance_is_close_where_failures_are_rare():
+    system = replicas(5, 2, mtbf_s=1e6)
+    assert approximate(system, "group") is None
+    system = replace(system, subjects={"any": system.formula.any_of(system.subjects.values())})
+    found = approximate(system, "any").importance
+    for part, exact in solve(system)["any"].importance.items():
+        assert astuple(found[part]) == pytest.approx(astuple(exact), rel=1e-4, abs=0)
