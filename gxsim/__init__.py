@@ -20,6 +20,7 @@ from gxsim.garbage import collector_paused
 from gxsim.version import VERSION
 
 if TYPE_CHECKING:
+    from gxsim.downtime.availability import availability
     from gxsim.errors import InvariantError, ScenarioError
     from gxsim.gate.bench import bench
     from gxsim.gate.check import check
@@ -72,6 +73,7 @@ __all__ = [
     "alerts",
     "allocation",
     "audit",
+    "availability",
     "bench",
     "can_i",
     "check",
@@ -115,6 +117,7 @@ _MODULES = {
     "advise": "plan.advise",
     "allocation": "plan.allocation",
     "audit": "statements.audit",
+    "availability": "downtime.availability",
     "bench": "gate.bench",
     "can_i": "plan.can_i",
     "check": "gate.check",

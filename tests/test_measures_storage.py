@@ -207,6 +207,18 @@ def test_a_pod_on_a_local_volume_is_never_rescheduled(calm, tmp_path):
     assert measured(subject, "rescheduled(*)").value == (math.inf, math.inf)
     low_s, high_s = measured(subject, "rescheduled(default/web)").value
     assert 300 + 40 <= low_s <= high_s <= 300 + 70  # the toleration, detection and the start
+
+
+def test_availability_at_the_rates_of_the_model_depends_on_the_chosen_ones(calm):
+    uptime = measured(calm, "availability(default/first)")
+    assert 1 - uptime.value == pytest.approx(1.5 / 2400, rel=0.1)  # its node: 90 minutes in 100 days
+    assert "chosen" in uptime.depends_on
+    assert "node" not in uptime.depends_on
+
+
+def test_without_a_rate_of_nodes_availability_is_unknown(calm, tmp_path):
+    subject = losing_db_0(calm, tmp_path, "1h")
+    (tmp_path / "model.yaml").write_text(MODEL.replace("mtbf: 100d, ", ""))
     uptime = measured(subject, "availability(default/first)")
     assert uptime.value is None
     assert "once a month 99.73–99.86%" in uptime.evidence  # two hours and one of 730

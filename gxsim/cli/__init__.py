@@ -20,6 +20,7 @@ import gxsim
 from gxsim.cli.advise import advise
 from gxsim.cli.alerts import alerts
 from gxsim.cli.audit import audit
+from gxsim.cli.availability import availability
 from gxsim.cli.bench import bench
 from gxsim.cli.can_i import can_i
 from gxsim.cli.check import check
@@ -165,8 +166,7 @@ COMMANDS: dict[str, Any] = {
     verb.__name__.replace("_", "-"): verb
     for verb in (
         *(advise, alerts, audit, bench, can_i, check, diff, drain, explain, forecast, graph, headroom, init, ledger),
-        lose,
-        reach,
+        *(availability, lose, reach),
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }

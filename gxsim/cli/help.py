@@ -55,6 +55,10 @@ GROUPS = {
             "Which alert fires after which failure, and who is notified?",
             ("gx/node-loss", "-f cluster.yaml -f rules.yaml"),
         ),
+        "availability": Entry(
+            "How many minutes a year is each Service down, and why?",
+            ("-f cluster.json", "-f cluster.json -f model.yaml --out availability"),
+        ),
     },
     "Placement and capacity": {
         "place": Entry(

@@ -1,5 +1,6 @@
 """How often each kind of part fails and how long its repair takes: from the Model's ``failureRates``, else defaults."""
 
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from gxsim.loader.case import Case
@@ -43,6 +44,12 @@ def rates_of(case: Case) -> dict[str, Rate]:
     """The rate of each of KINDS: the first that the Model of *case* has for its target, else the default."""
     stated = {rate.target: rate for rate in reversed(case.model.failure_rates)}
     return {kind: _completed(stated.get(TARGETS[kind]), DEFAULTS[kind]) for kind in KINDS}
+
+
+def chosen_kinds(rates: Mapping[str, Rate], kinds: Iterable[str]) -> list[str]:
+    """Those of *kinds* whose *rates* are chosen, each once and in the order of the rates."""
+    used = set(kinds)
+    return [kind for kind, rate in rates.items() if kind in used and rate.is_chosen]
 
 
 def _completed(stated: FailureRate | None, default: Rate) -> Rate:

@@ -14,6 +14,7 @@ SHOWN_BY = {
     "Access": "commands.can_i:can_i_answer",
     "Alerting": "commands.alerts:alerts_answer",
     "Audit": "commands.audit:audit_answer",
+    "Availability": "commands.availability:availability_answer",
     "Checked": "commands.check:check_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",

@@ -2,29 +2,14 @@
 
 from pathlib import Path
 
-from gxsim.report import document
+from gxsim.report.answer_page import answer_texts
 from gxsim.report.commands.audit import audit_answer
-from gxsim.report.files import DOCUMENT, PAGE, table_files, write_texts
-from gxsim.report.footer import footer, input_lines
-from gxsim.report.palette import PALETTE
-from gxsim.report.printable import printable
-from gxsim.report.templating import page_template
+from gxsim.report.files import write_texts
 from gxsim.statements.audit import Audit
-from gxsim.statements.tables import CLAIMS
-from gxsim.version import VERSION
 
 
 def write_audit(audit: Audit, folder: Path) -> list[Path]:
     """Write *audit* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
-    answer, beginning = audit_answer(audit), audit.beginning.in_documents()
-    page = page_template("audit.html.j2").render(
-        name=audit.name,
-        sentences=answer.sentences,
-        grids=[*answer.grids(), *answer.details()],
-        command=CLAIMS["command"].title,
-        closing=[*input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],
-        palette=PALETTE,
-        version=VERSION,
-    )
-    texts = {PAGE: printable(page), DOCUMENT: document.lines(answer.document()) + "\n"}
-    return write_texts(texts | table_files(audit.tables), folder, audit.case)
+    question = f"Is what the documentation says about {audit.name} true?"
+    texts = answer_texts(audit_answer(audit), audit.tables, name=audit.name, question=question)
+    return write_texts(texts, folder, audit.case)

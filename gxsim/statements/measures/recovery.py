@@ -15,6 +15,7 @@ from gxsim.observe.expectations import LASTING
 from gxsim.statements.lines import Lines, entry_lines, object_lines, workload_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import is_available, matching_pods, unless_input_lacks
+from gxsim.statements.measures.long_run import in_the_long_run
 from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
 from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.measures.volumes import workloads_of
@@ -182,9 +183,10 @@ def _least_available(result: Result, pattern: str) -> dict[str, Any]:
 
 
 def _availability(subject: Subject, pattern: str) -> Measured:
-    """That of the runs where the scenario says how often things fail; else none."""
+    """That of the runs where the scenario says how often things fail, else at the Model's rates; else none."""
     if not any(fault.mtbf_s for fault in subject.case.scenario.faults):
-        return _cost_of_one_failure(subject, pattern)
+        nodes = _rate_of(subject, "node")
+        return in_the_long_run(subject, pattern) if nodes and nodes.mtbf_s else _cost_of_one_failure(subject, pattern)
     results = subject.once(played_with_seeds)
     rows = [_least_available(result, pattern) for result in results]
     shares, fewest = [row["available_percent"] / 100 for row in rows], min(row["outages"] for row in rows)
@@ -242,7 +244,8 @@ MEASURES = {
     "availability": Measure(
         SHARE,
         ("SERVICES",),
-        "Share of the time in which a Service works; it depends unless the faults of the scenario have an `mtbf`",
+        "Share of the time in which a Service works: at the `mtbf` of the scenario's faults, else at the Model's "
+        "`failureRates`; it depends where these are absent or chosen",
         _availability,
         is_promised=True,
     ),

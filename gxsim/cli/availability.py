@@ -1,0 +1,50 @@
+"""``gxsim availability``: minutes a year in which each Service is down, and why."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.view import View, with_view
+
+
+@with_view()
+def availability(
+    filename: Files,
+    out: Annotated[
+        Path | None,
+        typer.Option(metavar="FOLDER", help="Write a page, the tables, and scenarios of the likeliest cut sets."),
+    ] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Seed of the sampled figures.")] = None,
+    node_shape: Shapes = None,
+    scheduler_config: Scheduler = None,
+    set_var: Variables = None,
+    strict: Strict = False,
+    *,
+    view: View,
+) -> None:
+    """How many minutes a year is each Service down, and why?
+
+    Parts fail at the failureRates of the Model, or at default rates. Gives the availability of each Service, request
+    path, consensus group and of the product, the sets of up to three failures that stop them, and what to fix first.
+    """
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
+    from gxsim.downtime.availability import availability as ask
+    from gxsim.report.commands.availability import availability_answer
+
+    answer = ask(
+        filename,
+        seed=seed,
+        node_shapes=node_shape or (),
+        scheduler=scheduler_config,
+        variables=variables_of(set_var),
+        strict=strict,
+    )
+    show_answer(availability_answer(answer), view)
+    if out is not None:
+        from gxsim.report.availability_page import write_availability  # start-up time
+        from gxsim.report.files import summary
+
+        echo(summary(write_availability(answer, out), out), err=not view.is_terminal)

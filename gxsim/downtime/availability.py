@@ -1,0 +1,263 @@
+"""How many minutes a year each Service is down, and why: the function behind ``gxsim availability``."""
+
+import shlex
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from gxsim.dependencies.build import graph_of
+from gxsim.downtime.rates import NODE, POD, ZONE, Rate, chosen_kinds, rates_of
+from gxsim.downtime.structure import PRODUCT, Structure, scenario_of, structure_of
+from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE
+from gxsim.garbage import collector_paused
+from gxsim.loader.case import Case
+from gxsim.loader.targets import DOMAIN, Target, targets
+from gxsim.model.model import FOR_AVAILABILITY
+from gxsim.model.notes import ASSUMED, UNKNOWN, Note
+from gxsim.observe.answer import Answer
+from gxsim.observe.table import Table
+from gxsim.reliability.exact import Exact, solve_each
+from gxsim.reliability.histories import YEAR_S
+from gxsim.reliability.sampled import Estimate, estimate
+from gxsim.reliability.system import System
+from gxsim.study.beginning import Beginning, beginning
+from gxsim.study.case import Input, case_of
+from gxsim.units import human_duration, listed
+
+Row = dict[str, Any]
+EXACT = "exact"
+ORDER = 3  # most parts of a cut set
+MOST_CUT_SETS = 1000  # rows of one subject
+MOST_FIXES, MOST_SCENARIOS = 5, 10
+PRECISION = 0.02  # of sampled figures, as a share of their value
+YEAR_MINUTES = YEAR_S / 60
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Availability(Answer):
+    """The long run of ``case`` at its ``failure_rates``; what is sampled comes from ``seed``.
+
+    ``failing`` are the subjects that are down without any failure, and have no rows. ``scenarios`` are the documents
+    that play the likeliest cut sets of the product, by the names of their files.
+    """
+
+    availability: Table
+    cut_sets: Table
+    importance: Table
+    fix_first: Table
+    failure_rates: Table
+    failing: tuple[str, ...]
+    scenarios: Mapping[str, Mapping[str, Any]]
+    seed: int
+    beginning: Beginning
+    case: Case
+
+
+@collector_paused()
+def availability(
+    paths: Input,
+    *,
+    seed: int | None = None,
+    node_shapes: str | Sequence[str] = (),
+    scheduler: str | Path | None = None,
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+) -> Availability:
+    """How much of the time the product and each Service, path, consensus group and channel of *paths* is down.
+
+    Parts fail at the ``failureRates`` of the Model, else at default rates. *seed* is that of the sampled figures;
+    without one the scenario's. The other arguments are as for ``place``. Raises ScenarioError.
+    """
+    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
+    structure = structure_of(case, rates)
+    solved = _Solved(structure, rates, seed, _options(paths, node_shapes, scheduler, variables or {}))
+    start = beginning(case, structure.start.state).with_needs(graph_of(structure.start.state, case.model))
+    notes = (note for note in start.notes if note.reason != FOR_AVAILABILITY)
+    return Availability(
+        availability=AVAILABILITY.table(map(solved.figures, solved.keys)),
+        cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_sets(key)),
+        importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance(key)),
+        fix_first=FIX_FIRST.table(solved.fixes()),
+        failure_rates=FAILURE_RATES.table(_rate_rows(structure.system, rates)),
+        failing=tuple(subject.key for subject in structure.failing),
+        scenarios={name: scenario_of(structure, parts) for parts, name in solved.files.items()},
+        seed=seed,
+        beginning=replace(start, notes=(*solved.notes(), *notes)),
+        case=case,
+    )
+
+
+def exact_results(system: System) -> dict[str, Exact]:
+    """Those of the subjects of *system* that are not too large."""
+    return {key: result for key, result in solve_each(system, ORDER).items() if isinstance(result, Exact)}
+
+
+def _options(
+    paths: Input, node_shapes: str | Sequence[str], scheduler: str | Path | None, variables: Mapping[str, str]
+) -> list[str]:
+    """The words that give another command the same input; a Case has none."""
+    files = [paths] if isinstance(paths, str | Path) else paths if isinstance(paths, Sequence) else []
+    values: dict[str, Iterable[object]] = {
+        "-f": files,
+        "--node-shape": [node_shapes] if isinstance(node_shapes, str) else node_shapes,
+        "--scheduler-config": filter(None, [scheduler]),
+        "--set-var": [f"{name}={value}" for name, value in variables.items()],
+    }
+    return [word for option, given in values.items() for value in given for word in (option, str(value))]
+
+
+def _rate_rows(system: System, rates: Mapping[str, Rate]) -> Iterator[Row]:
+    counts = Counter(system.parts[part].kind for part in parts_below(system, system.subjects.values()))
+    for kind, rate in rates.items():
+        yield {
+            "kind": kind,
+            "parts": counts[kind],
+            "mtbf_s": rate.mtbf_s,
+            "shortest_repair_s": rate.repair_s[0],
+            "longest_repair_s": rate.repair_s[1],
+            "origin": "default" if rate.is_default else "chosen" if rate.is_chosen else "stated",
+            "source": rate.source,
+        }
+
+
+def parts_below(system: System, gates: Iterable[int]) -> set[int]:
+    """The parts that *gates* depend on."""
+    return {system.effects[event].part for event in system.formula.events_of(gates)}
+
+
+class _Solved:
+    """The subjects of *structure*, solved and sampled, as rows; ``keys`` has the product first, then the worst."""
+
+    def __init__(self, structure: Structure, rates: Mapping[str, Rate], seed: int, options: Sequence[str]):
+        self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
+        self.exact = exact_results(self.system)
+        self.if_inferred = exact_results(replace(self.system, subjects=structure.may_fail))
+        self.sampled = estimate(self.system, seed=seed, precision=PRECISION)
+        self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -self._best(key).unavailability, key))
+        likeliest = self.exact[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.exact else []
+        self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}
+        self.targets = _targets_of(structure)
+
+    def figures(self, key: str) -> Row:
+        sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.if_inferred.get(key)
+        unavailability = self._best(key).unavailability
+        return {
+            **self._subject(key),
+            "available_percent": 100 * (1 - unavailability),
+            "down_minutes": unavailability * YEAR_MINUTES,
+            "method": EXACT if exact else sampled.method,
+            "sampled_low_minutes": sampled.low * YEAR_MINUTES,
+            "sampled_high_minutes": sampled.high * YEAR_MINUTES,
+            **{f"year_p{round(100 * share)}_minutes": minutes for share, minutes in sampled.year_minutes.items()},
+            "outages_per_year": exact.outages_per_s * YEAR_S if exact else sampled.outages_per_year,
+            **{f"outage_p{round(100 * share)}_s": length_s for share, length_s in sampled.outage_s.items()},
+            "may_be_down_minutes": inferred.unavailability * YEAR_MINUTES if inferred else None,
+            "chosen_rates": self._chosen_of(key),
+        }
+
+    def cut_sets(self, key: str) -> Iterator[Row]:
+        exact = self.exact.get(key)
+        if exact is None or not exact.unavailability:
+            return
+        for cut_set in exact.cut_sets.worst(MOST_CUT_SETS):
+            yield {
+                **self._subject(key),
+                "parts": " + ".join(self.structure.failures[part].title for part in cut_set.parts),
+                "order": len(cut_set.parts),
+                "down_minutes": cut_set.unavailability * YEAR_MINUTES,
+                "share_percent": 100 * cut_set.unavailability / exact.unavailability,
+                "chosen_rates": self._chosen(cut_set.parts),
+                "scenario": self.files.get(cut_set.parts, ""),
+                "command": self._command(cut_set.parts),
+            }
+
+    def importance(self, key: str) -> Iterator[Row]:
+        chosen = self._chosen_of(key)
+        for part in self._by_gain(key):
+            importance = self.exact[key].importance[part]
+            yield {
+                **self._subject(key),
+                "part": self.structure.failures[part].title,
+                "birnbaum": importance.birnbaum,
+                "fussell_vesely": importance.fussell_vesely,
+                "chosen_rates": chosen,
+            }
+
+    def fixes(self) -> Iterator[Row]:
+        stops = defaultdict[tuple[int, ...], list[str]](list)
+        for key in (key for key in self.keys if key in self.exact and key != PRODUCT):
+            for parts in (parts for parts in self.exact[key].cut_sets.unavailability if len(parts) == 1):
+                stops[parts].append(key)
+        for rank, part in enumerate(self._by_gain(PRODUCT)[:MOST_FIXES], 1):
+            importance = self.exact[PRODUCT].importance[part]
+            yield {
+                "rank": rank,
+                "part": self.structure.failures[part].title,
+                "gain_minutes": importance.gain * YEAR_MINUTES,
+                "faster_gain_minutes": importance.gain_if_faster * YEAR_MINUTES,
+                "stops": listed(stops[part,], 2) if stops[part,] else "",
+                "chosen_rates": self._chosen_of(PRODUCT),
+                "command": self._command([part]),
+            }
+
+    def notes(self) -> Iterator[Note]:
+        """What the structure assumes, and what the tables lack."""
+        for sentence in self.structure.notes:
+            subject = sentence[0].lower() + sentence[1:].removesuffix(".")
+            yield Note(category=ASSUMED, subject=subject, reason="for availability")
+        sets = {key: exact.cut_sets for key, exact in self.exact.items()}
+        lacking = {
+            f"only the likeliest {MOST_CUT_SETS} are listed": [key for key in sets if len(sets[key]) > MOST_CUT_SETS],
+            f"those of {ORDER} parts are too many to list": [key for key in sets if sets[key].order < ORDER],
+        }
+        for reason, keys in lacking.items():
+            if keys:
+                yield Note(category=UNKNOWN, subject=f"further cut sets of {listed(keys)}", reason=reason)
+        if keys := [key for key in self.structure.may_fail if key not in self.if_inferred]:
+            subject = f"time down by inferred needs of {listed(keys)}"
+            yield Note(category=UNKNOWN, subject=subject, reason="too large to solve exactly")
+
+    def _best(self, key: str) -> Exact | Estimate:
+        return self.exact.get(key) or self.sampled[key]
+
+    def _subject(self, key: str) -> Row:
+        return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
+
+    def _by_gain(self, key: str) -> list[int]:
+        """The parts whose failures cost the subject time, the most first."""
+        importance = self.exact[key].importance if key in self.exact else {}
+        return sorted((part for part in importance if importance[part].gain > 0), key=lambda p: -importance[p].gain)
+
+    def _chosen(self, parts: Iterable[int]) -> str:
+        return ", ".join(chosen_kinds(self.rates, (self.system.parts[part].kind for part in parts)))
+
+    def _chosen_of(self, key: str) -> str:
+        return self._chosen(parts_below(self.system, [self.system.subjects[key]]))
+
+    def _command(self, parts: Sequence[int]) -> str:
+        """The ``gxsim lose`` in which *parts* fail; empty where it cannot name one of them."""
+        if not self.targets.keys() >= set(parts):
+            return ""
+        duration = human_duration(max(self.structure.failures[part].duration_s for part in parts))
+        return shlex.join(["gxsim", "lose", *(self.targets[part] for part in parts), "--for", duration, *self.options])
+
+
+def _targets_of(structure: Structure) -> dict[int, str]:
+    """How ``gxsim lose`` names each part that it can let fail."""
+    state, written = structure.start.state, dict[int, str]()
+    areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
+    for index, failure in enumerate(structure.failures):
+        part, selector = failure.part, failure.fault.selector
+        if part.kind == NODE:
+            written[index] = Target(kind="Node", name=part.name).written
+        elif part.kind == POD:
+            namespace, _, name = part.name.partition("/")
+            written[index] = Target(kind="Pod", name=name, namespace=namespace).written
+        elif part.kind == ZONE and selector.failure_domains:
+            written[index] = Target(kind=DOMAIN, name=part.name).written
+        elif part.kind == ZONE and len(named := [area for area in areas if area.name == part.name]) == 1:
+            written[index] = named[0].written
+    return written

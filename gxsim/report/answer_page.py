@@ -1,0 +1,32 @@
+"""An answer that consists of sentences and tables as files: a page, the document, and a CSV file for each table."""
+
+from collections.abc import Mapping
+
+from gxsim.observe.table import Table
+from gxsim.report import document
+from gxsim.report.answer import Answer
+from gxsim.report.files import DOCUMENT, PAGE, table_files
+from gxsim.report.footer import footer, input_lines
+from gxsim.report.palette import PALETTE
+from gxsim.report.printable import printable
+from gxsim.report.templating import page_template
+from gxsim.version import VERSION
+
+COMMAND = "Command"  # a last column with this title stands below the text of the cell before it
+
+
+def answer_texts(answer: Answer, tables: Mapping[str, Table], *, name: str, question: str) -> dict[str, str]:
+    """The files of *answer* to a *question* about the input *name*, by their names."""
+    assert answer.beginning is not None
+    beginning = answer.beginning.in_documents()
+    page = page_template("answer.html.j2").render(
+        name=name,
+        question=question,
+        sentences=[*answer.sentences, *answer.lines],
+        grids=[*answer.grids(), *answer.details()],
+        command=COMMAND,
+        closing=[*input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],
+        palette=PALETTE,
+        version=VERSION,
+    )
+    return {PAGE: printable(page), DOCUMENT: document.lines(answer.document()) + "\n"} | table_files(tables)

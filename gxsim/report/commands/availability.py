@@ -1,0 +1,261 @@
+"""What ``availability`` shows."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby, islice
+from operator import itemgetter
+from typing import Any
+
+from gxsim.downtime.availability import EXACT, Availability
+from gxsim.downtime.structure import PRODUCT
+from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE
+from gxsim.downtime.words import minutes_text, percent_text
+from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.report.answer import Answer
+from gxsim.report.document import tables_document
+from gxsim.report.grid import Grid, Heading, heading, headings, row
+from gxsim.units import human_duration, listed
+
+Row = Mapping[str, Any]
+MOST_CAUSES = 3  # in a sentence, and for each subject in the details
+MOST_ROWS = 10  # of the cut sets of the product
+WIDE = 120  # a terminal with room for the columns that are read least
+MARK = "*"  # behind a figure that rests on chosen rates
+
+
+def availability_answer(answer: Availability) -> Answer:
+    """How long the product is down, why, and what to fix first; then each subject."""
+    return Answer(
+        sentences=[*_verdict(answer), *_on_rates(answer)],
+        lines=[*_causes(answer), *_first_fix(answer), *_doubts(answer)],
+        grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
+        details=lambda: [_commands(answer), _outages(answer), _cut_sets_of_each(answer), _importance(answer)],
+        document=lambda: tables_document("AvailabilityResult", answer.tables.values(), seed=answer.seed),
+        main_table=AVAILABILITY.name,
+        beginning=answer.beginning,
+        about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+    )
+
+
+def _product(answer: Availability) -> Row | None:
+    return next((one for one in answer.availability.rows() if one["kind"] == PRODUCT), None)
+
+
+def _verdict(answer: Availability) -> Iterator[str]:
+    product = _product(answer)
+    if product is None:
+        yield "The product is down without any failure."
+    elif not product["down_minutes"]:
+        how = "of the parts that fail here" if product["method"] == EXACT else "in the sample"
+        yield f"No failure {how} takes the product down."
+    else:
+        bad_year = product["year_p90_minutes"]
+        spread = f", in one year of ten more than {minutes_text(bad_year)}" if bad_year else ""
+        sampled = "" if product["method"] == EXACT else f" (sampled, 95 % interval {_interval(product)})"
+        yield (
+            f"The product is available {percent_text(product['available_percent'])} of the time: down "
+            f"{minutes_text(product['down_minutes'])} a year{sampled}{spread}."
+        )
+    if answer.failing:
+        yield f"Left out, as down without any failure: {listed(answer.failing)}."
+
+
+def _on_rates(answer: Availability) -> Iterator[str]:
+    used = [rate for rate in answer.failure_rates.rows() if rate["parts"]]
+    kinds = {origin: [rate["kind"] for rate in used if rate["origin"] == origin] for origin in ("default", "chosen")}
+    rests = [f"{origin} failure rates ({', '.join(names)})" for origin, names in kinds.items() if names]
+    if rests:
+        yield f"It rests on {' and on '.join(rests)}; give measured ones as failureRates in the Model."
+
+
+def _causes(answer: Availability) -> Iterator[str]:
+    sets = islice((one for one in answer.cut_sets.rows() if one["kind"] == PRODUCT), MOST_CAUSES)
+    if causes := [f"{one['parts']} ({_share(one['share_percent'])})" for one in sets]:
+        yield f"Largest causes: {', '.join(causes)}."
+
+
+def _first_fix(answer: Availability) -> Iterator[str]:
+    for fix in islice(answer.fix_first.rows(), 1):
+        yield (
+            f"Fix first: {fix['part']}. Surviving its failure gains {minutes_text(fix['gain_minutes'])} a year, "
+            f"repairing it twice as fast {minutes_text(fix['faster_gain_minutes'])}."
+        )
+        if fix["command"]:
+            yield f"Changes against it: {fix['command']}"
+
+
+def _doubts(answer: Availability) -> Iterator[str]:
+    product = _product(answer)
+    if product and product["may_be_down_minutes"] is not None:
+        yield f"If the inferred needs hold too, it is down {minutes_text(product['may_be_down_minutes'])} a year."
+    if sampled := [_name(one) for one in answer.availability.rows() if one["method"] != EXACT]:
+        yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(sampled)}."
+
+
+def _fixes(answer: Availability) -> Grid:
+    return Grid(
+        name=FIX_FIRST.name,
+        title="What to fix first",
+        note="Time a year that the product gains by each alone.",
+        legend=_mark_legend(answer.fix_first.rows()),
+        columns=(
+            *headings(FIX_FIRST, "part", "gain_minutes", "faster_gain_minutes"),
+            heading(FIX_FIRST["stops"], WIDE),
+        ),
+        rows=tuple(
+            row(one["part"], _marked(one, "gain_minutes"), _marked(one, "faster_gain_minutes"), one["stops"] or "–")
+            for one in answer.fix_first.rows()
+        ),
+    )
+
+
+def _cut_sets(answer: Availability) -> Grid:
+    sets = [one for one in answer.cut_sets.rows() if one["kind"] == PRODUCT]
+    shown = sets[:MOST_ROWS]
+    return Grid(
+        name=CUT_SETS.name,
+        title="Failures that take the product down",
+        note=f"The likeliest {len(shown)} of {len(sets)} minimal cut sets." * (len(sets) > len(shown)),
+        legend=_mark_legend(shown),
+        columns=headings(CUT_SETS, "parts", "down_minutes", "share_percent"),
+        rows=tuple(row(one["parts"], _marked(one, "down_minutes"), _share(one["share_percent"])) for one in shown),
+    )
+
+
+def _commands(answer: Availability) -> Grid:
+    sets = (one for one in answer.cut_sets.rows() if one["kind"] == PRODUCT and one["scenario"])
+    return Grid(
+        name=CUT_SETS.name,
+        title="Commands that play the failures",
+        note="--out writes a scenario for each.",
+        columns=headings(CUT_SETS, "parts", "command"),
+        rows=tuple(row(one["parts"], one["command"] or f"gxsim run {one['scenario']}") for one in sets),
+        records_below=WIDE,
+    )
+
+
+def _subjects(answer: Availability) -> Grid:
+    return Grid(
+        name=AVAILABILITY.name,
+        title="Availability",
+        legend="Exact figures have no sampling error; the sampled interval checks them. "
+        + _mark_legend(answer.availability.rows()),
+        columns=(
+            *headings(AVAILABILITY, "subject", "available_percent", "down_minutes"),
+            Heading("Sampled, 95 %", numeric=True, least_width=WIDE),
+            *headings(AVAILABILITY, "outages_per_year"),
+            heading(AVAILABILITY["method"], WIDE),
+        ),
+        rows=tuple(
+            row(
+                _name(one),
+                percent_text(one["available_percent"]),
+                _marked(one, "down_minutes"),
+                _interval(one),
+                "unknown" if one["outages_per_year"] is None else f"{one['outages_per_year']:.3g}",
+                one["method"],
+            )
+            for one in answer.availability.rows()
+        ),
+    )
+
+
+def _rates(answer: Availability) -> Grid:
+    return Grid(
+        name=FAILURE_RATES.name,
+        title="Failure rates",
+        columns=(
+            *headings(FAILURE_RATES, "kind", "parts", "mtbf_s"),
+            Heading("Repair", numeric=True),
+            *headings(FAILURE_RATES, "origin", "source"),
+        ),
+        rows=tuple(
+            row(
+                one["kind"],
+                str(one["parts"]),
+                human_duration(one["mtbf_s"]),
+                "–".join(dict.fromkeys(map(human_duration, (one["shortest_repair_s"], one["longest_repair_s"])))),
+                one["origin"],
+                one["source"],
+            )
+            for one in answer.failure_rates.rows()
+            if one["parts"]
+        ),
+    )
+
+
+def _outages(answer: Availability) -> Grid:
+    lengths = ("outage_p50_s", "outage_p90_s", "outage_p99_s")
+    years = ("year_p50_minutes", "year_p90_minutes")
+    return Grid(
+        name=AVAILABILITY.name,
+        title="Lengths of outages, and single years",
+        columns=headings(AVAILABILITY, "subject", *lengths, *years, "chosen_rates"),
+        rows=tuple(
+            row(
+                _name(one),
+                *("unknown" if one[name] is None else human_duration(one[name]) for name in lengths),
+                *("unknown" if one[name] is None else minutes_text(one[name]) for name in years),
+                one["chosen_rates"] or "–",
+            )
+            for one in answer.availability.rows()
+            if one["down_minutes"]
+        ),
+    )
+
+
+def _cut_sets_of_each(answer: Availability) -> Grid:
+    sets = [one for one in _first_of_each(answer.cut_sets.rows()) if one["kind"] != PRODUCT]
+    return Grid(
+        name=CUT_SETS.name,
+        title="Likeliest cut sets of each subject",
+        legend=_mark_legend(sets),
+        columns=headings(CUT_SETS, "subject", "parts", "down_minutes", "share_percent"),
+        rows=tuple(
+            row(_name(one), one["parts"], _marked(one, "down_minutes"), _share(one["share_percent"])) for one in sets
+        ),
+    )
+
+
+def _importance(answer: Availability) -> Grid:
+    return Grid(
+        name=IMPORTANCE.name,
+        title="Most important parts of each subject",
+        columns=headings(IMPORTANCE, "subject", "part", "birnbaum", "fussell_vesely", "chosen_rates"),
+        rows=tuple(
+            row(
+                _name(one),
+                one["part"],
+                f"{one['birnbaum']:.3g}",
+                f"{one['fussell_vesely']:.3g}",
+                one["chosen_rates"] or "–",
+            )
+            for one in _first_of_each(answer.importance.rows())
+        ),
+    )
+
+
+def _first_of_each(rows: Iterable[Row]) -> Iterator[Row]:
+    for _, own in groupby(rows, key=itemgetter("kind", "subject")):
+        yield from islice(own, MOST_CAUSES)
+
+
+def _name(subject: Row) -> str:
+    return PRODUCT if subject["kind"] == PRODUCT else f"{subject['kind']} {subject['subject']}"
+
+
+def _marked(figures: Row, column: str) -> str:
+    return minutes_text(figures[column]) + MARK * bool(figures["chosen_rates"])
+
+
+def _mark_legend(rows: Iterable[Row]) -> str:
+    kinds = dict.fromkeys(kind for one in rows for kind in one["chosen_rates"].split(", ") if kind)
+    return f"{MARK} rests on chosen rates: {', '.join(kinds)}." if kinds else ""
+
+
+def _interval(subject: Row) -> str:
+    ends = subject["sampled_low_minutes"], subject["sampled_high_minutes"]
+    return " to ".join(dict.fromkeys(map(minutes_text, ends)))
+
+
+def _share(percent: float) -> str:
+    return f"{percent:.0f} %" if percent >= 1 else "<1 %"

@@ -1,0 +1,88 @@
+"""``gxsim availability`` on two nodes and a pod that cannot move, worked out by hand."""
+
+import json
+import shlex
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.downtime.rates import DEFAULTS, rates_of
+from gxsim.downtime.words import minutes_text, percent_text
+from gxsim.report.availability_page import write_availability
+
+NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
+
+
+def documents(rates):
+    room = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+    for name in "ab":
+        metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}}
+        yield {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": {"allocatable": room}}
+    labels, metadata = {"app": "web"}, {"name": "web", "namespace": "shop"}
+    pod = {"nodeSelector": {"kubernetes.io/hostname": "a"}, "containers": [{"name": "main", "image": "web:1"}]}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    yield {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
+    service = {"selector": labels, "ports": [{"port": 80}]}
+    yield {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service}
+    yield {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"failureRates": rates}}
+
+
+def written(folder, *rates):
+    (file := folder / "cluster.yaml").write_text("\n---\n".join(map(json.dumps, documents(list(rates)))))
+    return file
+
+
+@pytest.fixture(scope="module")
+def file(tmp_path_factory):
+    rate = {"target": "node", "mtbf": "100d", "mttr": ["4h", "8h"], "source": "incident log"}
+    return written(tmp_path_factory.mktemp("cluster"), rate)
+
+
+@pytest.fixture(scope="module")
+def answer(file):
+    return gxsim.availability(file)
+
+
+def test_the_product_is_down_as_long_as_its_only_node(answer):
+    product = next(answer.availability.rows())
+    assert (product["kind"], product["method"]) == ("product", "exact")
+    assert NODE_MINUTES < product["down_minutes"] < 1.01 * NODE_MINUTES  # and while the pod fails or starts
+    assert product["sampled_high_minutes"] == pytest.approx(product["down_minutes"], rel=0.05)
+    assert product["outages_per_year"] == pytest.approx(3.65 + 1, rel=0.01)
+
+
+def test_that_node_is_fixed_first_and_a_faster_repair_gains_half(answer):
+    fix = next(answer.fix_first.rows())
+    assert (fix["part"], fix["stops"]) == ("node a", "Service shop/web")
+    assert fix["gain_minutes"] == pytest.approx(NODE_MINUTES, rel=0.01)
+    assert fix["faster_gain_minutes"] == pytest.approx(NODE_MINUTES / 2, rel=0.01)
+
+
+def test_default_rates_are_named_beside_the_figures_that_rest_on_them(answer):
+    sets = [one for one in answer.cut_sets.rows() if one["kind"] == "product"]
+    assert [(one["parts"].split()[0], one["chosen_rates"]) for one in sets] == [("node", ""), ("pod", "pod")]
+    assert "It rests on default failure rates (pod" in str(answer)
+    assert not [note for note in answer.notes if "failureRates" in note.subject]
+
+
+def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, file, tmp_path):
+    write_availability(answer, tmp_path)
+    assert "Fix first: node a." in (tmp_path / "report.html").read_text()
+    for cut_set in answer.cut_sets.where(lambda one: one["kind"] == "product").rows():
+        assert CliRunner().invoke(app, shlex.split(cut_set["command"])[1:]).exit_code == 1
+        services = gxsim.simulate([file, tmp_path / cut_set["scenario"]]).tables["uptime"]
+        assert [one["outages"] for one in services.rows() if one["kind"] == "Service"] == [1]
+
+
+def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path):
+    rates = rates_of(gxsim.load(written(tmp_path, {"target": "region", "mttr": ["1m", "2m"], "source": "log"})))
+    link = rates["link"]
+    assert (link.mtbf_s, link.repair_s, link.is_default) == (DEFAULTS["link"].mtbf_s, (60, 120), True)
+    assert rates["zone"] == DEFAULTS["zone"]
+
+
+def test_figures_are_never_rounded_to_perfect():
+    assert [*map(percent_text, (100, 99.52, 99.99971))] == ["100 %", "99.52 %", "99.99971 %"]
+    assert [*map(minutes_text, (0, 1e-6, 0.5, 13, 2520))] == ["0", "<0.1 s", "30.0 s", "13.0 min", "42.0 h"]
