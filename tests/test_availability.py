@@ -76,6 +76,13 @@ def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, f
         assert [one["outages"] for one in services.rows() if one["kind"] == "Service"] == [1]
 
 
+def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(file, tmp_path):
+    scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"manifests": [str(file)]}}
+    (tmp_path / "calm.yaml").write_text(json.dumps(scenario))
+    write_availability(gxsim.availability(tmp_path / "calm.yaml"), tmp_path / "out")
+    assert gxsim.simulate(tmp_path / "out" / "cut-set-1.yaml").tables["node_losses"].columns["node"] == ["a"]
+
+
 def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path):
     rates = rates_of(gxsim.load(written(tmp_path, {"target": "region", "mttr": ["1m", "2m"], "source": "log"})))
     link = rates["link"]

@@ -15,7 +15,7 @@ def percent_text(available_percent: float) -> str:
 
 
 def minutes_text(minutes: float) -> str:
-    """``42.1 h``, ``13.0 min``, ``0.4 s``: a time with about three digits, in the unit in which downtime is told."""
+    """``42.1 h``, ``13.0 min``, ``0.4 s``: a time with about three digits."""
     if minutes <= 0:
         return "0"
     amount, unit = (minutes / 60, "h") if minutes >= 120 else (minutes, "min") if minutes >= 1 else (minutes * 60, "s")

@@ -1,10 +1,13 @@
 """An answer on availability as files: a page, the document, the tables, and scenarios of the likeliest cut sets."""
 
+import os
 from pathlib import Path
 
 import msgspec
 
 from gxsim.downtime.availability import Availability
+from gxsim.loader.case import Case
+from gxsim.loader.own_kinds import bundled_name
 from gxsim.report.answer_page import answer_texts
 from gxsim.report.commands.availability import availability_answer
 from gxsim.report.files import write_texts
@@ -14,5 +17,15 @@ def write_availability(answer: Availability, folder: Path) -> list[Path]:
     """Write *answer* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
     question = "How many minutes a year is each Service down, and why?"
     texts = answer_texts(availability_answer(answer), answer.tables, name="Availability", question=question)
-    scenarios = {name: msgspec.yaml.encode(scenario).decode() for name, scenario in answer.scenarios.items()}
-    return write_texts(texts | scenarios, folder, answer.case)
+    for name, scenario in answer.scenarios.items():
+        spec = _base(answer.case, folder) | scenario["spec"]
+        texts[name] = msgspec.yaml.encode({**scenario, "spec": spec}).decode()
+    return write_texts(texts, folder, answer.case)
+
+
+def _base(case: Case, folder: Path) -> dict[str, str]:
+    """The Scenario of *case* as the base of one in *folder*: a run takes only one."""
+    file = case.document.file if case.document else ""
+    if not os.path.isfile(file):
+        return {}
+    return {"base": bundled_name(file) or os.path.relpath(os.path.realpath(file), folder.resolve())}

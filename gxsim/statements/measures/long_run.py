@@ -27,7 +27,8 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
         raise ValueError(
             f"no Service with pods matches {pattern!r}; {unknown_name(pattern, [s.name for s in services])}"
         )
-    if failing := [one.name for one in own if one in structure.failing]:
+    failing = [one.name for one in own if one in structure.failing]
+    if not (own := [one for one in own if one not in structure.failing]):
         return not_measured(f"Down without any failure: {listed(failing)}.", lacking="their repair", command=command)
     system = replace(structure.system, subjects={one.name: structure.system.subjects[one.key] for one in own})
     results = exact_results(system)
@@ -41,11 +42,12 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
     kinds = (system.parts[part].kind for part in parts_below(system, system.subjects.values()))
     chosen = chosen_kinds(rates_of(subject.case), kinds)
     inferred = "inferred needs, by which it may fail longer" * any(one.key in structure.may_fail for one in own)
+    from_start = f"{listed(failing, 2)}, down without any failure" if failing else ""
     return Measured(
         value=1 - worst.unavailability,
-        evidence=f"{evidence}.",
+        evidence=f"{evidence}{f'; {len(failing)} more never work' * bool(failing)}.",
         depends_on=f"failure rates that are chosen: {', '.join(chosen)}" if chosen else "",
-        holding_depends_on=" and ".join(filter(None, (open_placement(subject), inferred))),
+        holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), inferred))),
         command=command,
     )
 
