@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from gxsim.downtime.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, Rate
 from gxsim.engine.components import COMPONENTS, ETCD, REGISTRY
+from gxsim.engine.partition import sides
 from gxsim.loader.targets import Target, targets
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.model.model import Model
@@ -13,10 +14,11 @@ from gxsim.reliability.system import Part
 from gxsim.state import ClusterState
 from gxsim.state.degradation import PARTITION
 from gxsim.state.volume_nodes import disk_nodes
-from gxsim.study.play import node_stop
+from gxsim.study.play import Start, node_stop
 
 BEGIN_S = 60.0  # of every failure that is played
 MOVES_WITHIN_S = 1800.0  # a failure that can last so long is played so long, to see which pods are moved
+Described = tuple[str, str, str, Fault]  # kind, name and title of a part, and its fault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,8 +35,9 @@ class Failure:
     pod: int | None = None
 
 
-def failures_of(state: ClusterState, model: Model, rates: Mapping[str, Rate], pods: Iterable[int]) -> list[Failure]:
-    """Those of the nodes, disks, areas, links and control plane of *state*, and of *pods*."""
+def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int]) -> list[Failure]:
+    """Those of the nodes, disks, areas, links and control plane at *start*, and of *pods*."""
+    state, model = start.state, start.case.model
     longest_s = 2 * HOUR_S + _longest_toleration_s(state)
 
     def failure(kind: str, name: str, title: str, fault: Fault, pod: int | None = None) -> Failure:
@@ -43,7 +46,8 @@ def failures_of(state: ClusterState, model: Model, rates: Mapping[str, Rate], po
         timed = replace(fault, name=title, at_s=BEGIN_S, duration_s=float(duration_s))
         return Failure(part=part, title=title, fault=timed, duration_s=duration_s, pod=pod)
 
-    failures = [failure(*described) for described in (*_of_nodes(state), *_of_areas(state, model), *_of_components())]
+    parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(start), *_of_components())
+    failures = [failure(*described) for described in parts]
     for pod in pods:
         key = state.pod_key(pod)
         (fault,) = faults_of(state, [Target(kind="Pod", name=key, pods=(pod,))], BEGIN_S, None)
@@ -60,7 +64,7 @@ def local_claims(state: ClusterState) -> dict[int, list[str]]:
     return claims
 
 
-def _of_nodes(state: ClusterState) -> Iterator[tuple[str, str, str, Fault]]:
+def _of_nodes(state: ClusterState) -> Iterator[Described]:
     names = _names_up(state, range(len(state.nodes)))
     for name in names:
         yield NODE, name, f"node {name}", _stop([name])
@@ -69,25 +73,40 @@ def _of_nodes(state: ClusterState) -> Iterator[tuple[str, str, str, Fault]]:
         yield DISK, name, f"disk of {name}", erased
 
 
-def _of_areas(state: ClusterState, model: Model) -> Iterator[tuple[str, str, str, Fault]]:
-    """A region that has zones fails only zone by zone; the same nodes have one link, whatever they are called."""
-    areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
+def _of_areas(state: ClusterState, model: Model) -> Iterator[Described]:
+    """A region that has zones fails only zone by zone."""
+    areas = _areas(state)
     in_zones = {node for area in areas if area.kind == "Zone" for node in area.nodes}
-    everything, linked = _names_up(state, range(len(state.nodes))), set[tuple[str, ...]]()
-    for area in areas:
-        title, names = f"{area.kind.lower()} {area.name}", _names_up(state, area.nodes)
-        if names and (area.kind == "Zone" or not in_zones.issuperset(area.nodes)):
-            yield ZONE, area.name, title, _stop(names)
-        if names and names != everything and names not in linked:
-            linked.add(names)
-            yield LINK, area.name, f"link of {title}", replace(_stop(names), kind="NetworkChaos", action=PARTITION)
+    for area in (area for area in areas if area.kind == "Zone" or not in_zones.issuperset(area.nodes)):
+        yield ZONE, area.name, f"{area.kind.lower()} {area.name}", _stop(_names_up(state, area.nodes))
     for name in dict.fromkeys(domain.name for domain in model.failure_domains):
         selector = FaultSelector(failure_domains=(name,))
         if any(domain.has(node) for domain in model.failure_domains if domain.name == name for node in state.nodes):
             yield ZONE, name, f"failure domain {name}", replace(_stop(()), selector=selector)
 
 
-def _of_components() -> Iterator[tuple[str, str, str, Fault]]:
+def _of_links(start: Start) -> Iterator[Described]:
+    """The side of a link that loses the control plane is the one that is cut off; equal cuts are one link."""
+    state, links = start.state, dict[tuple[str, ...], Target]()
+    members = [state.node_index[name] for name in start.etcd or start.servers]
+    outside = start.etcd_outside if start.etcd else len(members)
+    for area in _areas(state):
+        rest = frozenset(range(len(state.nodes))) - {*area.nodes}
+        if _names_up(state, rest):
+            lost, _ = sides([(frozenset(area.nodes), rest)], members, state.node_down == 0, outside)
+            names = _names_up(state, sorted(lost))
+            if names not in links or {*links[names].nodes} != lost == {*area.nodes}:
+                links[names] = area
+    for names, area in links.items():
+        cut = replace(_stop(names), kind="NetworkChaos", action=PARTITION)
+        yield from [(LINK, area.name, f"link of {area.kind.lower()} {area.name}", cut)] if names else []
+
+
+def _areas(state: ClusterState) -> list[Target]:
+    return [area for area in targets(state) if area.kind in ("Zone", "Region") and _names_up(state, area.nodes)]
+
+
+def _of_components() -> Iterator[Described]:
     for name in (name for name in COMPONENTS if name != REGISTRY):
         action, parameters = ("quorum-loss", {}) if name == ETCD else ("component-stop", {"component": name})
         yield CONTROL_PLANE, name, name, Fault(kind="ComponentChaos", action=action, parameters=parameters)

@@ -37,12 +37,12 @@ PRODUCT = "product"
 SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
 ASSUMED = (
     "Parts fail independently, apart from the nodes of a zone or failure domain. A region with zones fails only zone "
-    "by zone, or is cut off.",
+    "by zone. Of the two sides of a link that fails, the one that loses the control plane is down.",
     "Pods return to today's nodes after each failure. A moved pod does not fail with its new node, and no room is "
     "short beyond what one failure shows.",
     "A replica that would be moved stays down while both its node and the control plane are, whichever failed first.",
     "Down means that nothing answers: overload, errors of single requests, rollouts and mistakes are not counted. A "
-    "probe that asks for a need fails with it at once.",
+    "workload whose probe asks for a need is down with it at once, even while no control plane withdraws its pods.",
 )
 
 
@@ -155,7 +155,7 @@ class _Played:
         vertices = needed(self.graph, [*self.subjects, CONTROL_PLANE])
         self.places = self._places_of(vertices)
         pods = sorted({place.pod for places in self.places.values() for place in places})
-        self.failures = failures_of(self.state, self.model, rates, pods)
+        self.failures = failures_of(start, rates, pods)
         self.recoveries = Recoveries(start, (Place(pod, flag) for pod in pods for flag in (True, False)), vertices)
         self.quiet_health = self.recoveries.health((), 0.0)
         self.quiet = self.recoveries.read(self.quiet_health, 0.0)
@@ -214,10 +214,11 @@ class _Played:
             self.never_back[failure.title] = None
 
     def _restores_s(self, pods: Sequence[int]) -> dict[str, dict[int, float]]:
-        """By node, the mean time to restore each of *pods* with data on its disk; 0 where no backup says."""
+        """By node, the mean time to restore each of *pods* with data on its disk; 0 where no copy survives."""
         state, of_claim = self.state, dict[str, float]()
         for place in claim_places(state) if self.model.backups else ():
-            if backup := next(iter(place.backups(self.model.backups)), None):
+            surviving = (backup for backup in place.backups(self.model.backups) if backup.off_node or backup.replicated)
+            if backup := next(surviving, None):
                 of_claim[place.claim] = sum(backup.restore_s) / 2
         node_of = {claim: state.nodes[node].name for node, claims in local_claims(state).items() for claim in claims}
         restores_s = dict[str, dict[int, float]]()

@@ -1,0 +1,214 @@
+"""The structure function of a cluster, judged by full simulations.
+
+GXSIM_JUDGED_CLUSTERS=50 judges so many random clusters, and tries every set of up to three of all their parts.
+"""
+
+import math
+import os
+from collections.abc import Iterator
+from itertools import combinations
+from pathlib import Path
+from random import Random
+
+import numpy as np
+import pytest
+import yaml
+
+from gxsim.dependencies.graph import Vertex
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS
+from gxsim.downtime import structure as module
+from gxsim.downtime.gates import strong_components
+from gxsim.downtime.parts import BEGIN_S
+from gxsim.downtime.rates import rates_of
+from gxsim.downtime.structure import SUBJECT_KINDS, Structure, Subject, replay, scenario_of, structure_of
+from gxsim.errors import ScenarioError
+from gxsim.plan.loss import horizon_s
+from gxsim.reliability.system import Effect
+from gxsim.study.case import load
+from gxsim.study.play import Loss, play
+from gxsim.study.simulate import simulate
+from tests.small_runs import Object, app, node, write
+
+JUDGED = int(os.environ.get("GXSIM_JUDGED_CLUSTERS", "0"))
+HOST = "kubernetes.io/hostname"
+LOCAL = {
+    "apiVersion": "storage.k8s.io/v1",
+    "kind": "StorageClass",
+    "metadata": {"name": "local-path"},
+    "provisioner": "rancher.io/local-path",
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
+
+
+def stateful(name: str, replicas: int) -> list[Object]:
+    workload, service = app(name, replicas, kind="StatefulSet")
+    claim = {"storageClassName": "local-path", "accessModes": ["ReadWriteOnce"]}
+    claim |= {"resources": {"requests": {"storage": "1Gi"}}}
+    workload["spec"] |= {"serviceName": name, "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
+    return [workload, service]
+
+
+def need(source: str, target: str, **fields: object) -> Object:
+    return {"from": f"default/{source}", "to": target, "source": "chosen", **fields}
+
+
+def built(folder: Path, objects: list[Object], **model: object) -> Structure:
+    case = load(write(folder, objects, [], "1h", **model))
+    return structure_of(case, rates_of(case))
+
+
+def random_cluster(folder: Path, seed: int) -> Structure:
+    random = Random(seed)
+    nodes = [node(f"n{i}", zone="ab"[i % 2], server=i < 3) for i in range(random.choice((3, 4)))]
+    cache = stateful("cache", 1) if random.random() < 0.3 else app("cache", random.choice((1, 2)))
+    voters = random.choice((1, 3, 3))
+    objects = [*nodes, LOCAL, *app("web", random.choice((1, 2, 3))), *cache, *stateful("db", voters)]
+    groups: list[Object] = [{"name": "votes", "namespace": "default", "podSelector": {"app": "db"}}]
+    if random.random() < 0.5:
+        groups.append({"name": "etcd", "nodes": ["n0", "n1", "n2"], "controlPlane": True})
+    groups = [group | {"source": "chosen"} for group in groups]
+    probed = "alive" if len(groups) > 1 else "ready"  # without etcd a run withdraws no pod; the structure does
+    either = {"group": "data"} if random.random() < 0.4 else {"kind": random.choice(("answer", probed, "degrades"))}
+    needs = [
+        need("Deployment/web", "Service/cache", **either),
+        need("Deployment/web", "Service/db", **({"group": "data"} if "group" in either else {})),
+        need("StatefulSet/db", "ConsensusGroup/votes"),
+        need(f"{cache[0]['kind']}/cache", "Service/web"),
+    ]
+    return built(folder, objects, consensusGroups=groups, needs=needs[: random.choice((2, 3, 3, 4))])
+
+
+def down_s(structure: Structure, parts: tuple[int, ...]) -> dict[str, float]:
+    """By the formula, how long each subject that fails is down when *parts* fail at once, for as long as played."""
+    system = structure.system
+    spans = np.zeros((len(system.effects), 2))
+    for row, effect in enumerate(system.effects):
+        if effect.part in parts:
+            repair_s = structure.failures[effect.part].duration_s
+            spans[row] = effect.from_s, min(effect.until_s, repair_s + effect.after_repair_s)
+    times_s = np.unique(np.append(spans, 0.0))
+    events = (spans[:, :1] <= times_s[:-1]) & (times_s[:-1] < spans[:, 1:])
+    lengths_s = system.formula.evaluate(list(system.subjects.values()), events) @ np.diff(times_s)
+    return {key: float(length_s) for key, length_s in zip(system.subjects, lengths_s, strict=True) if length_s}
+
+
+def simulated(structure: Structure, parts: tuple[int, ...]) -> set[str]:
+    """The subjects that fail in the full simulation of *parts*."""
+    lasts_s = max(structure.failures[part].duration_s for part in parts)
+    loss = Loss(faults=replay(structure, parts), horizon_s=horizon_s(BEGIN_S, lasts_s))
+    health = Health(next(play(structure.start, (), [loss])).timeline, structure.start.case.model)
+    vertices = {Subject(SUBJECT_KINDS[v.kind], v.key).key: v for v in health.graph.vertices if v.kind in SUBJECT_KINDS}
+    return {key for key, vertex in vertices.items() if FAILS in health.states.of(vertex).states}
+
+
+def sets_to_try(structure: Structure) -> Iterator[tuple[int, ...]]:
+    """Every set of up to three parts; without GXSIM_JUDGED_CLUSTERS, of the nodes and pods."""
+    kinds = [part.kind for part in structure.system.parts]
+    parts = [part for part, kind in enumerate(kinds) if JUDGED or kind in ("node", "pod")]
+    for order in (1, 2, 3):
+        yield from combinations(parts, order)
+
+
+def parts_of(structure: Structure, *titles: str) -> tuple[int, ...]:
+    known = [failure.title for failure in structure.failures]
+    return tuple(known.index(title) for title in titles)
+
+
+@pytest.mark.parametrize("seed", range(JUDGED or 2))
+def test_the_minimal_cut_sets_are_those_of_the_full_simulation(tmp_path: Path, seed: int):
+    structure = random_cluster(tmp_path, seed)
+    subjects = structure.system.subjects.keys() - {"product"}
+    broken: dict[tuple[int, ...], set[str]] = {(): set()}
+    for parts in sets_to_try(structure):
+        by_fewer = set().union(*(broken[fewer] for fewer in combinations(parts, len(parts) - 1)))
+        broken[parts] = subjects & down_s(structure, parts).keys()
+        if by_fewer != subjects:  # else it is minimal for none
+            titles = [structure.failures[part].title for part in parts]
+            assert broken[parts] - by_fewer == simulated(structure, parts) - by_fewer, titles
+    assert not structure.failing
+    assert set().union(*broken.values()) == subjects
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> tuple[Structure, Path]:
+    """web runs on n0, and may move; db has its volume on n1; hopeless fits nowhere."""
+    folder = tmp_path_factory.mktemp("shop")
+    prefers = {"weight": 100, "preference": {"matchExpressions": [{"key": HOST, "operator": "In", "values": ["n0"]}]}}
+    web = app("web", 1, affinity={"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [prefers]}})
+    db = stateful("db", 1)
+    db[0]["spec"]["template"]["spec"]["nodeSelector"] = {HOST: "n1"}
+    objects = [*(node(f"n{i}", zone="ab"[i % 2]) for i in range(3)), LOCAL, *web, *db]
+    objects += app("hopeless", 1, nodeSelector={HOST: "none"})
+    backup = {"name": "nightly", "namespace": "default", "workload": "db", "every": "24h", "restore": ["20m", "40m"]}
+    needs = [need("Deployment/web", "Service/db", label="inferred")]
+    return built(
+        folder, objects, needs=needs, backups=[backup | {"keep": 1, "offNode": True, "source": "chosen"}]
+    ), folder
+
+
+def effects_on(structure: Structure, key: str, title: str, gate: int | None = None) -> list[Effect]:
+    system, (part,) = structure.system, parts_of(structure, title)
+    events = system.formula.events_of([system.subjects[key] if gate is None else gate])
+    return [system.effects[event] for event in events if system.effects[event].part == part]
+
+
+def test_a_replica_that_is_moved_is_down_until_it_answers_elsewhere(shop: tuple[Structure, Path]):
+    structure, _ = shop
+    assert 340 < down_s(structure, parts_of(structure, "node n0"))["Service default/web"] < 400
+
+
+def test_a_replica_with_a_local_volume_waits_for_the_repair(shop: tuple[Structure, Path]):
+    (effect,) = effects_on(shop[0], "Service default/db", "node n1")
+    assert (effect.from_s, effect.until_s) == (0, math.inf)
+    assert 0 < effect.after_repair_s < 60
+
+
+def test_a_failed_disk_takes_the_mean_restore_on_top(shop: tuple[Structure, Path]):
+    after_s = max(effect.after_repair_s for effect in effects_on(shop[0], "Service default/db", "disk of n1"))
+    assert 1800 <= after_s < 1860
+
+
+def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[Structure, Path]):
+    structure, _ = shop
+    assert down_s(structure, parts_of(structure, "kube-scheduler")) == {}
+    assert 1800 <= down_s(structure, parts_of(structure, "node n0", "kube-scheduler"))["Service default/web"] < 1860
+
+
+def test_an_inferred_need_counts_in_the_second_gate_only(shop: tuple[Structure, Path]):
+    structure, key = shop[0], "Service default/web"
+    assert not effects_on(structure, key, "node n1")
+    assert effects_on(structure, key, "node n1", structure.may_fail[key])
+
+
+def test_what_fails_from_the_start_is_set_apart(shop: tuple[Structure, Path]):
+    structure, _ = shop
+    assert structure.failing == (Subject("Service", "default/hopeless"),)
+    assert list(structure.system.subjects) == ["product", "Service default/db", "Service default/web"]
+
+
+def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure, Path], tmp_path: Path):
+    structure, folder = shop
+    parts = parts_of(structure, "disk of n1", "zone a", "link of zone b", "kube-scheduler", "pod default/db-0")
+    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(scenario_of(structure, parts)))
+    case = load([folder / "cluster.yaml", folder / "model.yaml", tmp_path / "cut.yaml"])
+    assert case.scenario.faults == replay(structure, parts)
+    assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
+
+
+def test_a_cluster_past_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setattr(module, "MOST_NODES", 1)
+    with pytest.raises(ScenarioError, match="has 2 nodes, and availability is worked out for up to 1"):
+        built(tmp_path, [node("a"), node("b"), *app("web")])
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_strong_components_are_the_vertices_that_reach_each_other(seed: int):
+    random, vertices = Random(seed), [Vertex("Service", "", str(i)) for i in range(8)]
+    edges = np.array([[random.random() < 0.2 for _ in vertices] for _ in vertices])
+    reaches = np.linalg.matrix_power(edges | np.eye(8, dtype=bool), 8)
+    components = strong_components(vertices, lambda v: (vertices[i] for i in np.flatnonzero(edges[int(v.name)])))
+    position = {int(vertex.name): place for place, component in enumerate(components) for vertex in component}
+    positions = np.array([position[i] for i in range(8)])
+    assert np.array_equal(positions[:, None] == positions, reaches & reaches.T)
+    assert (positions[:, None] >= positions)[reaches].all()
