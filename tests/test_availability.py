@@ -26,7 +26,8 @@ def documents(rates):
     yield {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
     service = {"selector": labels, "ports": [{"port": 80}]}
     yield {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service}
-    yield {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"failureRates": rates}}
+    if rates:
+        yield {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"failureRates": rates}}
 
 
 def written(folder, *rates):
@@ -76,7 +77,8 @@ def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, f
         assert [one["outages"] for one in services.rows() if one["kind"] == "Service"] == [1]
 
 
-def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(file, tmp_path):
+def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(tmp_path):
+    file = written(tmp_path)
     scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"manifests": [str(file)]}}
     (tmp_path / "calm.yaml").write_text(json.dumps(scenario))
     write_availability(gxsim.availability(tmp_path / "calm.yaml"), tmp_path / "out")
