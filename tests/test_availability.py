@@ -10,6 +10,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.downtime.rates import DEFAULTS, rates_of
 from gxsim.downtime.words import minutes_text, percent_text
+from gxsim.reliability.exact import solve_each
 from gxsim.report.availability_page import write_availability
 
 NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
@@ -95,3 +96,17 @@ def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path)
 def test_figures_are_never_rounded_to_perfect():
     assert [*map(percent_text, (100, 99.52, 99.99971))] == ["100 %", "99.52 %", "99.99971 %"]
     assert [*map(minutes_text, (0, 1e-6, 0.5, 13, 2520))] == ["0", "<0.1 s", "30.0 s", "13.0 min", "42.0 h"]
+
+
+def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answer, monkeypatch):
+    def without_product(system, order):
+        return {key: result for key, result in solve_each(system, order).items() if key != "product"}
+
+    monkeypatch.setattr("gxsim.downtime.availability.solve_each", without_product)
+    sampled = gxsim.availability(file)
+    fix, exact = next(sampled.fix_first.rows()), next(answer.fix_first.rows())
+    assert (fix["part"], fix["gain_minutes"]) == (exact["part"], pytest.approx(exact["gain_minutes"], rel=0.01))
+    assert "cut sets of product are never down at once" in [note.subject for note in sampled.beginning.notes]
+    assert "with approximate causes and gains: product" in " ".join(
+        CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout.split()
+    )

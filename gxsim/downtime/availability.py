@@ -20,6 +20,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 from gxsim.reliability.exact import Exact, solve_each
 from gxsim.reliability.histories import YEAR_S
+from gxsim.reliability.rare_events import Approximation, approximate
 from gxsim.reliability.sampled import Estimate, estimate
 from gxsim.reliability.system import System
 from gxsim.study.beginning import Beginning, beginning
@@ -134,10 +135,14 @@ class _Solved:
     def __init__(self, structure: Structure, rates: Mapping[str, Rate], seed: int, options: Sequence[str]):
         self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
         self.exact = exact_results(self.system)
+        self.causes: dict[str, Exact | Approximation] = dict(self.exact)
+        for key in (key for key in structure.subjects if key not in self.exact):
+            if approximation := approximate(self.system, key, ORDER):
+                self.causes[key] = approximation
         self.if_inferred = exact_results(replace(self.system, subjects=structure.may_fail))
         self.sampled = estimate(self.system, seed=seed, precision=PRECISION)
         self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -self._best(key).unavailability, key))
-        likeliest = self.exact[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.exact else []
+        likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
         self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}
         self.targets = _targets_of(structure)
 
@@ -159,16 +164,16 @@ class _Solved:
         }
 
     def cut_sets(self, key: str) -> Iterator[Row]:
-        exact = self.exact.get(key)
-        if exact is None or not exact.unavailability:
+        causes = self.causes.get(key)
+        if causes is None or not causes.unavailability:
             return
-        for cut_set in exact.cut_sets.worst(MOST_CUT_SETS):
+        for cut_set in causes.cut_sets.worst(MOST_CUT_SETS):
             yield {
                 **self._subject(key),
                 "parts": " + ".join(self.structure.failures[part].title for part in cut_set.parts),
                 "order": len(cut_set.parts),
                 "down_minutes": cut_set.unavailability * YEAR_MINUTES,
-                "share_percent": 100 * cut_set.unavailability / exact.unavailability,
+                "share_percent": 100 * cut_set.unavailability / causes.unavailability,
                 "chosen_rates": self._chosen(cut_set.parts),
                 "scenario": self.files.get(cut_set.parts, ""),
                 "command": self._command(cut_set.parts),
@@ -177,7 +182,7 @@ class _Solved:
     def importance(self, key: str) -> Iterator[Row]:
         chosen = self._chosen_of(key)
         for part in self._by_gain(key):
-            importance = self.exact[key].importance[part]
+            importance = self.causes[key].importance[part]
             yield {
                 **self._subject(key),
                 "part": self.structure.failures[part].title,
@@ -192,7 +197,7 @@ class _Solved:
             for parts in (parts for parts in self.exact[key].cut_sets.unavailability if len(parts) == 1):
                 stops[parts].append(key)
         for rank, part in enumerate(self._by_gain(PRODUCT)[:MOST_FIXES], 1):
-            importance = self.exact[PRODUCT].importance[part]
+            importance = self.causes[PRODUCT].importance[part]
             yield {
                 "rank": rank,
                 "part": self.structure.failures[part].title,
@@ -208,7 +213,10 @@ class _Solved:
         for sentence in self.structure.notes:
             subject = sentence[0].lower() + sentence[1:].removesuffix(".")
             yield Note(category=ASSUMED, subject=subject, reason="for availability")
-        sets = {key: exact.cut_sets for key, exact in self.exact.items()}
+        if keys := [key for key in self.causes if key not in self.exact]:
+            subject = f"cut sets of {listed(keys)} are never down at once"
+            yield Note(category=ASSUMED, subject=subject, reason="too large to solve exactly")
+        sets = {key: causes.cut_sets for key, causes in self.causes.items()}
         lacking = {
             f"only the likeliest {MOST_CUT_SETS} are listed": [key for key in sets if len(sets[key]) > MOST_CUT_SETS],
             f"those of {ORDER} parts are too many to list": [key for key in sets if sets[key].order < ORDER],
@@ -228,7 +236,7 @@ class _Solved:
 
     def _by_gain(self, key: str) -> list[int]:
         """The parts whose failures cost the subject time, the most first."""
-        importance = self.exact[key].importance if key in self.exact else {}
+        importance = self.causes[key].importance if key in self.causes else {}
         return sorted((part for part in importance if importance[part].gain > 0), key=lambda p: -importance[p].gain)
 
     def _chosen(self, parts: Iterable[int]) -> str:

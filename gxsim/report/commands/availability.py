@@ -88,7 +88,11 @@ def _doubts(answer: Availability) -> Iterator[str]:
     if product and product["may_be_down_minutes"] is not None:
         yield f"If the inferred needs hold too, it is down {minutes_text(product['may_be_down_minutes'])} a year."
     if sampled := [_name(one) for one in answer.availability.rows() if one["method"] != EXACT]:
-        yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(sampled)}."
+        explained = set(map(_name, answer.cut_sets.rows()))
+        if names := [name for name in sampled if name in explained]:
+            yield f"Too large to solve exactly, so sampled, with approximate causes and gains: {listed(names)}."
+        if names := [name for name in sampled if name not in explained]:
+            yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(names)}."
 
 
 def _fixes(answer: Availability) -> Grid:
