@@ -86,6 +86,11 @@ def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(tmp_pat
     assert gxsim.simulate(tmp_path / "out" / "cut-set-1.yaml").tables["node_losses"].columns["node"] == ["a"]
 
 
+def test_a_cluster_in_a_notebook_gives_the_same_figures(answer, file):
+    table = gxsim.cluster(file).availability().table("availability")
+    assert list(table["down_minutes"]) == answer.availability.columns["down_minutes"]
+
+
 def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path):
     rates = rates_of(gxsim.load(written(tmp_path, {"target": "region", "mttr": ["1m", "2m"], "source": "log"})))
     link = rates["link"]

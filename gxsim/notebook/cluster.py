@@ -87,7 +87,7 @@ class Cluster:
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
     ``forecast``, ``size``, ``optimise``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``,
-    ``can_i``. They take the keywords of the functions of the same names, and raise ScenarioError.
+    ``availability``, ``can_i``. They take the keywords of the functions of the same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -332,6 +332,13 @@ class Cluster:
 
         check_options(size, options)
         return reply_to(size(self.case, _flat(shapes), **options))
+
+    def availability(self, **options: Any) -> Reply:
+        """How many minutes a year is each Service down, and why?"""
+        from gxsim.downtime.availability import availability
+
+        check_options(availability, options)
+        return reply_to(availability(self._with_nodes, **options))
 
     def optimise(self, **options: Any) -> Reply:
         """How far is the placement from the best one, and which moves lead there? ``goal="load"`` chooses these."""
