@@ -60,15 +60,16 @@ def built(folder: Path, objects: list[Object], **model: object) -> Structure:
 
 def random_cluster(folder: Path, seed: int) -> Structure:
     random = Random(seed)
-    nodes = [node(f"n{i}", zone="ab"[i % 2], server=i < 3) for i in range(random.choice((3, 4)))]
+    servers = random.choice((0, 3))
+    nodes = [node(f"n{i}", zone="ab"[i % 2], server=i < servers) for i in range(random.choice((3, 4)))]
     cache = stateful("cache", 1) if random.random() < 0.3 else app("cache", random.choice((1, 2)))
     voters = random.choice((1, 3, 3))
     objects = [*nodes, LOCAL, *app("web", random.choice((1, 2, 3))), *cache, *stateful("db", voters)]
     groups: list[Object] = [{"name": "votes", "namespace": "default", "podSelector": {"app": "db"}}]
-    if random.random() < 0.5:
+    if servers:
         groups.append({"name": "etcd", "nodes": ["n0", "n1", "n2"], "controlPlane": True})
     groups = [group | {"source": "chosen"} for group in groups]
-    probed = "alive" if len(groups) > 1 else "ready"  # without etcd a run withdraws no pod; the structure does
+    probed = "alive" if servers else "ready"  # once etcd is lost, a run withdraws no pod; the structure does
     either = {"group": "data"} if random.random() < 0.4 else {"kind": random.choice(("answer", probed, "degrades"))}
     needs = [
         need("Deployment/web", "Service/cache", **either),
@@ -194,6 +195,12 @@ def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure
     case = load([folder / "cluster.yaml", folder / "model.yaml", tmp_path / "cut.yaml"])
     assert case.scenario.faults == replay(structure, parts)
     assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
+
+
+def test_a_cycle_through_a_probe_is_named(tmp_path: Path):
+    needs = [need("Deployment/web", "Service/cache", kind="ready"), need("Deployment/cache", "Service/web")]
+    structure = built(tmp_path, [node("a"), *app("web"), *app("cache")], needs=needs)
+    assert any(note.startswith("The starts or probes of default/web wait") for note in structure.notes)
 
 
 def test_a_cluster_past_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):

@@ -96,6 +96,21 @@ def _lasting(need: Dependency) -> Dependency:
     return need.as_need_to_answer() if need.ends_after_s is None else replace(need, kind=ANSWER)
 
 
+def waiting_in_cycles(graph: Graph) -> list[Vertex]:
+    """The workloads whose start or probe waits for something that needs them in turn: they may not come back."""
+    holding = {
+        vertex: [need for need in graph.needs(vertex) if need.is_certain and (need.kind == ANSWER or need.acts_on_pods)]
+        for vertex in graph.vertices
+    }
+    components = map(set, strong_components(holding, lambda vertex: (need.target for need in holding[vertex])))
+    return sorted(
+        vertex
+        for component in components
+        for vertex in component
+        if any(need.acts_on_pods and need.target in component for need in holding[vertex])
+    )
+
+
 def strong_components(roots: Iterable[Vertex], targets: Callable[[Vertex], Iterator[Vertex]]) -> Iterator[list[Vertex]]:
     """The strongly connected components of what *roots* reach, each after all that it reaches.
 

@@ -14,7 +14,7 @@ from gxsim.dependencies.single_points import SinglePoints
 from gxsim.dependencies.states import FAILS
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.effects import Events
-from gxsim.downtime.gates import Gates
+from gxsim.downtime.gates import Gates, waiting_in_cycles
 from gxsim.downtime.parts import BEGIN_S, Failure, failures_of, local_claims
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
@@ -285,6 +285,11 @@ class _Played:
             yield (
                 f"Not everything comes back by itself after the failure of {listed(list(self.never_back))}; it counts "
                 "as down until the repair, and a restore where a backup says how long that takes."
+            )
+        if waiting := [workload.key for workload in waiting_in_cycles(self.graph)]:
+            yield (
+                f"The starts or probes of {listed(waiting)} wait for what needs them in turn; after several failures "
+                "at once they may stay down for longer than is counted."
             )
         pods = (pod for of_pod in self.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
         if unrestored := sorted({workload_of(self.state, pod) for pod in pods}):
