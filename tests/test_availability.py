@@ -10,6 +10,8 @@ import gxsim
 from gxsim.cli import app
 from gxsim.downtime.rates import DEFAULTS, rates_of
 from gxsim.downtime.words import minutes_text, percent_text
+from gxsim.errors import ScenarioError
+from gxsim.loader.case import case_of
 from gxsim.reliability.exact import solve_each
 from gxsim.report.availability_page import write_availability
 
@@ -53,6 +55,31 @@ def test_the_product_is_down_as_long_as_its_only_node(answer):
     assert NODE_MINUTES < product["down_minutes"] < 1.01 * NODE_MINUTES  # and while the pod fails or starts
     assert product["sampled_high_minutes"] == pytest.approx(product["down_minutes"], rel=0.05)
     assert product["outages_per_year"] == pytest.approx(3.65 + 1, rel=0.01)
+
+
+@pytest.mark.parametrize(("nodes", "room_on_last"), [("ab", "4"), ("abc", "1")])
+def test_replicas_that_could_move_are_down_while_no_node_would_take_them(tmp_path, nodes, room_on_last):
+    rare = [{"target": kind, "mtbf": "100000000d", "mttr": ["1m", "1m"]} for kind in ("pod", "control-plane")]
+    rates = [rate | {"source": "test"} for rate in ({"target": "node", "mtbf": "1000h", "mttr": ["10h", "10h"]}, *rare)]
+    node, _, deployment, *others = documents(rates)
+    pod = {"containers": [{"name": "main", "image": "web:1", "resources": {"requests": {"cpu": "2"}}}]}
+    deployment["spec"]["replicas"], deployment["spec"]["template"]["spec"] = 2, pod
+    texts = [json.dumps(node).replace('"a"', f'"{name}"') for name in nodes]
+    texts[-1] = texts[-1].replace('"cpu": "4"', f'"cpu": "{room_on_last}"')
+    (file := tmp_path / "cluster.yaml").write_text("\n---\n".join([*texts, *map(json.dumps, [deployment, *others])]))
+    product = next(gxsim.availability(file).availability.rows())
+    assert product["down_minutes"] == pytest.approx(365 * 24 * 60 * (10 / 1010) ** 2, rel=0.02)  # both nodes are down
+
+
+def test_a_range_of_repair_times_may_have_the_longer_one_first(tmp_path):
+    file = written(tmp_path, {"target": "node", "mtbf": "100d", "mttr": ["8h", "4h"], "source": "test"})
+    assert rates_of(case_of(file))["node"].repair_s == (4 * 3600, 8 * 3600)
+
+
+def test_manifests_without_nodes_are_refused_with_the_remedy(tmp_path):
+    (file := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, [*documents([])][2:])))
+    with pytest.raises(ScenarioError, match="the input has no node"):
+        gxsim.availability(file)
 
 
 def test_that_node_is_fixed_first_and_a_faster_repair_gains_half(answer):

@@ -6,6 +6,7 @@ GXSIM_JUDGED_CLUSTERS=50 judges so many random clusters, and tries every set of 
 import math
 import os
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
 from random import Random
@@ -148,9 +149,9 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> tuple[Structure, Path]:
     ), folder
 
 
-def effects_on(structure: Structure, key: str, title: str, gate: int | None = None) -> list[Effect]:
+def effects_on(structure: Structure, key: str, title: str) -> list[Effect]:
     system, (part,) = structure.system, parts_of(structure, title)
-    events = system.formula.events_of([system.subjects[key] if gate is None else gate])
+    events = system.formula.events_of([system.subjects[key]])
     return [system.effects[event] for event in events if system.effects[event].part == part]
 
 
@@ -178,8 +179,9 @@ def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[Structure,
 
 def test_an_inferred_need_counts_in_the_second_gate_only(shop: tuple[Structure, Path]):
     structure, key = shop[0], "Service default/web"
-    assert not effects_on(structure, key, "node n1")
-    assert effects_on(structure, key, "node n1", structure.may_fail[key])
+    inferred, n1 = replace(structure.system, subjects=structure.may_fail), parts_of(structure, "node n1")
+    assert key not in down_s(structure, n1)
+    assert key in down_s(replace(structure, system=inferred), n1)
 
 
 def test_what_fails_from_the_start_is_set_apart(shop: tuple[Structure, Path]):

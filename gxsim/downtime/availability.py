@@ -33,6 +33,7 @@ ORDER = 3  # most parts of a cut set
 MOST_CUT_SETS = 1000  # rows of one subject
 MOST_FIXES, MOST_SCENARIOS = 5, 10
 PRECISION = 0.02  # of sampled figures, as a share of their value
+EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # that are sampled at most; fewer where every subject is solved exactly
 YEAR_MINUTES = YEAR_S / 60
 
 
@@ -140,7 +141,8 @@ class _Solved:
             if approximation := approximate(self.system, key, ORDER):
                 self.causes[key] = approximation
         self.if_inferred = exact_results(replace(self.system, subjects=structure.may_fail))
-        self.sampled = estimate(self.system, seed=seed, precision=PRECISION)
+        events = EVENTS_TO_CHECK if len(self.exact) == len(structure.subjects) else EVENTS
+        self.sampled = estimate(self.system, seed=seed, precision=PRECISION, events=events)
         self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -self._best(key).unavailability, key))
         likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
         self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}

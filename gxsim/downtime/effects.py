@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from gxsim.dependencies.graph import Vertex
 from gxsim.downtime.parts import Failure
@@ -38,15 +38,14 @@ class Events:
         """The gate of all that was seen to make *vertex* fail alone."""
         return self.formula.any_of(self._down.get(vertex, ()))
 
-    def of_places(self, places: Iterable[Place], nothing_moves: int) -> list[int]:
-        """The gate of each of *places*; one that would be moved stays down while the gate *nothing_moves* holds."""
-        formula = self.formula
-        return [
-            formula.any_of(
-                [*self._down.get(place, ()), formula.all_of([nothing_moves, formula.any_of(self._unmoved[place])])]
-            )
-            for place in places
-        ]
+    def of_places(self, places: Iterable[Place], cannot_move: Callable[[int], int]) -> list[int]:
+        """The gate of each of *places*; one that would be moved stays down while *cannot_move* of its pod holds."""
+        formula, gates = self.formula, []
+        for place in places:
+            unmoved = self._unmoved.get(place)
+            held = [formula.all_of([cannot_move(place.pod), formula.any_of(unmoved)])] if unmoved else []
+            gates.append(formula.any_of([*self._down.get(place, ()), *held]))
+        return gates
 
 
 def _effect(part: int, failure: Failure, gap: Gap, start_s: float, restore_s: float = 0.0) -> Effect:

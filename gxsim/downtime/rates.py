@@ -55,6 +55,7 @@ def chosen_kinds(rates: Mapping[str, Rate], kinds: Iterable[str]) -> list[str]:
 def _completed(stated: FailureRate | None, default: Rate) -> Rate:
     if stated is None:
         return default
+    repair_s = min(stated.mttr_s), max(stated.mttr_s)  # stored Models may have the longer one first
     if stated.mtbf_s is None:
-        return Rate(default.mtbf_s, stated.mttr_s, f"mtbf: {default.source}; mttr: {stated.source}", True)
-    return Rate(stated.mtbf_s, stated.mttr_s, stated.source)
+        return Rate(default.mtbf_s, repair_s, f"mtbf: {default.source}; mttr: {stated.source}", True)
+    return Rate(stated.mtbf_s, repair_s, stated.source)

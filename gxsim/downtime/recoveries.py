@@ -41,13 +41,13 @@ class Recovery:
     """The gaps of the *places* and *vertices* that are down at some time of one run.
 
     *start_s* is the median time that a replica took to answer after the repair, else after it had another node.
-    *moved* are the pods whose place another has taken.
+    *moved* are the pods whose place another has taken, each with the node of the first that did.
     """
 
     places: Mapping[Place, Sequence[Gap]] = field(default_factory=dict)
     vertices: Mapping[Vertex, Sequence[Gap]] = field(default_factory=dict)
     start_s: float = 0.0
-    moved: frozenset[int] = frozenset()
+    moved: Mapping[int, int] = field(default_factory=dict)
 
 
 class Recoveries:
@@ -81,9 +81,14 @@ class Recoveries:
             for gap in gaps
             if gap.from_s < duration_s <= gap.to_s < math.inf
         ]
-        moved = [pod for pod, line in lines.items() if len(line) > 1]
+        moved = {pod: _first_node(health, line[1]) for pod, line in lines.items() if len(line) > 1}
         starts_s = returns_s or list(_start_times_s(health, [lines[pod][-1] for pod in moved])) or [0.0]
-        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=frozenset(moved))
+        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=moved)
+
+
+def _first_node(health: Health, pod: int) -> int:
+    nodes = health.timeline.changes("pod_node").of(pod)[1]
+    return int(next((node for node in nodes if node != PENDING), PENDING))
 
 
 def of_one_pod(recovery: Recovery, played: int, pod: int) -> Recovery:

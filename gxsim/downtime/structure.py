@@ -18,8 +18,10 @@ from gxsim.downtime.gates import Gates, waiting_in_cycles
 from gxsim.downtime.parts import BEGIN_S, Failure, failures_of, local_claims
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
+from gxsim.downtime.refuges import Refuges
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.node_shape import EXAMPLE
 from gxsim.loader.own_kinds import API_VERSION
 from gxsim.model.fault import Fault
 from gxsim.model.fields import file_name
@@ -38,9 +40,10 @@ SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHA
 ASSUMED = (
     "Parts fail independently, apart from the nodes of a zone or failure domain. A region with zones fails only zone "
     "by zone. Of the two sides of a link that fails, the one that loses the control plane is down.",
-    "Pods return to today's nodes after each failure. A moved pod does not fail with its new node, and no room is "
-    "short beyond what one failure shows.",
-    "A replica that would be moved stays down while both its node and the control plane are, whichever failed first.",
+    "Pods return to today's nodes after each failure. A moved pod is not moved a second time, and each finds the room "
+    "that is free today, though others may take it.",
+    "A replica that would be moved stays down while its node is, and either the control plane or every other node "
+    "that would take it, whichever failed first.",
     "Down means that nothing answers: overload, errors of single requests, rollouts and mistakes are not counted. A "
     "workload whose probe asks for a need is down with it at once, even while no control plane withdraws its pods.",
 )
@@ -81,6 +84,8 @@ def structure_of(case: Case, rates: Mapping[str, Rate]) -> Structure:
 
     Raises ScenarioError for more than ``MOST_NODES`` nodes or ``MOST_PODS`` pods, and where nothing could be down.
     """
+    if not case.cluster.nodes:
+        raise ScenarioError("availability", "the input has no node; add some, for example ", EXAMPLE)
     _check_size(len(case.cluster.nodes), MOST_NODES, "nodes")
     start = Start(case)
     _check_size(int(start.state.pod_active.sum()), MOST_PODS, "pods")
@@ -161,8 +166,10 @@ class _Played:
         self.quiet = self.recoveries.read(self.quiet_health, 0.0)
         self.events, self.never_back = Events(), dict[str, None]()
         self.restores_s = self._restores_s(pods)
-        for part, (failure, recovery) in enumerate(zip(self.failures, self._play(), strict=True)):
+        recoveries = list(self._play())
+        for part, (failure, recovery) in enumerate(zip(self.failures, recoveries, strict=True)):
             self._add(part, failure, recovery)
+        self.refuges = Refuges(start, self.events, self.failures, recoveries)
 
     def _has_availability(self, vertex: Vertex) -> bool:
         """Not a Service that is only a name for something outside, or whose pods run to an end."""
@@ -256,12 +263,15 @@ class _Played:
     def _gates(self, nothing_moves: int, *, counts_uncertain: bool = False) -> Gates:
         formula, refused = self.events.formula, self.quiet_health.states.cuts
 
+        def cannot_move(pod: int) -> int:
+            return formula.any_of([nothing_moves, self.refuges.all_away(pod)])
+
         def of_replicas(owner: Vertex | Dependency) -> int:
             if owner not in self.places:
                 return FALSE
             steady = [place for place in self.places[owner] if place not in self.quiet.places]
             spare = self.points.members[owner].spare - (len(self.places[owner]) - len(steady))
-            return formula.at_least(spare + 1, self.events.of_places(steady, nothing_moves))
+            return formula.at_least(spare + 1, self.events.of_places(steady, cannot_move))
 
         @cache
         def own(vertex: Vertex) -> int:

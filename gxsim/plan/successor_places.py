@@ -4,6 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gxsim.controllers.ephemeral_claims import lacking_claims
 from gxsim.controllers.immediate_claims import bind_immediately
 from gxsim.controllers.named_node import rejection
@@ -42,6 +45,15 @@ class SuccessorPlaces:
         fits = self._framework.fits_in_place_of(successor, pods)
         state.delete(successor)
         return [pod for pod, has_room in zip(pods, fits, strict=True) if not has_room]
+
+    def fitting(self, pod: int) -> NDArray[np.bool_]:
+        """(nodes,) True where one more pod like *pod* passes the filters."""
+        state = self._state
+        template = replace(state.templates[state.pod_template[pod]], ephemeral_volumes=())
+        successor = state.create("successor", template, owner=int(state.pod_owner[pod]), draw_key=0)
+        fits = self._framework.feasible(successor).copy()
+        state.delete(successor)
+        return fits
 
     def refusal(self, pod: int, template: PodTemplate) -> NoPlace | None:
         """Why no node takes a pod of *template* after *pod*; None where one does, be it by preemption.

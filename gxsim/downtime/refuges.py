@@ -1,0 +1,58 @@
+"""Where a replica could go when its node fails, and the gate that is true while all those nodes are away, too."""
+
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+
+import numpy as np
+
+from gxsim.downtime.effects import Events
+from gxsim.downtime.parts import Failure
+from gxsim.downtime.rates import DISK, LINK, NODE, ZONE
+from gxsim.downtime.recoveries import Recovery
+from gxsim.engine.fault_targets import nodes_of
+from gxsim.plan.successor_places import SuccessorPlaces
+from gxsim.reliability.system import Effect
+from gxsim.state import PENDING
+from gxsim.study.play import Start
+
+MOST_ALIKE = 3  # more nodes of one zone, or nodes of more zones, are taken to be away at once only with their zones
+
+
+class Refuges:
+    """Those of the pods at *start*, by the scheduler's filters and by where the played *recoveries* moved them."""
+
+    def __init__(self, start: Start, events: Events, failures: Sequence[Failure], recoveries: Sequence[Recovery]):
+        self.state, self.events = start.state, events
+        self._places = SuccessorPlaces(start.state, start.case.profile)
+        self._alone, self._together = defaultdict[int, list[Effect]](list), defaultdict[int, list[Effect]](list)
+        self._seen = defaultdict[int, set[int]](set)
+        self._fitting, self._gates = dict[tuple[int, int], list[int]](), dict[frozenset[int], int]()
+        for part, (failure, recovery) in enumerate(zip(failures, recoveries, strict=True)):
+            if failure.part.kind in (NODE, DISK, ZONE, LINK):
+                effects = self._alone if failure.part.kind in (NODE, DISK) else self._together
+                for node in nodes_of(self.state, failure.fault.selector):
+                    effects[node].append(Effect(part, after_repair_s=recovery.start_s))
+            for pod, node in recovery.moved.items():
+                self._seen[pod].add(node)
+
+    def all_away(self, pod: int) -> int:
+        """The gate that is true while no other node that would take a successor of *pod* is there."""
+        state = self.state
+        key = int(state.pod_owner[pod]), int(state.pod_template[pod])
+        if key not in self._fitting:
+            self._fitting[key] = np.flatnonzero(self._places.fitting(pod) & (state.node_down == 0)).tolist()
+        nodes = frozenset({*self._fitting[key], *self._seen[pod]} - {int(state.pod_node[pod]), PENDING})
+        if nodes not in self._gates:
+            self._gates[nodes] = self._of(nodes)
+        return self._gates[nodes]
+
+    def _of(self, nodes: Collection[int]) -> int:
+        formula, event, by_areas = self.events.formula, self.events.event, defaultdict[tuple, list[int]](list)
+        for node in sorted(nodes):
+            by_areas[tuple(self._together[node])].append(node)
+        gates = []
+        for areas, alike in by_areas.items():
+            each = (formula.any_of(map(event, self._alone[node])) for node in alike)
+            one_by_one = [formula.all_of(each)] if len(alike) <= MOST_ALIKE and len(by_areas) <= MOST_ALIKE else []
+            gates.append(formula.any_of([*map(event, areas), *one_by_one]))
+        return formula.all_of(gates)
