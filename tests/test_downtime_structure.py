@@ -177,6 +177,24 @@ def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[Structure,
     assert 1800 <= down_s(structure, parts_of(structure, "node n0", "kube-scheduler"))["Service default/web"] < 1860
 
 
+@pytest.mark.parametrize("by", ["start", "webhook"])
+def test_a_replica_is_not_moved_while_what_it_needs_to_start_is_down(tmp_path: Path, by: str):
+    off_n1 = {"nodeSelectorTerms": [{"matchExpressions": [{"key": HOST, "operator": "NotIn", "values": ["n1"]}]}]}
+    web = app("web", 1, affinity={"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": off_n1}})
+    objects = [*(node(f"n{i}") for i in range(3)), *web, *app("db", 1, nodeSelector={HOST: "n1"})]
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    hook = {"name": "a.example.com", "clientConfig": {"service": {"name": "db", "namespace": "default"}}}
+    hook |= {"rules": [rule], "objectSelector": {"matchLabels": {"app": "web"}}}
+    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    objects += [kind | {"metadata": {"name": "policy"}, "webhooks": [hook]}] * (by == "webhook")
+    structure = built(tmp_path, objects, needs=[need("Deployment/web", "Service/db", kind="start")] * (by == "start"))
+    others = (parts_of(structure, "node n0"), parts_of(structure, "node n2"))
+    (own,) = (parts for parts in others if "Service default/web" in down_s(structure, parts))
+    assert down_s(structure, own)["Service default/web"] < 400
+    assert down_s(structure, (*own, *parts_of(structure, "node n1")))["Service default/web"] > 7200
+    assert "Service default/web" not in down_s(structure, parts_of(structure, "node n1"))
+
+
 def test_an_inferred_need_counts_in_the_second_gate_only(shop: tuple[Structure, Path]):
     structure, key = shop[0], "Service default/web"
     inferred, n1 = replace(structure.system, subjects=structure.may_fail), parts_of(structure, "node n1")

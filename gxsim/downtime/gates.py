@@ -32,12 +32,23 @@ class Gates:
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
         """The gates of *vertices*. A cycle is unrolled from "nothing fails" as often as it has vertices."""
-        for component in strong_components(vertices, self._targets):
+        for component in strong_components([one for one in vertices if one not in self._by_needs], self._targets):
+            if component[0] in self._by_needs:
+                continue
             for _ in component:
                 for vertex in component:
                     groups = grouped(self._needs(vertex))
                     self._by_needs[vertex] = self.formula.any_of(self._of_group(group) for group in groups)
         return {vertex: self._of(vertex) for vertex in vertices}
+
+    def of_start(self, needs: Iterable[Dependency]) -> int:
+        """The gate that is true while pods cannot start for want of *needs*; what fails anyway holds none."""
+        gates = []
+        for group in grouped(filter(self._counts, needs)):
+            targets = [*self.solve([need.target for need in group]).values()]
+            enough = min(group[0].enough if group[0].group else 1, len(targets))
+            gates.append(self.formula.at_least(len(targets) - enough + 1, targets))
+        return self.formula.any_of(gate for gate in gates if gate != TRUE)
 
     def _of(self, vertex: Vertex) -> int:
         return self.formula.any_of([self.own(vertex), self._by_needs.get(vertex, FALSE)])

@@ -4,12 +4,12 @@ Each part's failure is played once; the dependency graph says what follows from 
 """
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cache
 from typing import Any, NamedTuple
 
-from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex
+from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex, service_vertex
 from gxsim.dependencies.single_points import SinglePoints
 from gxsim.dependencies.states import FAILS
 from gxsim.downtime import rates as kinds
@@ -42,8 +42,9 @@ ASSUMED = (
     "by zone. Of the two sides of a link that fails, the one that loses the control plane is down.",
     "Pods return to today's nodes after each failure. A moved pod is not moved a second time, and each finds the room "
     "that is free today, though others may take it.",
-    "A replica that would be moved stays down while its node is, and either the control plane or every other node "
-    "that would take it, whichever failed first.",
+    "A replica that would be moved stays down while its node is, and also the control plane, a webhook that admits "
+    "it, what it needs to start, or every other node that would take it. That counts whichever failed first, so that "
+    "such double failures come out up to twice too long.",
     "Down means that nothing answers: overload, errors of single requests, rollouts and mistakes are not counted. A "
     "workload whose probe asks for a need is down with it at once, even while no control plane withdraws its pods.",
 )
@@ -241,7 +242,13 @@ class _Played:
 
     def gates(self, *, counts_uncertain: bool) -> dict[Subject, int]:
         """The gate of the product and of each other subject; ``TRUE`` for what fails without any fault."""
-        gates = self._gates(self._nothing_moves(), counts_uncertain=counts_uncertain).solve(list(self.subjects))
+        nothing_moves = self._nothing_moves()
+        first = self._gates(lambda _: nothing_moves, counts_uncertain=counts_uncertain)
+
+        def held(pod: int) -> int:
+            return self.events.formula.any_of([nothing_moves, first.of_start(self._start_needs(pod))])
+
+        gates = self._gates(held, counts_uncertain=counts_uncertain).solve(list(self.subjects))
         of_product = [gates[vertex] for vertex in self._of_product() if vertex not in self.quiet.vertices]
         working = [gate for gate in of_product if gate != TRUE]
         product = self.events.formula.any_of(working) if working else TRUE
@@ -257,14 +264,25 @@ class _Played:
     def _nothing_moves(self) -> int:
         """The gate that is true while a part of the control plane is down, or the nodes that it needs are."""
         parts = (part for part, failure in enumerate(self.failures) if failure.part.kind == kinds.CONTROL_PLANE)
-        by_nodes = self._gates(FALSE).solve([CONTROL_PLANE])[CONTROL_PLANE]
+        by_nodes = self._gates(lambda _: FALSE).solve([CONTROL_PLANE])[CONTROL_PLANE]
         return self.events.formula.any_of([by_nodes, *(self.events.event(Effect(part)) for part in parts)])
 
-    def _gates(self, nothing_moves: int, *, counts_uncertain: bool = False) -> Gates:
+    def _start_needs(self, pod: int) -> Iterator[Dependency]:
+        """What a successor of *pod* waits for before it starts, and the Services of the webhooks that admit it."""
+        workload, cluster = self.points.workloads[pod], self.state.cluster
+        template = self.state.templates[self.state.pod_template[pod]]
+        yield from (need for need in self.graph.needs(workload) if need.holds_start)
+        for webhook in cluster.webhooks:
+            if webhook.matches(template.namespace, template.labels, cluster.namespaces):
+                yield Dependency(source=workload, target=service_vertex(webhook.service))
+
+    def _gates(self, held: Callable[[int], int], *, counts_uncertain: bool = False) -> Gates:
+        """*held* gives the gate that is true while no successor of a pod starts, though a node would take it."""
         formula, refused = self.events.formula, self.quiet_health.states.cuts
 
+        @cache
         def cannot_move(pod: int) -> int:
-            return formula.any_of([nothing_moves, self.refuges.all_away(pod)])
+            return formula.any_of([held(pod), self.refuges.all_away(pod)])
 
         def of_replicas(owner: Vertex | Dependency) -> int:
             if owner not in self.places:
