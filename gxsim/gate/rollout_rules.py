@@ -74,7 +74,7 @@ def _refused(change: Change) -> Iterator[Finding]:
 
 
 def _stuck_anyway(change: Change) -> Iterator[Finding]:
-    """Rollouts that get no further than a restart would: an error only where fewer nodes have the new images."""
+    """Rollouts that get stuck like a restart: a warning where nodes lack their images, an error if more nodes do."""
     anyway = {row["workload"]: row["unready"] for row in change.restart.unready}
     for row in change.rollout.unready:
         if row["stuck"] and row["workload"] in anyway and row["unready"] <= anyway[row["workload"]]:
@@ -83,6 +83,8 @@ def _stuck_anyway(change: Change) -> Iterator[Finding]:
             if new < old.intersection(change.new.state.node_index):
                 text, summary = f"the rollout gets stuck{why}", f"the rollout of {name_of(key)} gets stuck"
                 yield _finding(key, "not-ready", ERROR, ("stuck", "no image"), text, summary)
+                continue
+            if len(new) == len(change.new.state.nodes):  # no image holds it: the verdict tells of such restarts
                 continue
             text = f"the change will not roll out: it gets stuck, as any restart does{why}"
             yield _finding(key, "not-ready", WARNING, ("stuck", "stuck"), text, f"{name_of(key)} will not roll out")

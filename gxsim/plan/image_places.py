@@ -10,7 +10,6 @@ from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import PodTemplate
 from gxsim.nodes.image_pulls import Images
 from gxsim.state import ClusterState, kind_of
-from gxsim.study.play import Start
 from gxsim.units import listed
 
 
@@ -42,6 +41,8 @@ def with_images_in_place(case: Case) -> Case:
     never_pulled = Images(local=case.model.local_images).never_pulled
     if case.images_before is not None or not any(map(never_pulled, case.cluster.templates)):
         return case
+    from gxsim.study.play import Start  # headroom starts sooner without the clock
+
     state = Start(case).state
     pulled = state.records.take(Images).pulled
     return replace(case, images_before=frozenset((state.nodes[node].name, image) for node, image in pulled))

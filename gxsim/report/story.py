@@ -280,11 +280,13 @@ def _with_requests_first(
     clause = _lost_requests(result, tables)
     if clause and ranked[0].startswith("No: "):
         return [f"No: {clause}; {ranked[0].removeprefix('No: ')}", *ranked[1:]]
+    if not (clause or of_requests):
+        return ranked
     first = _sentence([clause])[0] if clause else of_requests[-1]
-    if of_requests[0].startswith(first.removesuffix(".")):  # the same, with its reason
+    if of_requests and of_requests[0].startswith(first.removesuffix(".")):  # the same, with its reason
         first = of_requests[0]
     rest = [sentence for sentence in ranked if sentence != first]
-    return [f"{first} {rest[0]}", *rest[1:]] if is_asked or clause else [first, *rest]
+    return [f"{first} {rest[0]}", *rest[1:]] if rest and (is_asked or clause) else [first, *rest]
 
 
 def _others_kept(tables: Tables) -> list[str]:
