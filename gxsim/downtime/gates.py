@@ -3,6 +3,8 @@
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+import networkx as nx
+
 from gxsim.dependencies.graph import INFERRED, Dependency, Graph, Vertex, grouped
 from gxsim.dependencies.states import is_selector
 from gxsim.model.needs import ANSWER, ASYNCHRONOUS, DEGRADES
@@ -32,9 +34,7 @@ class Gates:
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
         """The gates of *vertices*. A cycle is unrolled from "nothing fails" as often as it has vertices."""
-        for component in strong_components([one for one in vertices if one not in self._by_needs], self._targets):
-            if component[0] in self._by_needs:
-                continue
+        for component in strong_components(self._unsolved(vertices), lambda one: self._unsolved(self._targets(one))):
             for _ in component:
                 for vertex in component:
                     groups = grouped(self._needs(vertex))
@@ -49,6 +49,9 @@ class Gates:
             enough = min(group[0].enough if group[0].group else 1, len(targets))
             gates.append(self.formula.at_least(len(targets) - enough + 1, targets))
         return self.formula.any_of(gate for gate in gates if gate != TRUE)
+
+    def _unsolved(self, vertices: Iterable[Vertex]) -> Iterator[Vertex]:
+        return (vertex for vertex in vertices if vertex not in self._by_needs)
 
     def _of(self, vertex: Vertex) -> int:
         return self.formula.any_of([self.own(vertex), self._by_needs.get(vertex, FALSE)])
@@ -123,28 +126,14 @@ def waiting_in_cycles(graph: Graph) -> list[Vertex]:
 
 
 def strong_components(roots: Iterable[Vertex], targets: Callable[[Vertex], Iterator[Vertex]]) -> Iterator[list[Vertex]]:
-    """The strongly connected components of what *roots* reach, each after all that it reaches.
-
-    Source: Tarjan, Depth-first search and linear graph algorithms, SIAM Journal on Computing 1 (1972).
-    """
-    lowest, open_vertices, done = dict[Vertex, int](), list[Vertex](), set[Vertex]()
-    for root in (root for root in roots if root not in lowest):
-        lowest[root], path = 0, [(root, 0, targets(root))]
-        open_vertices.append(root)
-        while path:
-            vertex, position, remaining = path[-1]
-            target = next(remaining, None)
-            if target is None:
-                path.pop()
-                if lowest[vertex] == position:
-                    component, open_vertices[position:] = open_vertices[position:], []
-                    done.update(component)
-                    yield component[::-1]
-                else:
-                    lowest[path[-1][0]] = min(lowest[path[-1][0]], lowest[vertex])
-            elif target not in lowest:
-                lowest[target] = len(open_vertices)
-                path.append((target, len(open_vertices), targets(target)))
-                open_vertices.append(target)
-            elif target not in done:
-                lowest[vertex] = min(lowest[vertex], lowest[target])
+    """The strongly connected components of what *roots* reach, each after all that it reaches."""
+    found = list(dict.fromkeys(roots))
+    graph = nx.DiGraph()
+    graph.add_nodes_from(found)
+    for vertex in found:
+        for target in targets(vertex):
+            found += [target] * (target not in graph)
+            graph.add_edge(vertex, target)
+    components, places = nx.condensation(graph), {vertex: place for place, vertex in enumerate(found)}
+    for component in reversed([*nx.topological_sort(components)]):
+        yield sorted(components.nodes[component]["members"], key=places.__getitem__)
