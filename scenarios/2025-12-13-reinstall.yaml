@@ -10,7 +10,7 @@ spec:
   horizon: 140m       # until 18:15, when the claims were deleted
   incident:
     happened: K3s was installed anew on srv1117946; postgres-0 and -1 and redis-0 and -1 stayed in ContainerCreating, no API pod was ready, and mainnet's database and all of testnet were lost.
-    differs: The node came back as a fourth server and without the label that testnet's pods select.
+    differs: The node came back as a fourth server and without the label that testnet's pods select; the record shows the API and the submitter unready later, for a wrong password, and the projector crashing.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 6 and 8 to 10, 13 Dec 2025"
   faults:
     # session 6 lasted from 16:00 to 16:50; chosen: the node is away for all of it
