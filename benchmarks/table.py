@@ -75,6 +75,7 @@ REALISTIC = {
     "`size`: nodes that can go": "size -f cluster.yaml",
     "`optimise`": "optimise -f cluster.yaml",
     "`advise`": "advise -f cluster.yaml",
+    "`availability`": "availability -f cluster.yaml -f model.yaml --all-cut-sets",
 }
 NOTEBOOK_NODES = 100
 NOTEBOOK = {
@@ -96,6 +97,7 @@ DIFF = "diff --base HEAD -o markdown"
 DIFF_NODES = 1_000
 MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # larger sizes would take minutes each
 MOST_NODES |= {"`size --new-nodes`": 1_000, "`size`: nodes that can go": 1_000, "`optimise`": 1_000, "`advise`": 100}
+MOST_NODES |= {"`availability`": 100}
 THREE_SHAPES = ("cpu=4,memory=16Gi,price=0.2", "cpu=8,memory=32Gi,price=0.38", "cpu=16,memory=64Gi,price=0.64")
 SIZE = f"size -f apps.json --shape {' --shape '.join(THREE_SHAPES)} --survive node --growth 30%"
 APPS_NODES = 26  # of the cluster whose workloads have some 200 pods
@@ -107,6 +109,7 @@ GOALS: dict[tuple[str, int], dict] = {
     ("`lose` a node of the snapshot", 10): {"most_s": 0.5},
     ("`headroom`", 1_000): {"most_s": 8},
     ("`survive`, all losses", 100): {"most_s": 30},
+    ("`availability`", 100): {"most_s": 60},
     ("`size --new-nodes`", 1_000): {"most_s": 10},
     ("`size`: nodes that can go", 1_000): {"most_s": 10},
 }
@@ -120,6 +123,7 @@ OTHERS = (
     Work("`run gx/node-loss --no-report`", "run gx/node-loss --no-report --out out --no-advise", most_s=0.5),
     Work("`run gx/node-loss`", "run gx/node-loss --out out --no-advise", most_s=1.0),
     Work("`run gx/two-node-loss --no-report`", "run gx/two-node-loss --no-report --out out --no-advise"),
+    Work("`availability` of `gx`", "availability -f gx --all-cut-sets", most_s=5),
     Work("kernel: M/M/1", "part kernel 1 1", least_times=2_000),
     Work("kernel: five M/M/1", "part kernel 5 1", least_times=1_500),
     Work("kernel: five M/M/3", "part kernel 5 3", least_times=400),

@@ -9,11 +9,14 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.downtime.rates import DEFAULTS, rates_of
+from gxsim.downtime.replay import named_scenario
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import case_of
 from gxsim.reliability.exact import solve_each
 from gxsim.report.availability_page import write_availability
+from gxsim.statements.measures.long_run import recovery_time
+from gxsim.statements.subject import Subject
 
 NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
 
@@ -142,3 +145,46 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
     assert "with approximate causes and gains: product" in " ".join(
         CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout.split()
     )
+
+
+def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkeypatch):
+    monkeypatch.setattr("gxsim.downtime.availability.exact_results", lambda _: {})
+    bounded, exact = next(gxsim.availability(file).availability.rows()), next(answer.availability.rows())
+    assert bounded["method"] == "bounds"
+    assert [bounded["least_minutes"], bounded["most_minutes"]] == pytest.approx([exact["down_minutes"]] * 2)
+
+
+def test_all_cut_sets_are_listed_on_request(file, answer, monkeypatch):
+    monkeypatch.setattr("gxsim.downtime.availability.MOST_CUT_SETS", 1)
+    assert gxsim.availability(file).cut_sets.columns["parts"] == ["node a"] * 2
+    assert gxsim.availability(file, all_cut_sets=True).cut_sets.columns == answer.cut_sets.columns
+
+
+def test_the_scenario_of_any_cut_set_is_printed(file, tmp_path):
+    printed = CliRunner().invoke(app, ["availability", "-f", str(file), "--scenario-of", "node a + etcd"])
+    (tmp_path / "cut.yaml").write_text(printed.stdout)
+    assert [fault.name for fault in gxsim.load([file, tmp_path / "cut.yaml"]).scenario.faults] == ["node a", "etcd"]
+
+
+def test_a_part_that_does_not_exist_has_no_scenario(file):
+    with pytest.raises(ScenarioError, match="no part is named 'node c'"):
+        named_scenario(gxsim.load(file), "node a + node c")
+
+
+def test_a_replica_that_waits_for_its_node_recovers_with_the_repair(answer):
+    row = next(answer.recovery_times.rows())
+    assert (row["workload"], row["back"], row["slowest_part"]) == ("shop/web", "after the repair", "node a")
+    assert (row["shortest_s"], row["longest_s"]) == pytest.approx((4 * 3600, 8 * 3600), abs=30)
+
+
+def test_an_audit_leaves_a_recovery_open_that_waits_for_the_repair(file):
+    measured = recovery_time(Subject([file]), "node", "shop/web")
+    assert measured.value == pytest.approx((4 * 3600, 8 * 3600), abs=30)
+    assert measured.depends_on == "how long the repair of a node takes in operation"
+
+
+def test_parts_that_gain_alike_are_named_together(tmp_path):
+    objects = [*documents([])]
+    objects[2]["kind"], objects[2]["spec"]["template"]["spec"]["nodeSelector"] = "DaemonSet", {}
+    (file := tmp_path / "cluster.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
+    assert "Fix first: any of node a and node b," in CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout

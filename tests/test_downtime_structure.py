@@ -16,19 +16,16 @@ import pytest
 import yaml
 
 from gxsim.dependencies.graph import Vertex
-from gxsim.dependencies.health import Health
-from gxsim.dependencies.states import FAILS
 from gxsim.downtime import structure as module
 from gxsim.downtime.gates import strong_components
-from gxsim.downtime.parts import BEGIN_S
 from gxsim.downtime.rates import rates_of
-from gxsim.downtime.structure import SUBJECT_KINDS, Structure, Subject, replay, scenario_of, structure_of
+from gxsim.downtime.replay import named_scenario
+from gxsim.downtime.structure import Structure, Subject, structure_of
 from gxsim.errors import ScenarioError
-from gxsim.plan.loss import horizon_s
 from gxsim.reliability.system import Effect
 from gxsim.study.case import load
-from gxsim.study.play import Loss, play
 from gxsim.study.simulate import simulate
+from tests.overlaps import by_formula, by_simulation
 from tests.small_runs import Object, app, node, write
 
 JUDGED = int(os.environ.get("GXSIM_JUDGED_CLUSTERS", "0"))
@@ -83,25 +80,7 @@ def random_cluster(folder: Path, seed: int) -> Structure:
 
 def down_s(structure: Structure, parts: tuple[int, ...]) -> dict[str, float]:
     """By the formula, how long each subject that fails is down when *parts* fail at once, for as long as played."""
-    system = structure.system
-    spans = np.zeros((len(system.effects), 2))
-    for row, effect in enumerate(system.effects):
-        if effect.part in parts:
-            repair_s = structure.failures[effect.part].duration_s
-            spans[row] = effect.from_s, min(effect.until_s, repair_s + effect.after_repair_s)
-    times_s = np.unique(np.append(spans, 0.0))
-    events = (spans[:, :1] <= times_s[:-1]) & (times_s[:-1] < spans[:, 1:])
-    lengths_s = system.formula.evaluate(list(system.subjects.values()), events) @ np.diff(times_s)
-    return {key: float(length_s) for key, length_s in zip(system.subjects, lengths_s, strict=True) if length_s}
-
-
-def simulated(structure: Structure, parts: tuple[int, ...]) -> set[str]:
-    """The subjects that fail in the full simulation of *parts*."""
-    lasts_s = max(structure.failures[part].duration_s for part in parts)
-    loss = Loss(faults=replay(structure, parts), horizon_s=horizon_s(BEGIN_S, lasts_s))
-    health = Health(next(play(structure.start, (), [loss])).timeline, structure.start.case.model)
-    vertices = {Subject(SUBJECT_KINDS[v.kind], v.key).key: v for v in health.graph.vertices if v.kind in SUBJECT_KINDS}
-    return {key for key, vertex in vertices.items() if FAILS in health.states.of(vertex).states}
+    return by_formula(structure, dict.fromkeys(parts, 0.0))
 
 
 def sets_to_try(structure: Structure) -> Iterator[tuple[int, ...]]:
@@ -127,7 +106,9 @@ def test_the_minimal_cut_sets_are_those_of_the_full_simulation(tmp_path: Path, s
         broken[parts] = subjects & down_s(structure, parts).keys()
         if by_fewer != subjects:  # else it is minimal for none
             titles = [structure.failures[part].title for part in parts]
-            assert broken[parts] - by_fewer == simulated(structure, parts) - by_fewer, titles
+            assert broken[parts] - by_fewer == by_simulation(structure, dict.fromkeys(parts, 0.0)).keys() - by_fewer, (
+                titles
+            )
     assert not structure.failing
     assert set().union(*broken.values()) == subjects
 
@@ -174,7 +155,8 @@ def test_a_failed_disk_takes_the_mean_restore_on_top(shop: tuple[Structure, Path
 def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[Structure, Path]):
     structure, _ = shop
     assert down_s(structure, parts_of(structure, "kube-scheduler")) == {}
-    assert 1800 <= down_s(structure, parts_of(structure, "node n0", "kube-scheduler"))["Service default/web"] < 1860
+    both_s = down_s(structure, parts_of(structure, "node n0", "kube-scheduler"))["Service default/web"]
+    assert both_s == pytest.approx(350 + 614, abs=30)  # the move, and the mean age of a failure of 5 to 30 minutes
 
 
 @pytest.mark.parametrize("by", ["start", "webhook"])
@@ -211,16 +193,17 @@ def test_what_fails_from_the_start_is_set_apart(shop: tuple[Structure, Path]):
 def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure, Path], tmp_path: Path):
     structure, folder = shop
     parts = parts_of(structure, "disk of n1", "zone a", "link of zone b", "kube-scheduler", "pod default/db-0")
-    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(scenario_of(structure, parts)))
+    named = " + ".join(structure.failures[part].title for part in parts)
+    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(named_scenario(structure.start.case, named)))
     case = load([folder / "cluster.yaml", folder / "model.yaml", tmp_path / "cut.yaml"])
-    assert case.scenario.faults == replay(structure, parts)
+    assert case.scenario.faults == tuple(structure.failures[part].fault for part in parts)
     assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
 
 
 def test_a_cycle_through_a_probe_is_named(tmp_path: Path):
     needs = [need("Deployment/web", "Service/cache", kind="ready"), need("Deployment/cache", "Service/web")]
     structure = built(tmp_path, [node("a"), *app("web"), *app("cache")], needs=needs)
-    assert any(note.startswith("The starts or probes of default/web wait") for note in structure.notes)
+    assert any(doubt.startswith("the starts or probes of default/web wait") for doubt in structure.doubts)
 
 
 def test_a_cluster_past_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):

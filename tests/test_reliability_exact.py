@@ -11,6 +11,7 @@ import pytest
 
 from gxsim.reliability import cut_sets
 from gxsim.reliability.binary_diagrams import new_manager
+from gxsim.reliability.bounds import bounds_of_any
 from gxsim.reliability.exact import TooLarge, solve, solve_each
 from gxsim.reliability.rare_events import approximate
 from gxsim.reliability.system import FALSE, TRUE, Effect, Formula, Part, System
@@ -188,6 +189,14 @@ def test_the_approximation_has_the_exact_cut_sets_and_overrates_none(seed):
     exact, found = solve(system)["any"].cut_sets.unavailability, approximate(system, "any").cut_sets.unavailability
     assert found.keys() == exact.keys()
     assert all(found[parts] <= exact[parts] * (1 + 1e-12) for parts in exact)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_bounds_hold_the_exact_unavailability(seed):
+    system = random_system(seed)
+    least, most = bounds_of_any([result.diagram for result in solve(system).values()])
+    exact = solve(replace(system, subjects={"any": system.formula.any_of(system.subjects.values())}))["any"]
+    assert least - 1e-12 <= exact.unavailability <= most + 1e-12
 
 
 def test_the_approximate_importance_is_close_where_failures_are_rare():

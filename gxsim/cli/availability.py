@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo, echo_text
 from gxsim.cli.view import View, with_view
 
 
@@ -17,6 +17,13 @@ def availability(
         typer.Option(metavar="FOLDER", help="Write a page, the tables, and scenarios of the likeliest cut sets."),
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed of the sampled figures.")] = None,
+    all_cut_sets: Annotated[
+        bool, typer.Option("--all-cut-sets", help="List all cut sets, not the likeliest 1000 of each subject.")
+    ] = False,
+    scenario_of: Annotated[
+        str | None,
+        typer.Option(metavar="PARTS", help="Only print the Scenario of this cut set: 'node a + link of zone b'."),
+    ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -34,9 +41,21 @@ def availability(
     from gxsim.downtime.availability import availability as ask
     from gxsim.report.commands.availability import availability_answer
 
+    if scenario_of is not None:
+        from gxsim.downtime.replay import named_scenario  # start-up time
+        from gxsim.errors import ScenarioError
+        from gxsim.report.availability_page import scenario_text
+        from gxsim.study.case import case_of
+
+        if out is not None:
+            raise ScenarioError("--scenario-of", "it prints one Scenario; leave out --out, and add > FILE")
+        case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+        echo_text(scenario_text(named_scenario(case, scenario_of), case, Path()))
+        return
     answer = ask(
         filename,
         seed=seed,
+        all_cut_sets=all_cut_sets,
         node_shapes=node_shape or (),
         scheduler=scheduler_config,
         variables=variables_of(set_var),

@@ -1,6 +1,7 @@
 """How many minutes a year each Service is down, and why: the function behind ``gxsim availability``."""
 
 import shlex
+import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -9,8 +10,10 @@ from typing import Any
 
 from gxsim.dependencies.build import graph_of
 from gxsim.downtime.rates import NODE, POD, ZONE, Rate, chosen_kinds, rates_of
-from gxsim.downtime.structure import PRODUCT, Structure, scenario_of, structure_of
-from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE
+from gxsim.downtime.recovery_times import recovery_rows
+from gxsim.downtime.replay import AND, scenario_of
+from gxsim.downtime.structure import PRODUCT, Structure, Subject, structure_of
+from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.targets import DOMAIN, Target, targets
@@ -18,22 +21,23 @@ from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
+from gxsim.reliability.cut_sets import rounded
 from gxsim.reliability.exact import Exact, solve_each
 from gxsim.reliability.histories import YEAR_S
 from gxsim.reliability.rare_events import Approximation, approximate
-from gxsim.reliability.sampled import Estimate, estimate
+from gxsim.reliability.sampled import estimate
 from gxsim.reliability.system import System
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import Input, case_of
 from gxsim.units import human_duration, listed
 
 Row = dict[str, Any]
-EXACT = "exact"
+EXACT, BOUNDS = "exact", "bounds"
 ORDER = 3  # most parts of a cut set
 MOST_CUT_SETS = 1000  # rows of one subject
 MOST_FIXES, MOST_SCENARIOS = 5, 10
-PRECISION = 0.02  # of sampled figures, as a share of their value
-EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # that are sampled at most; fewer where every subject is solved exactly
+PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # of sampled figures, as a share of their value
+EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # that are sampled at most; fewer where no figure rests on them
 YEAR_MINUTES = YEAR_S / 60
 
 
@@ -42,7 +46,8 @@ class Availability(Answer):
     """The long run of ``case`` at its ``failure_rates``; what is sampled comes from ``seed``.
 
     ``failing`` are the subjects that are down without any failure, and have no rows. ``scenarios`` are the documents
-    that play the likeliest cut sets of the product, by the names of their files.
+    that play the likeliest cut sets of the product, by the names of their files. ``product`` names what that
+    consists of, and ``doubts`` say why it may be down for longer.
     """
 
     availability: Table
@@ -50,6 +55,9 @@ class Availability(Answer):
     importance: Table
     fix_first: Table
     failure_rates: Table
+    recovery_times: Table
+    product: tuple[Subject, ...]
+    doubts: tuple[str, ...]
     failing: tuple[str, ...]
     scenarios: Mapping[str, Mapping[str, Any]]
     seed: int
@@ -62,6 +70,7 @@ def availability(
     paths: Input,
     *,
     seed: int | None = None,
+    all_cut_sets: bool = False,
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -70,12 +79,14 @@ def availability(
     """How much of the time the product and each Service, path, consensus group and channel of *paths* is down.
 
     Parts fail at the ``failureRates`` of the Model, else at default rates. *seed* is that of the sampled figures;
-    without one the scenario's. The other arguments are as for ``place``. Raises ScenarioError.
+    without one the scenario's. Of each subject the likeliest 1000 cut sets are listed, or *all_cut_sets*.
+    The other arguments are as for ``place``. Raises ScenarioError.
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
     structure = structure_of(case, rates)
-    solved = _Solved(structure, rates, seed, _options(paths, node_shapes, scheduler, variables or {}))
+    options = _options(paths, node_shapes, scheduler, variables or {})
+    solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     start = beginning(case, structure.start.state).with_needs(graph_of(structure.start.state, case.model))
     notes = (note for note in start.notes if note.reason != FOR_AVAILABILITY)
     return Availability(
@@ -84,8 +95,14 @@ def availability(
         importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance(key)),
         fix_first=FIX_FIRST.table(solved.fixes()),
         failure_rates=FAILURE_RATES.table(_rate_rows(structure.system, rates)),
+        recovery_times=RECOVERIES.table(recovery_rows(structure)),
+        product=tuple(subject for subject in structure.product if subject not in structure.failing),
+        doubts=structure.doubts,
         failing=tuple(subject.key for subject in structure.failing),
-        scenarios={name: scenario_of(structure, parts) for parts, name in solved.files.items()},
+        scenarios={
+            name: scenario_of(structure.start, (structure.failures[part] for part in parts))
+            for parts, name in solved.files.items()
+        },
         seed=seed,
         beginning=replace(start, notes=(*solved.notes(), *notes)),
         case=case,
@@ -95,6 +112,19 @@ def availability(
 def exact_results(system: System) -> dict[str, Exact]:
     """Those of the subjects of *system* that are not too large."""
     return {key: result for key, result in solve_each(system, ORDER).items() if isinstance(result, Exact)}
+
+
+def _causes_of(system: System) -> dict[str, Exact | Approximation]:
+    exact = exact_results(system)
+    solved = {gate: exact.get(key) for key, gate in system.subjects.items()}
+    causes = {key: exact.get(key) or approximate(system, key, ORDER, solved=solved) for key in system.subjects}
+    return {key: result for key, result in causes.items() if result}
+
+
+def _is_narrow(causes: Exact | Approximation) -> bool:
+    """Whether the middle of its bounds is as precise as a sample would be."""
+    least, most = causes.bounds
+    return most - least <= PRECISION * (most + least)
 
 
 def _options(
@@ -133,35 +163,41 @@ def parts_below(system: System, gates: Iterable[int]) -> set[int]:
 class _Solved:
     """The subjects of *structure*, solved and sampled, as rows; ``keys`` has the product first, then the worst."""
 
-    def __init__(self, structure: Structure, rates: Mapping[str, Rate], seed: int, options: Sequence[str]):
+    def __init__(
+        self, structure: Structure, rates: Mapping[str, Rate], *, seed: int, options: Sequence[str], most: int
+    ):
+        self.most_cut_sets = most
         self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
-        self.exact = exact_results(self.system)
-        self.causes: dict[str, Exact | Approximation] = dict(self.exact)
-        for key in (key for key in structure.subjects if key not in self.exact):
-            if approximation := approximate(self.system, key, ORDER):
-                self.causes[key] = approximation
-        self.if_inferred = exact_results(replace(self.system, subjects=structure.may_fail))
-        events = EVENTS_TO_CHECK if len(self.exact) == len(structure.subjects) else EVENTS
-        self.sampled = estimate(self.system, seed=seed, precision=PRECISION, events=events)
-        self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -self._best(key).unavailability, key))
+        self.causes = _causes_of(self.system)
+        self.exact = {key: causes for key, causes in self.causes.items() if isinstance(causes, Exact)}
+        inferred = _causes_of(replace(self.system, subjects=structure.may_fail))
+        self.if_inferred = {key: sum(causes.bounds) / 2 for key, causes in inferred.items() if _is_narrow(causes)}
+        self.narrow = {key for key, causes in self.causes.items() if _is_narrow(causes)}
+        only_checks = len(self.narrow) == len(structure.subjects)
+        precision, events = (PRECISION_TO_CHECK, EVENTS_TO_CHECK) if only_checks else (PRECISION, EVENTS)
+        self.sampled = estimate(self.system, seed=seed, precision=precision, events=events)
+        self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -rounded(self._best(key)), key))
         likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
         self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}
         self.targets = _targets_of(structure)
 
     def figures(self, key: str) -> Row:
         sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.if_inferred.get(key)
-        unavailability = self._best(key).unavailability
+        unavailability = self._best(key)
+        bounds = [share * YEAR_MINUTES for share in self.causes[key].bounds] if key in self.causes else None
         return {
             **self._subject(key),
             "available_percent": 100 * (1 - unavailability),
             "down_minutes": unavailability * YEAR_MINUTES,
-            "method": EXACT if exact else sampled.method,
+            "method": EXACT if exact else BOUNDS if key in self.narrow else sampled.method,
             "sampled_low_minutes": sampled.low * YEAR_MINUTES,
             "sampled_high_minutes": sampled.high * YEAR_MINUTES,
             **{f"year_p{round(100 * share)}_minutes": minutes for share, minutes in sampled.year_minutes.items()},
             "outages_per_year": exact.outages_per_s * YEAR_S if exact else sampled.outages_per_year,
             **{f"outage_p{round(100 * share)}_s": length_s for share, length_s in sampled.outage_s.items()},
-            "may_be_down_minutes": inferred.unavailability * YEAR_MINUTES if inferred else None,
+            "may_be_down_minutes": None if inferred is None else inferred * YEAR_MINUTES,
+            "least_minutes": bounds and bounds[0],
+            "most_minutes": bounds and bounds[1],
             "chosen_rates": self._chosen_of(key),
         }
 
@@ -169,10 +205,10 @@ class _Solved:
         causes = self.causes.get(key)
         if causes is None or not causes.unavailability:
             return
-        for cut_set in causes.cut_sets.worst(MOST_CUT_SETS):
+        for cut_set in causes.cut_sets.worst(self.most_cut_sets):
             yield {
                 **self._subject(key),
-                "parts": " + ".join(self.structure.failures[part].title for part in cut_set.parts),
+                "parts": AND.join(self.structure.failures[part].title for part in cut_set.parts),
                 "order": len(cut_set.parts),
                 "down_minutes": cut_set.unavailability * YEAR_MINUTES,
                 "share_percent": 100 * cut_set.unavailability / causes.unavailability,
@@ -215,12 +251,16 @@ class _Solved:
         for sentence in self.structure.notes:
             subject = sentence[0].lower() + sentence[1:].removesuffix(".")
             yield Note(category=ASSUMED, subject=subject, reason="for availability")
+        for doubt in self.structure.doubts:
+            yield Note(category=UNKNOWN, subject="further time down", reason=doubt)
         if keys := [key for key in self.causes if key not in self.exact]:
             subject = f"cut sets of {listed(keys)} are never down at once"
             yield Note(category=ASSUMED, subject=subject, reason="too large to solve exactly")
         sets = {key: causes.cut_sets for key, causes in self.causes.items()}
         lacking = {
-            f"only the likeliest {MOST_CUT_SETS} are listed": [key for key in sets if len(sets[key]) > MOST_CUT_SETS],
+            f"only the likeliest {MOST_CUT_SETS} are listed without --all-cut-sets": [
+                key for key in sets if len(sets[key]) > self.most_cut_sets
+            ],
             f"those of {ORDER} parts are too many to list": [key for key in sets if sets[key].order < ORDER],
         }
         for reason, keys in lacking.items():
@@ -230,8 +270,9 @@ class _Solved:
             subject = f"time down by inferred needs of {listed(keys)}"
             yield Note(category=UNKNOWN, subject=subject, reason="too large to solve exactly")
 
-    def _best(self, key: str) -> Exact | Estimate:
-        return self.exact.get(key) or self.sampled[key]
+    def _best(self, key: str) -> float:
+        least, most = self.causes[key].bounds if key in self.causes else (0.0, 1.0)
+        return (least + most) / 2 if key in self.narrow else min(max(self.sampled[key].unavailability, least), most)
 
     def _subject(self, key: str) -> Row:
         return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
@@ -239,7 +280,9 @@ class _Solved:
     def _by_gain(self, key: str) -> list[int]:
         """The parts whose failures cost the subject time, the most first."""
         importance = self.causes[key].importance if key in self.causes else {}
-        return sorted((part for part in importance if importance[part].gain > 0), key=lambda p: -importance[p].gain)
+        return sorted(
+            (part for part in importance if importance[part].gain > 0), key=lambda p: -rounded(importance[p].gain)
+        )
 
     def _chosen(self, parts: Iterable[int]) -> str:
         return ", ".join(chosen_kinds(self.rates, (self.system.parts[part].kind for part in parts)))

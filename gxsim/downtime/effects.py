@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Collection, Mapping
 
 from gxsim.dependencies.graph import Vertex
 from gxsim.downtime.parts import Failure
@@ -11,41 +11,51 @@ from gxsim.reliability.system import Effect, Formula
 
 
 class Events:
-    """The ``effects`` of parts, each once, and their events in ``formula`` by what they take down."""
+    """The ``effects`` of parts, each once, and their events in ``formula`` by what they take down.
+
+    ``on`` has those that single failures were seen to have on a place or vertex.
+    ``moving`` has for a place the parts after whose failure it answers elsewhere, ``waiting`` those for whose repair it
+    waits. By part, ``away`` lasts until its pods could answer again, and ``moved_s`` until the last has moved.
+    """
 
     def __init__(self) -> None:
         self.formula = Formula()
-        self.effects = dict[Effect, int]()
-        self._down = defaultdict[Place | Vertex, list[int]](list)
-        self._unmoved = defaultdict[Place, list[int]](list)
+        self.effects = list[Effect]()
+        self.moving, self.waiting = defaultdict[Place, list[int]](list), defaultdict[Place, list[int]](list)
+        self.away, self.moved_s = dict[int, Effect](), defaultdict[int, float](float)
+        self._gates, self._below = dict[Effect, int](), dict[int, dict[int, Effect]]()
+        self.on = defaultdict[Place | Vertex, list[Effect]](list)
 
     def add(self, part: int, failure: Failure, recovery: Recovery, restores_s: Mapping[int, float]) -> None:
         """Add the *recovery* from the *failure* of *part*; *restores_s* is what the data of pods take on top."""
+        self.away[part] = Effect(part, after_repair_s=recovery.start_s)
         for vertex, gaps in recovery.vertices.items():
-            self._down[vertex] += (self.event(_effect(part, failure, gap, recovery.start_s)) for gap in gaps)
+            self.on[vertex] += (_effect(part, failure, gap, recovery.start_s) for gap in gaps)
         for place, gaps in recovery.places.items():
-            for gap in gaps:
-                effect = _effect(part, failure, gap, recovery.start_s, restores_s.get(place.pod, 0.0))
-                self._down[place].append(self.event(effect))
-            if gaps[0].from_s == 0 and gaps[0].to_s < failure.duration_s and place.pod in recovery.moved:
-                self._unmoved[place].append(self.event(Effect(part, after_repair_s=recovery.start_s)))
+            restore_s = restores_s.get(place.pod, 0.0)
+            self.on[place] += (_effect(part, failure, gap, recovery.start_s, restore_s) for gap in gaps)
+            if gaps[0].from_s == 0 and gaps[0].to_s >= failure.duration_s:
+                self.waiting[place].append(part)
+            elif gaps[0].from_s == 0 and place.pod in recovery.moved:
+                self.moving[place].append(part)
+                self.moved_s[part] = max(self.moved_s[part], gaps[0].to_s)
 
     def event(self, effect: Effect) -> int:
         """The gate of *effect*."""
-        return self.formula.event(self.effects.setdefault(effect, len(self.effects)))
+        if effect not in self._gates:
+            self._gates[effect] = self.formula.event(len(self.effects))
+            self.effects.append(effect)
+        return self._gates[effect]
 
-    def of_vertex(self, vertex: Vertex) -> int:
-        """The gate of all that was seen to make *vertex* fail alone."""
-        return self.formula.any_of(self._down.get(vertex, ()))
+    def down(self, what: Place | Vertex, parts: Collection[int] | None = None) -> list[int]:
+        """The gates of all that was seen to take *what* down alone, or of that which comes from *parts*."""
+        return [self.event(effect) for effect in self.on.get(what, ()) if parts is None or effect.part in parts]
 
-    def of_places(self, places: Iterable[Place], cannot_move: Callable[[int], int]) -> list[int]:
-        """The gate of each of *places*; one that would be moved stays down while *cannot_move* of its pod holds."""
-        formula, gates = self.formula, []
-        for place in places:
-            unmoved = self._unmoved.get(place)
-            held = [formula.all_of([cannot_move(place.pod), formula.any_of(unmoved)])] if unmoved else []
-            gates.append(formula.any_of([*self._down.get(place, ()), *held]))
-        return gates
+    def below(self, gate: int) -> Mapping[int, Effect]:
+        """The effects that *gate* depends on, by their indices."""
+        if gate not in self._below:
+            self._below[gate] = {event: self.effects[event] for event in self.formula.events_of([gate])}
+        return self._below[gate]
 
 
 def _effect(part: int, failure: Failure, gap: Gap, start_s: float, restore_s: float = 0.0) -> Effect:

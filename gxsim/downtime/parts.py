@@ -36,7 +36,7 @@ class Failure:
 
 
 def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int]) -> list[Failure]:
-    """Those of the nodes, disks, areas, links and control plane at *start*, and of *pods*."""
+    """Those of the nodes, disks, areas, links and control plane at *start*, and of *pods*, if their kind has a rate."""
     state, model = start.state, start.case.model
     longest_s = 2 * HOUR_S + _longest_toleration_s(state)
 
@@ -47,8 +47,8 @@ def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int]) ->
         return Failure(part=part, title=title, fault=timed, duration_s=duration_s, pod=pod)
 
     parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(start), *_of_components())
-    failures = [failure(*described) for described in parts]
-    for pod in pods:
+    failures = [failure(*described) for described in parts if described[0] in rates]
+    for pod in pods if POD in rates else ():
         key = state.pod_key(pod)
         (fault,) = faults_of(state, [Target(kind="Pod", name=key, pods=(pod,))], BEGIN_S, None)
         failures.append(failure(POD, key, f"pod {key}", fault, pod))

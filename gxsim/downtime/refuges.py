@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.downtime.effects import Events
 from gxsim.downtime.parts import Failure
@@ -19,29 +20,42 @@ MOST_ALIKE = 3  # more nodes of one zone, or nodes of more zones, are taken to b
 
 
 class Refuges:
-    """Those of the pods at *start*, by the scheduler's filters and by where the played *recoveries* moved them."""
+    """Those of the pods at *start*, by the scheduler's filters and by where the played *recoveries* moved them.
+
+    ``lost`` has the nodes that go with each part that has any.
+    """
 
     def __init__(self, start: Start, events: Events, failures: Sequence[Failure], recoveries: Sequence[Recovery]):
         self.state, self.events = start.state, events
         self._places = SuccessorPlaces(start.state, start.case.profile)
         self._alone, self._together = defaultdict[int, list[Effect]](list), defaultdict[int, list[Effect]](list)
         self._seen = defaultdict[int, set[int]](set)
-        self._fitting, self._gates = dict[tuple[int, int], list[int]](), dict[frozenset[int], int]()
+        self._fitting, self._gates = dict[tuple[int, int], NDArray[np.bool_]](), dict[frozenset[int], int]()
+        self.lost = dict[int, tuple[int, ...]]()
         for part, (failure, recovery) in enumerate(zip(failures, recoveries, strict=True)):
             if failure.part.kind in (NODE, DISK, ZONE, LINK):
                 effects = self._alone if failure.part.kind in (NODE, DISK) else self._together
-                for node in nodes_of(self.state, failure.fault.selector):
-                    effects[node].append(Effect(part, after_repair_s=recovery.start_s))
+                self.lost[part] = tuple(sorted(nodes_of(self.state, failure.fault.selector)))
+                for node in self.lost[part]:
+                    effects[node].append(events.away[part])
             for pod, node in recovery.moved.items():
                 self._seen[pod].add(node)
 
+    def parts_of(self, node: int) -> list[int]:
+        """The parts with which *node* is lost."""
+        return [effect.part for effect in (*self._alone[node], *self._together[node])]
+
+    def fitting(self, pod: int) -> NDArray[np.bool_]:
+        """(nodes,) True where one more pod like *pod* would be taken today."""
+        key = self.state.pod_owner.item(pod), self.state.pod_template.item(pod)
+        if key not in self._fitting:
+            self._fitting[key] = self._places.fitting(pod) & (self.state.node_down == 0)
+        return self._fitting[key]
+
     def all_away(self, pod: int) -> int:
         """The gate that is true while no other node that would take a successor of *pod* is there."""
-        state = self.state
-        key = int(state.pod_owner[pod]), int(state.pod_template[pod])
-        if key not in self._fitting:
-            self._fitting[key] = np.flatnonzero(self._places.fitting(pod) & (state.node_down == 0)).tolist()
-        nodes = frozenset({*self._fitting[key], *self._seen[pod]} - {int(state.pod_node[pod]), PENDING})
+        fitting = np.flatnonzero(self.fitting(pod)).tolist()
+        nodes = frozenset({*fitting, *self._seen[pod]} - {int(self.state.pod_node[pod]), PENDING})
         if nodes not in self._gates:
             self._gates[nodes] = self._of(nodes)
         return self._gates[nodes]

@@ -4,10 +4,11 @@ Each part's failure is played once; the dependency graph says what follows from 
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex, service_vertex
 from gxsim.dependencies.single_points import SinglePoints
@@ -15,17 +16,16 @@ from gxsim.dependencies.states import FAILS
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.effects import Events
 from gxsim.downtime.gates import Gates, waiting_in_cycles
-from gxsim.downtime.parts import BEGIN_S, Failure, failures_of, local_claims
+from gxsim.downtime.parts import Failure, failures_of, local_claims
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
-from gxsim.downtime.refuges import Refuges
+from gxsim.downtime.replicas import Obstacles, Replicas
+from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.node_shape import EXAMPLE
-from gxsim.loader.own_kinds import API_VERSION
-from gxsim.model.fault import Fault
-from gxsim.model.fields import file_name
-from gxsim.plan.loss import horizon_s
+from gxsim.reliability.histories import YEAR_S
+from gxsim.reliability.part_states import making_up_for_aftermath
 from gxsim.reliability.system import FALSE, TRUE, Effect, System
 from gxsim.state import workload_of
 from gxsim.state.selection import pods_on_unknown_nodes
@@ -40,11 +40,9 @@ SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHA
 ASSUMED = (
     "Parts fail independently, apart from the nodes of a zone or failure domain. A region with zones fails only zone "
     "by zone. Of the two sides of a link that fails, the one that loses the control plane is down.",
-    "Pods return to today's nodes after each failure. A moved pod is not moved a second time, and each finds the room "
-    "that is free today, though others may take it.",
-    "A replica that would be moved stays down while its node is, and also the control plane, a webhook that admits "
-    "it, what it needs to start, or every other node that would take it. That counts whichever failed first, so that "
-    "such double failures come out up to twice too long.",
+    "Pods return to today's nodes after each failure. Room is tried after each two losses of nodes, not after three.",
+    "A replica that a second failure keeps from moving or from coming back is down for the mean over all ways in "
+    "which the two can overlap.",
     "Down means that nothing answers: overload, errors of single requests, rollouts and mistakes are not counted. A "
     "workload whose probe asks for a need is down with it at once, even while no control plane withdraws its pods.",
 )
@@ -68,7 +66,9 @@ class Structure:
 
     ``subjects`` has the keys of ``system.subjects``, the product first. ``may_fail`` has a second gate in the same
     formula for those that inferred needs may also take down. What is ``failing`` without any fault has no gate.
-    ``failures`` has the title and the fault of each part; ``notes`` say what is assumed.
+    ``failures`` has the title and the fault of each part; ``notes`` say what is assumed, ``doubts`` why this
+    cluster may be down for longer. ``recoveries`` has what each failure did alone, ``effects_on`` the same for any
+    time of repair. The product is down with any subject in ``product``.
     """
 
     system: System
@@ -76,13 +76,18 @@ class Structure:
     may_fail: dict[str, int]
     failing: tuple[Subject, ...]
     failures: tuple[Failure, ...]
+    recoveries: tuple[Recovery, ...]
+    effects_on: Mapping[Place | Vertex, Sequence[Effect]]
+    product: tuple[Subject, ...]
     notes: tuple[str, ...]
+    doubts: tuple[str, ...]
     start: Start
 
 
 def structure_of(case: Case, rates: Mapping[str, Rate]) -> Structure:
     """The structure of *case*, whose parts fail at *rates*, by kind; faults of its own scenario do not happen.
 
+    Kinds without a rate never fail.
     Raises ScenarioError for more than ``MOST_NODES`` nodes or ``MOST_PODS`` pods, and where nothing could be down.
     """
     if not case.cluster.nodes:
@@ -94,47 +99,18 @@ def structure_of(case: Case, rates: Mapping[str, Rate]) -> Structure:
     certain, uncertain = played.gates(counts_uncertain=False), played.gates(counts_uncertain=True)
     gates = {subject.key: gate for subject, gate in certain.items() if gate != TRUE}
     return Structure(
-        system=System([f.part for f in played.failures], list(played.events.effects), played.events.formula, gates),
+        system=played.system(gates),
         subjects={subject.key: subject for subject in certain if subject.key in gates},
         may_fail={s.key: gate for s, gate in uncertain.items() if TRUE != certain[s] != gate},
         failing=tuple(subject for subject in certain if subject.key not in gates),
         failures=tuple(played.failures),
         notes=(*ASSUMED, *played.notes()),
+        doubts=tuple(played.doubts()),
+        recoveries=tuple(played.seen),
+        effects_on=played.events.on,
+        product=tuple(played.subjects[vertex] for vertex in played.of_product()),
         start=start,
     )
-
-
-def replay(structure: Structure, parts: Iterable[int]) -> tuple[Fault, ...]:
-    """The faults by which *parts*, positions in ``system.parts``, fail at the same moment."""
-    return tuple(structure.failures[part].fault for part in sorted(parts))
-
-
-def scenario_of(structure: Structure, parts: Iterable[int]) -> dict[str, Any]:
-    """A Scenario with the faults of ``replay``, which ``gxsim run`` reads beside the files of the cluster."""
-    faults, scenario = replay(structure, parts), structure.start.case.scenario
-    spec = {
-        "question": f"What does the failure of {listed([fault.name for fault in faults])} do?",
-        "seed": structure.start.seed,
-        "ties": scenario.ties,
-        "horizon": f"{horizon_s(BEGIN_S, max((fault.duration_s or 0.0 for fault in faults), default=0.0)):.0f}s",
-        "faults": [_written_fault(fault) for fault in faults],
-    }
-    return {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": {"name": "cut-set"}, "spec": spec}
-
-
-def _written_fault(fault: Fault) -> dict[str, Any]:
-    selector = {
-        file_name(field.name): {k: list(v) for k, v in value.items()} if isinstance(value, Mapping) else list(value)
-        for field in fields(fault.selector)
-        if (value := getattr(fault.selector, field.name))
-    }
-    written = {"name": fault.name, "kind": fault.kind, "action": fault.action, "selector": selector}
-    written |= {
-        "parameters": dict(fault.parameters),
-        "at": f"{fault.at_s:.0f}s",
-        "duration": f"{fault.duration_s:.0f}s",
-    }
-    return {name: value for name, value in written.items() if value}
 
 
 def _check_size(count: int, most: int, noun: str) -> None:
@@ -165,12 +141,12 @@ class _Played:
         self.recoveries = Recoveries(start, (Place(pod, flag) for pod in pods for flag in (True, False)), vertices)
         self.quiet_health = self.recoveries.health((), 0.0)
         self.quiet = self.recoveries.read(self.quiet_health, 0.0)
-        self.events, self.never_back = Events(), dict[str, None]()
+        self.events, self.never_back = Events(), list[Failure]()
         self.restores_s = self._restores_s(pods)
-        recoveries = list(self._play())
-        for part, (failure, recovery) in enumerate(zip(self.failures, recoveries, strict=True)):
+        self.seen = [self._beyond_quiet(recovery) for recovery in self._play()]
+        for part, (failure, recovery) in enumerate(zip(self.failures, self.seen, strict=True)):
             self._add(part, failure, recovery)
-        self.refuges = Refuges(start, self.events, self.failures, recoveries)
+        self.replicas = Replicas(start, self.events, self.failures, self.seen)
 
     def _has_availability(self, vertex: Vertex) -> bool:
         """Not a Service that is only a name for something outside, or whose pods run to an end."""
@@ -213,13 +189,17 @@ class _Played:
             else:
                 yield Recovery()
 
-    def _add(self, part: int, failure: Failure, recovery: Recovery) -> None:
+    def _beyond_quiet(self, recovery: Recovery) -> Recovery:
+        """*recovery* without what is down without any failure, too."""
         places = {place: gaps for place, gaps in recovery.places.items() if place not in self.quiet.places}
         vertices = {vertex: gaps for vertex, gaps in recovery.vertices.items() if vertex not in self.quiet.vertices}
+        return replace(recovery, places=places, vertices=vertices)
+
+    def _add(self, part: int, failure: Failure, recovery: Recovery) -> None:
         restores_s = self.restores_s.get(failure.part.name, {}) if failure.part.kind == kinds.DISK else {}
-        self.events.add(part, failure, replace(recovery, places=places, vertices=vertices), restores_s)
-        if any(gaps[-1].to_s == math.inf for gaps in (*places.values(), *vertices.values())):
-            self.never_back[failure.title] = None
+        self.events.add(part, failure, recovery, restores_s)
+        if any(gaps[-1].to_s == math.inf for gaps in (*recovery.places.values(), *recovery.vertices.values())):
+            self.never_back.append(failure)
 
     def _restores_s(self, pods: Sequence[int]) -> dict[str, dict[int, float]]:
         """By node, the mean time to restore each of *pods* with data on its disk; 0 where no copy survives."""
@@ -240,62 +220,85 @@ class _Played:
 
     # ---- several failures ---------------------------------------------------------------------------------------
 
+    def system(self, gates: dict[str, int]) -> System:
+        """The parts with all effects so far, and *gates* as subjects."""
+        effects: list[list[Effect]] = [[] for _ in self.failures]
+        for effect in self.events.effects:
+            effects[effect.part].append(effect)
+        parts = list(map(making_up_for_aftermath, self.replicas.parts, effects))
+        return System(parts, self.events.effects, self.events.formula, gates, self._order())
+
+    def _order(self) -> list[int]:
+        """The parts: the control plane, then each area before its nodes, and each node before its pods."""
+        refuges, pods_on = self.replicas.refuges, defaultdict[int, list[int]](list)
+        for part, failure in enumerate(self.failures):
+            if failure.pod is not None:
+                pods_on[int(self.state.pod_node[failure.pod])].append(part)
+        of_nodes = (
+            [*sorted(refuges.parts_of(node), key=lambda part: -len(refuges.lost[part])), *pods_on[node]]
+            for node in range(len(self.state.nodes))
+        )
+        placed = dict.fromkeys(part for parts in sorted(of_nodes) for part in parts)
+        return [*(part for part in range(len(self.failures)) if part not in placed), *placed]
+
     def gates(self, *, counts_uncertain: bool) -> dict[Subject, int]:
         """The gate of the product and of each other subject; ``TRUE`` for what fails without any fault."""
-        nothing_moves = self._nothing_moves()
-        first = self._gates(lambda _: nothing_moves, counts_uncertain=counts_uncertain)
+        of_all = self._of_control_plane()
+        first = self._gates(lambda _: of_all, counts_uncertain=counts_uncertain)
 
-        def held(pod: int) -> int:
-            return self.events.formula.any_of([nothing_moves, first.of_start(self._start_needs(pod))])
+        @cache
+        def obstacles(pod: int) -> Obstacles:
+            needs = (need for need in self.graph.needs(self.points.workloads[pod]) if need.holds_start)
+            to_start = self.events.formula.any_of([of_all.to_start, first.of_start(needs)])
+            return Obstacles(of_all.to_move, first.of_start(self._webhooks(pod)), to_start)
 
-        gates = self._gates(held, counts_uncertain=counts_uncertain).solve(list(self.subjects))
-        of_product = [gates[vertex] for vertex in self._of_product() if vertex not in self.quiet.vertices]
+        gates = self._gates(obstacles, counts_uncertain=counts_uncertain).solve(list(self.subjects))
+        of_product = [gates[vertex] for vertex in self.of_product() if vertex not in self.quiet.vertices]
         working = [gate for gate in of_product if gate != TRUE]
         product = self.events.formula.any_of(working) if working else TRUE
         return {Subject(PRODUCT, PRODUCT): product} | {self.subjects[vertex]: gate for vertex, gate in gates.items()}
 
-    def _of_product(self) -> list[Vertex]:
+    def of_product(self) -> list[Vertex]:
         """The request paths that users take, else the Services outside kube-system, else all subjects."""
         taken = {path.name for path in self.model.paths if path.share > 0}
         paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
         services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
         return paths or services or list(self.subjects)
 
-    def _nothing_moves(self) -> int:
-        """The gate that is true while a part of the control plane is down, or the nodes that it needs are."""
-        parts = (part for part, failure in enumerate(self.failures) if failure.part.kind == kinds.CONTROL_PLANE)
-        by_nodes = self._gates(lambda _: FALSE).solve([CONTROL_PLANE])[CONTROL_PLANE]
-        return self.events.formula.any_of([by_nodes, *(self.events.event(Effect(part)) for part in parts)])
+    def _of_control_plane(self) -> Obstacles:
+        """Nothing moves while a part of it is down, or the nodes that it needs are.
 
-    def _start_needs(self, pod: int) -> Iterator[Dependency]:
-        """What a successor of *pod* waits for before it starts, and the Services of the webhooks that admit it."""
+        A pod whose node is back waits for those, too. That counts where one server is enough to stop it.
+        """
+        parts = (part for part, failure in enumerate(self.failures) if failure.part.kind == kinds.CONTROL_PLANE)
+        by_nodes = self._gates(lambda _: Obstacles()).solve([CONTROL_PLANE])[CONTROL_PLANE]
+        to_move = self.events.formula.any_of([by_nodes, *(self.events.event(Effect(part)) for part in parts)])
+        return Obstacles(to_move, to_start=by_nodes if len(self.start.servers) < 3 else FALSE)
+
+    def _webhooks(self, pod: int) -> Iterator[Dependency]:
+        """The Services of the webhooks that admit a successor of *pod*."""
         workload, cluster = self.points.workloads[pod], self.state.cluster
         template = self.state.templates[self.state.pod_template[pod]]
-        yield from (need for need in self.graph.needs(workload) if need.holds_start)
         for webhook in cluster.webhooks:
             if webhook.matches(template.namespace, template.labels, cluster.namespaces):
                 yield Dependency(source=workload, target=service_vertex(webhook.service))
 
-    def _gates(self, held: Callable[[int], int], *, counts_uncertain: bool = False) -> Gates:
-        """*held* gives the gate that is true while no successor of a pod starts, though a node would take it."""
+    def _gates(self, obstacles: Callable[[int], Obstacles], *, counts_uncertain: bool = False) -> Gates:
+        """Those of the vertices, given the *obstacles* of each pod."""
         formula, refused = self.events.formula, self.quiet_health.states.cuts
-
-        @cache
-        def cannot_move(pod: int) -> int:
-            return formula.any_of([held(pod), self.refuges.all_away(pod)])
 
         def of_replicas(owner: Vertex | Dependency) -> int:
             if owner not in self.places:
                 return FALSE
             steady = [place for place in self.places[owner] if place not in self.quiet.places]
             spare = self.points.members[owner].spare - (len(self.places[owner]) - len(steady))
-            return formula.at_least(spare + 1, self.events.of_places(steady, cannot_move))
+            return self.replicas.too_few(steady, spare, obstacles)
 
         @cache
         def own(vertex: Vertex) -> int:
             if vertex in self.quiet.vertices:
                 return TRUE
-            return formula.any_of([of_replicas(vertex), self.events.of_vertex(vertex)])
+            return formula.any_of([of_replicas(vertex), *self.events.down(vertex)])
 
         def cut(need: Dependency) -> int:
             return TRUE if need in refused and refused[need].states[-1] == FAILS else of_replicas(need)
@@ -306,24 +309,37 @@ class _Played:
 
     def notes(self) -> Iterator[str]:
         """What is assumed of this cluster."""
-        product = self._of_product()
+        product = self.of_product()
         names = listed([vertex.key for vertex in product], 3)
         yield f"The product is down while any of these is, apart from what fails without a fault: {names}."
-        if self.never_back:
+        if disks := [failure.title for failure in self.never_back if failure.part.kind == kinds.DISK]:
             yield (
-                f"Not everything comes back by itself after the failure of {listed(list(self.never_back))}; it counts "
+                f"Not everything comes back by itself after the failure of {listed(disks)}; it counts "
                 "as down until the repair, and a restore where a backup says how long that takes."
-            )
-        if waiting := [workload.key for workload in waiting_in_cycles(self.graph)]:
-            yield (
-                f"The starts or probes of {listed(waiting)} wait for what needs them in turn; after several failures "
-                "at once they may stay down for longer than is counted."
             )
         pods = (pod for of_pod in self.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
         if unrestored := sorted({workload_of(self.state, pod) for pod in pods}):
             yield f"A failed disk erases the data of {listed(unrestored)}; their restore is unknown, and left out."
         if hidden := int(pods_on_unknown_nodes(self.state).sum()):
             yield f"The nodes of {counted(hidden, 'pod')} are unknown; the scheduler has chosen them."
+
+    def doubts(self) -> Iterator[str]:
+        """Why this cluster may be down for longer than is counted."""
+        if titles := [failure.title for failure in self.never_back if failure.part.kind != kinds.DISK]:
+            yield (
+                f"not everything comes back by itself after the failure of {listed(titles, 2)}, and only the time "
+                "until the repair is counted"
+            )
+        if waiting := [workload.key for workload in waiting_in_cycles(self.graph)]:
+            yield (
+                f"the starts or probes of {listed(waiting)} wait for what needs them in turn, so that an outage may "
+                "last until an operator ends it"
+            )
+        if untried := self.replicas.crowding.untried:
+            yield (
+                "room may be short after pairs of failures that were too many to try, which last "
+                f"{minutes_text(min(untried, 1.0) * YEAR_S / 60)} a year"
+            )
 
 
 def _likeness(failure: Failure) -> str:

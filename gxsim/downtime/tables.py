@@ -16,7 +16,7 @@ AVAILABILITY = TableSchema(
         *_SUBJECT,
         Column("available_percent", float, "Share of the time in which it works", "Available"),
         Column("down_minutes", float, "Minutes a year in which it is down, on average", "Down a year"),
-        Column("method", str, "exact, which has no sampling error, or the name of the estimator", "Method"),
+        Column("method", str, "exact; bounds, the middle of certain ones; or the name of the estimator", "Method"),
         Column("sampled_low_minutes", float, "Where the 95 % interval of the sampled minutes a year begins"),
         Column("sampled_high_minutes", float, "Where it ends"),
         Column("year_p50_minutes", float, "Half of the years have no more minutes; sampled", "Median year"),
@@ -28,12 +28,15 @@ AVAILABILITY = TableSchema(
         Column("outage_p99_s", float, "99 in 100 are shorter", "p99"),
         Column("may_be_down_minutes", float, "Minutes a year if inferred needs hold too; empty: none, or unknown"),
         _CHOSEN,
+        Column("least_minutes", float, "Lower bound of the minutes a year, without sampling; empty: unknown"),
+        Column("most_minutes", float, "Upper bound; both are equal where the figure is exact"),
     ),
     given_by=_BY,
 )
 CUT_SETS = TableSchema(
     "cut_sets",
-    "The smallest sets of up to three parts whose failure takes a subject down; the likeliest 1000 of each subject",
+    "The smallest sets of up to three parts whose failure takes a subject down; the likeliest 1000 of each subject, "
+    "or all with `--all-cut-sets`",
     (
         *_SUBJECT,
         Column("parts", str, "Kind and name of each part", "Parts"),
@@ -41,7 +44,7 @@ CUT_SETS = TableSchema(
         Column("down_minutes", float, "Minutes a year in which this set takes the subject down", "Down a year"),
         Column("share_percent", float, "The same of all its minutes; sets can overlap in time", "Share"),
         _CHOSEN,
-        Column("scenario", str, "The scenario that `--out` writes for it; empty: none"),
+        Column("scenario", str, "The scenario that `--out` writes for it; empty: `--scenario-of` prints one"),
         Column("command", str, "The command that plays it; empty: only a scenario can", "Command"),
     ),
     given_by=_BY,
@@ -69,6 +72,19 @@ FIX_FIRST = TableSchema(
         Column("stops", str, "The subjects that its failure alone takes down", "Alone it stops"),
         _CHOSEN,
         Column("command", str, "The command that plays its failure and tries changes against it", "Command"),
+    ),
+    given_by=_BY,
+)
+RECOVERIES = TableSchema(
+    "recovery_times",
+    "How long a replica of each workload is down after one failure, over all parts of a kind and all times of repair",
+    (
+        Column("kind", str, "Of the part that fails", "Failure of"),
+        Column("workload", str, "Namespace and name; only those that a subject needs", "Workload"),
+        Column("back", str, "before the repair, after the repair, or not by itself", "Back"),
+        Column("shortest_s", float, "Least time that is counted until the replica answers again", "Shortest"),
+        Column("longest_s", float, "The most", "Longest"),
+        Column("slowest_part", str, "A part whose failure takes so long", "Slowest after"),
     ),
     given_by=_BY,
 )

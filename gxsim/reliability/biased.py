@@ -128,7 +128,8 @@ def phases_of(subject: Subject, index: int) -> Phases:
 
 def _repair_cells(subject: Subject, index: int) -> tuple[Floats, Floats]:
     """The mean time of repair in each cell, and the cell's probability."""
-    part, effects = subject.parts[index], subject.all_effects[index]
+    noticed = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
+    part, effects = subject.parts[index], [*noticed, *subject.last_effects[index]]
     (low_s, high_s), mean_s = part.repair_s, part.mean_repair_s
     if mean_s == 0 or (low_s == high_s and not part.is_exponential):
         return np.array([mean_s]), np.ones(1)

@@ -1,7 +1,7 @@
 """The gates of a formula as binary decision diagrams, made by the library dd and handed over as arrays."""
 
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -12,56 +12,51 @@ from numpy.typing import NDArray
 from gxsim.reliability.system import FALSE, TRUE, Formula, Gate
 
 Function = Any  # of dd.cudd or of dd.autoref
+Manager = Any
 _PAIRS_PER_NODE = 5_000  # a step may cost the product of two sizes, and cannot be stopped once it has begun
 
 
 @dataclass(frozen=True)
-class BinaryDiagrams:
+class BinaryDiagram:
     """Nodes that ask for the bit *level* and lead to *low* or *high*; the first two are FALSE and TRUE.
 
     No edge is complemented, so a small probability is never computed as one minus a large one. The numbers of the
-    nodes follow from the functions alone. *roots* has the node of each gate that is not too large.
+    nodes follow from the function alone.
     """
 
     level: NDArray[np.int64]
     low: NDArray[np.int64]
     high: NDArray[np.int64]
-    roots: dict[int, int]
+    root: int
 
 
 @dataclass(frozen=True)
 class Coded:
-    """An event that holds where the bits *levels*, the lowest first, spell one of *codes*."""
+    """An event that holds where the bits *levels*, the highest first, spell one of *codes*."""
 
     levels: range
     codes: frozenset[int]
 
 
-def binary_diagrams(
-    formula: Formula, roots: Sequence[int], *, events: Mapping[int, Coded], most_nodes: int
-) -> BinaryDiagrams:
-    """The diagrams of the gates *roots*, without those on the way to which one has more than *most_nodes* nodes."""
+def binary_diagram(
+    manager: Manager, formula: Formula, root: int, *, events: Mapping[int, Coded], most_nodes: int
+) -> BinaryDiagram | None:
+    """The diagram of the gate *root*; None if one on the way to it has more than *most_nodes* nodes."""
     bits = max((event.levels.stop for event in events.values()), default=0)
-    manager = new_manager()
     manager.configure(reordering=False)
-    manager.declare(*(f"x{level}" for level in range(bits)))
+    manager.declare(*(f"x{level}" for level in range(len(manager.vars), bits)))
     functions = {FALSE: manager.false, TRUE: manager.true}
-    too_large: set[int] = set()
     with _deeper_recursion(bits):
-        for needed in (formula.below([root]) for root in roots):
-            if not too_large.isdisjoint(needed):
-                continue
-            for index in [one for one in needed if one not in functions]:
-                gate = formula.gates[index]
-                if gate.kind == "event":
-                    function = _event(manager, events[gate.number].levels, events[gate.number].codes)
-                else:
-                    function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
-                if function is None:
-                    too_large.add(index)
-                    break
-                functions[index] = function
-    return _as_arrays(manager, {root: functions[root] for root in roots if root in functions}, bits)
+        for index in (index for index in formula.below([root]) if index > TRUE):
+            gate = formula.gates[index]
+            if gate.kind == "event":
+                function = _event(manager, events[gate.number].levels, events[gate.number].codes)
+            else:
+                function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
+            if function is None:
+                return None
+            functions[index] = function
+    return _as_arrays(manager, functions[root], bits)
 
 
 def new_manager() -> Any:
@@ -86,15 +81,15 @@ def _deeper_recursion(bits: int) -> Iterator[None]:
         sys.setrecursionlimit(before)
 
 
-def _event(manager: Any, levels: range, codes: frozenset[int]) -> Function:
+def _event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
     functions = [manager.true if code in codes else manager.false for code in range(1 << len(levels))]
     for level in reversed(levels):
-        bit, half = manager.var(f"x{level}"), len(functions) // 2
-        functions = [manager.ite(bit, high, low) for low, high in zip(functions[:half], functions[half:], strict=True)]
+        bit = manager.var(f"x{level}")
+        functions = [manager.ite(bit, high, low) for low, high in zip(functions[::2], functions[1::2], strict=True)]
     return functions[0]
 
 
-def _gate(manager: Any, gate: Gate, inputs: list[Function], *, most_nodes: int) -> Function | None:
+def _gate(manager: Manager, gate: Gate, inputs: list[Function], *, most_nodes: int) -> Function | None:
     if gate.kind == "not":
         return ~inputs[0]
     if gate.kind == "xor":
@@ -116,7 +111,7 @@ def _gate(manager: Any, gate: Gate, inputs: list[Function], *, most_nodes: int) 
     return reached[gate.number]
 
 
-def _as_arrays(manager: Any, roots: Mapping[int, Function], bits: int) -> BinaryDiagrams:
+def _as_arrays(manager: Manager, root: Function, bits: int) -> BinaryDiagram:
     functions = [manager.false, manager.true]
     numbers = {int(function): number for number, function in enumerate(functions)}
 
@@ -126,11 +121,11 @@ def _as_arrays(manager: Any, roots: Mapping[int, Function], bits: int) -> Binary
             functions.append(function)
         return number
 
-    nodes = {gate: number_of(function) for gate, function in roots.items()}
+    first = number_of(root)
     rows = [(bits, FALSE, FALSE), (bits, TRUE, TRUE)]
     while len(rows) < len(functions):
         function = functions[len(rows)]
         low, high = (~function.low, ~function.high) if function.negated else (function.low, function.high)
         rows.append((function.level, number_of(low), number_of(high)))
     level, low, high = np.array(rows, dtype=np.int64).T.copy()
-    return BinaryDiagrams(level, low, high, nodes)
+    return BinaryDiagram(level, low, high, first)

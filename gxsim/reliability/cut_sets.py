@@ -47,8 +47,15 @@ class CutSets:
 
     def worst(self, count: int) -> list[CutSet]:
         """The *count* sets with the highest unavailability; of equal ones the smaller first."""
-        items = heapq.nsmallest(count, self.unavailability.items(), lambda item: (-item[1], len(item[0]), item[0]))
+        items = heapq.nsmallest(
+            count, self.unavailability.items(), lambda item: (-rounded(item[1]), len(item[0]), item[0])
+        )
         return [CutSet(*item) for item in items]
+
+
+def rounded(share: float) -> float:
+    """*share* without the last digits, in which equal ones differ by the order of their sums."""
+    return float(f"{share:.9e}")
 
 
 def minimal_cut_sets(diagram: Diagram, order: int) -> CutSets:

@@ -1,21 +1,20 @@
 """The decision diagram of one gate, whose nodes each ask for the state of one part."""
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from functools import cache, cached_property
-from heapq import heappop, heappush
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.reliability.binary_diagrams import Coded, binary_diagrams
-from gxsim.reliability.part_order import depth_first, interleaved
+from gxsim.reliability.binary_diagrams import BinaryDiagram, Coded, Manager, binary_diagram, new_manager
+from gxsim.reliability.part_order import as_given, depth_first, interleaved
 from gxsim.reliability.part_states import PartStates, Shares, states_of
-from gxsim.reliability.system import TRUE, Effect, Part, System
+from gxsim.reliability.system import TRUE, Effect, System
 
 # Each order of the parts with its share of the limit. The first is low, because a bad order is dear.
-_TRIES = ((interleaved, 0.05), (depth_first, 0.5), (interleaved, 1.0))
+_TRIES = ((as_given, 0.1), (depth_first, 0.5), (as_given, 1.0))
 
 
 @dataclass(frozen=True)
@@ -64,6 +63,14 @@ class Diagram:
         counts = [2, *(len(layer.children) for layer in self.layers)]
         return np.repeat([len(self.layers), *range(len(self.layers))], counts)
 
+    def chances(self, probabilities: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
+        """The probability of TRUE below each node, with *probabilities* for the columns of each layer."""
+        down = np.zeros(self.size)
+        down[TRUE] = 1.0
+        for layer, of_columns in zip(reversed(self.layers), reversed(probabilities), strict=True):
+            down[layer.nodes] = (down[layer.children] * of_columns).sum(axis=1)
+        return down
+
     def following(self, columns: Sequence[int]) -> NDArray[np.int64]:
         """The child of each node, with one of *columns* for each layer; FALSE and TRUE stay."""
         children = (layer.children[:, column] for layer, column in zip(self.layers, columns, strict=True))
@@ -72,100 +79,84 @@ class Diagram:
 
 def diagrams_of(system: System, roots: Sequence[int], most_nodes: int) -> dict[int, Diagram]:
     """The diagram of each of the gates *roots* that is not too large in some order of the parts."""
+    system = replace(system, order=system.order or interleaved(system, roots))
+    coding, manager = _Coding(system), new_manager()
     found: dict[int, Diagram] = {}
-    states = cache(states_of)
-    for order, share in _TRIES:
-        limit = round(most_nodes * share)
-        if missing := [gate for gate in dict.fromkeys(roots) if gate not in found]:
-            shared = _Shared(system, missing, parts=order(system, missing), states=states, most_nodes=limit)
-            found |= {gate: diagram for gate in missing if (diagram := shared.of(gate))}
+    too_large = set[int]()
+    for gate in sorted(set(roots)):
+        for order, share in _TRIES if too_large.isdisjoint(system.formula.below([gate])) else ():
+            attempt = _Attempt(coding, gate, order(system, [gate]))
+            if diagram := attempt.diagram(manager, round(most_nodes * share)):
+                found[gate] = diagram
+                break
+        else:
+            too_large.add(gate)
     return found
 
 
-class _Shared:
-    """The diagrams of the gates *roots* of a system, which share their nodes. A few bits spell the state of a part."""
+class _Coding:
+    """The states of the parts of *system*, and the bit that each event has in those of its part."""
 
-    def __init__(
-        self,
-        system: System,
-        roots: Sequence[int],
-        *,
-        parts: list[int],
-        states: Callable[[Part, tuple[Effect, ...]], PartStates],
-        most_nodes: int,
-    ) -> None:
-        self._system = system
-        self._parts = parts
-        self._states_of = states
-        self._bit_of: dict[int, int] = {}
-        self._states: list[PartStates] = []
-        self._levels: list[range] = []
-        self._binary = binary_diagrams(system.formula, roots, events=self._code_events(), most_nodes=most_nodes)
-        self._position = np.searchsorted([levels.stop for levels in self._levels], self._binary.level, side="right")
+    def __init__(self, system: System) -> None:
+        self.system, self.bits = system, list[int]()
+        effects = defaultdict[int, list[Effect]](list)
+        for effect in system.effects:
+            self.bits.append(1 << len(effects[effect.part]))
+            effects[effect.part].append(effect)
+        self.states = cache(lambda part: states_of(system.parts[part], effects[part]))
 
-    def of(self, gate: int) -> Diagram | None:
-        """The diagram of one of the roots; None if it is too large."""
-        if gate not in self._binary.roots:
-            return None
-        root = self._binary.roots[gate]
-        gates = [self._system.formula.gates[one] for one in self._system.formula.below([gate])]
-        masks: dict[int, int] = defaultdict(int)
-        for event in (one.number for one in gates if one.kind == "event"):
-            masks[self._system.effects[event].part] |= self._bit_of[event]
-        layers = self._layers(root, masks)
-        is_monotone = not any(one.kind in ("not", "xor") for one in gates)
-        return Diagram(min(root, 2), layers[-1].nodes.stop if layers else 2, layers, is_monotone)
 
-    def _code_events(self) -> dict[int, Coded]:
-        """Give each part its states and its bits, and return the codes of each event."""
+class _Attempt:
+    """One *gate* in one order of its *parts*. A few bits spell those states of a part that the gate tells apart."""
+
+    def __init__(self, coding: _Coding, gate: int, parts: list[int]) -> None:
+        self._coding, self._gate, self._parts = coding, gate, parts
         events_of = defaultdict(list)
-        for event, effect in enumerate(self._system.effects):
-            events_of[effect.part].append(event)
-        coded = {}
-        for part in self._parts:
-            effects = tuple(self._system.effects[event] for event in events_of[part])
-            of_part = self._states_of(self._system.parts[part], effects)
+        for event in coding.system.formula.events_of([gate]):
+            events_of[coding.system.effects[event].part].append(event)
+        self._masks = [sum(coding.bits[event] for event in events_of[part]) for part in parts]
+        self._columns, self._levels, self._events = list[dict[int, int]](), list[range](), dict[int, Coded]()
+        for part, mask in zip(parts, self._masks, strict=True):
+            states = sorted({state & mask for state in coding.states(part).states}, key=lambda s: (s.bit_count(), s))
             first = self._levels[-1].stop if self._levels else 0
-            levels = range(first, first + (len(of_part.states) - 1).bit_length())
-            self._states.append(of_part)
-            self._levels.append(levels)
-            for bit, event in enumerate(events_of[part]):
-                self._bit_of[event] = 1 << bit
-                codes = frozenset(code for code, state in enumerate(of_part.states) if state >> bit & 1)
-                coded[event] = Coded(levels, codes)
-        return coded
+            self._levels.append(range(first, first + (len(states) - 1).bit_length()))
+            self._columns.append({state: column for column, state in enumerate(states)})
+            for event in events_of[part]:
+                codes = frozenset(code for code, state in enumerate(states) if state & coding.bits[event])
+                self._events[event] = Coded(self._levels[-1], codes)
 
-    def _layers(self, root: int, masks: dict[int, int]) -> list[Layer]:
-        """The layers below the binary node *root*, with their nodes numbered anew."""
-        numbers = np.empty(len(self._position), dtype=np.int64)
-        numbers[:2] = range(2)
+    def diagram(self, manager: Manager, most_nodes: int) -> Diagram | None:
+        """None if it is too large."""
+        formula = self._coding.system.formula
+        binary = binary_diagram(manager, formula, self._gate, events=self._events, most_nodes=most_nodes)
+        if binary is None:
+            return None
+        layers = self._layers(binary)
+        is_monotone = not any(formula.gates[one].kind in ("not", "xor") for one in formula.below([self._gate]))
+        return Diagram(min(binary.root, 2), layers[-1].nodes.stop if layers else 2, layers, is_monotone)
+
+    def _layers(self, binary: BinaryDiagram) -> list[Layer]:
+        """Those of *binary*, with their nodes numbered anew."""
+        positions = np.searchsorted([levels.stop for levels in self._levels], binary.level, side="right")
+        numbers = np.arange(len(positions))
+        is_reached = numbers == binary.root
         layers, size = [], 2
-        waiting = {int(self._position[root]): {root}} if root > TRUE else {}
-        positions = list(waiting)
-        while positions:
-            position = heappop(positions)
-            nodes = np.array(sorted(waiting.pop(position)))
-            part, states = self._parts[position], self._states[position]
-            codes = {state & masks[part]: code for code, state in enumerate(states.states)}
-            children = self._children(nodes, self._levels[position], np.array(list(codes.values())))
-            inner = children[children > TRUE]
-            for child, below in zip(inner.tolist(), self._position[inner].tolist(), strict=True):
-                if below not in waiting:
-                    waiting[below] = set()
-                    heappush(positions, below)
-                waiting[below].add(child)
-            numbers[nodes] = np.arange(size, size + len(nodes))
-            columns = {state: column for column, state in enumerate(codes)}
-            layers.append(Layer(part, states, masks[part], columns, slice(size, size + len(nodes)), children))
-            size += len(nodes)
+        for position, (part, mask, columns) in enumerate(zip(self._parts, self._masks, self._columns, strict=True)):
+            if len(nodes := np.flatnonzero(is_reached & (positions == position))):
+                children = _children(binary, nodes, levels=self._levels[position], states=len(columns))
+                is_reached[children] = True
+                numbers[nodes] = np.arange(size, size + len(nodes))
+                states = self._coding.states(part)
+                layers.append(Layer(part, states, mask, columns, slice(size, size + len(nodes)), children))
+                size += len(nodes)
         for layer in layers:
             layer.children[:] = numbers[layer.children]
         return layers
 
-    def _children(self, nodes: NDArray[np.int64], levels: range, codes: NDArray[np.int64]) -> NDArray[np.int64]:
-        binary = self._binary
-        children = np.repeat(nodes[:, None], len(codes), axis=1)
-        for bit, level in enumerate(levels):
-            chosen = np.where(codes >> bit & 1, binary.high[children], binary.low[children])
-            children = np.where(binary.level[children] == level, chosen, children)
-        return children
+
+def _children(binary: BinaryDiagram, nodes: NDArray[np.int64], *, levels: range, states: int) -> NDArray[np.int64]:
+    children = np.repeat(nodes[:, None], states, axis=1)
+    for level in levels:
+        chosen = np.where(np.arange(states) >> (levels[-1] - level) & 1, binary.high[children], binary.low[children])
+        children = np.where(binary.level[children] == level, chosen, children)
+    return children

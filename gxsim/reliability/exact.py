@@ -52,13 +52,18 @@ class Exact:
     unavailability: float
     outages_per_s: float
     importance: Mapping[int, Importance]
-    _diagram: Diagram = field(repr=False, compare=False)
+    diagram: Diagram = field(repr=False, compare=False)
     _order: int = field(repr=False, compare=False)
+
+    @property
+    def bounds(self) -> tuple[float, float]:
+        """The least and the most that the unavailability can be."""
+        return self.unavailability, self.unavailability
 
     @cached_property
     def cut_sets(self) -> CutSets:
         """The minimal cut sets; they are found when first asked for."""
-        return minimal_cut_sets(self._diagram, self._order)
+        return minimal_cut_sets(self.diagram, self._order)
 
 
 def solve(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact]:
@@ -80,10 +85,7 @@ def solve_each(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) 
 
 def _exact(diagram: Diagram, order: int) -> Exact:
     """One pass upwards gives the probability of TRUE below each node, one downwards that of coming to it."""
-    down = np.zeros(diagram.size)
-    down[TRUE] = 1.0
-    for layer in reversed(diagram.layers):
-        down[layer.nodes] = (down[layer.children] * layer.probabilities).sum(axis=1)
+    down = diagram.chances([layer.probabilities for layer in diagram.layers])
     unavailability = float(down[diagram.root])
     reach = np.zeros(diagram.size)
     reach[diagram.root] = 1.0
@@ -108,8 +110,10 @@ def _importance(layer: Layer, excess: NDArray[np.float64], unavailability: float
     """The unavailability is linear in the probabilities of one part's states, with the slopes *excess*."""
     gain = min(float((layer.probabilities * excess).sum()), unavailability)
     faster = float(((layer.probabilities - layer.by_column(layer.states.faster)) * excess).sum())
-    out = layer.states.shares.out
-    return Importance(gain / out if out else 0.0, gain / unavailability if unavailability else 0.0, gain, faster)
+    shares = layer.states.shares
+    later = sum(share * float(excess[layer.column_of(state)]) for state, share in shares.of_aftermath.items())
+    birnbaum = (gain - later) / shares.out if shares.out else 0.0
+    return Importance(birnbaum, gain / unavailability if unavailability else 0.0, gain, faster)
 
 
 def _changes(layer: Layer) -> dict[tuple[int, int], float]:

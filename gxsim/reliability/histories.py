@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.reliability.system import FALSE, TRUE, Effect, Formula, Part, System
+from gxsim.reliability.system import FALSE, Effect, Formula, Part, System
 from gxsim.rng import Streams
 
 Floats = NDArray[np.float64]
@@ -76,11 +76,21 @@ class Subject:
     def busy_s(self, part: int, repair_s: Floats) -> Floats:
         """The time from a failure until *part* can fail again, for each of the times of its repair."""
         busy_s = repair_s
-        for effect in self.all_effects[part]:
-            if effect.after_repair_s > 0:
-                end_s = np.minimum(repair_s + effect.after_repair_s, effect.until_s)
-                busy_s = np.maximum(busy_s, np.where(end_s > effect.from_s, end_s, 0.0))
+        for effect in self.last_effects[part]:
+            end_s = np.minimum(repair_s + effect.after_repair_s, effect.until_s)
+            busy_s = np.maximum(busy_s, np.where(end_s > effect.from_s, end_s, 0.0))
         return busy_s
+
+    @cached_property
+    def last_effects(self) -> list[list[Effect]]:
+        """Those of each part that can be the last to end, after the repair."""
+        of_parts = []
+        for effects in self.all_effects:
+            whole = [one for one in effects if not one.from_s and one.until_s == np.inf and one.after_repair_s > 0]
+            last = sorted(whole, key=lambda one: one.after_repair_s)[-1:]
+            after_s = last[0].after_repair_s if last else 0.0
+            of_parts.append(last + [one for one in effects if one.after_repair_s > after_s])
+        return of_parts
 
 
 def subjects_of(system: System) -> dict[int, Subject]:
@@ -99,24 +109,12 @@ def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subje
     parts = {part: index for index, part in enumerate(dict.fromkeys(effect.part for effect in effects))}
     formula = Formula()
     events = {effect: formula.event(index) for index, effect in enumerate(effects)}
-    copies = {FALSE: FALSE, TRUE: TRUE}
-    for index in system.formula.below([top]):
-        kind, number, old_inputs = system.formula.gates[index]
-        inputs = [copies[one] for one in old_inputs]
-        if kind == "event":
-            copies[index] = events.get(system.effects[number], FALSE)
-        elif kind == "at_least":
-            copies[index] = formula.at_least(number, inputs)
-        elif kind == "not":
-            copies[index] = formula.negated(*inputs)
-        elif kind == "xor":
-            copies[index] = formula.xor(*inputs)
     return Subject(
         parts=[system.parts[part] for part in parts],
         effects=[replace(effect, part=parts[effect.part]) for effect in effects],
         all_effects=[all_effects[part] for part in parts],
         formula=formula,
-        gate=copies[top],
+        gate=formula.copy_of(system.formula, top, lambda event: events.get(system.effects[event], FALSE)),
     )
 
 

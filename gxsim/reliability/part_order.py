@@ -9,6 +9,12 @@ from gxsim.reliability.system import System
 _START = -1
 
 
+def as_given(system: System, roots: Sequence[int]) -> list[int]:
+    """The parts that the gates *roots* depend on, in the order of *system*."""
+    parts = {system.effects[event].part for event in system.formula.events_of(roots)}
+    return [part for part in system.order if part in parts]
+
+
 def depth_first(system: System, roots: Sequence[int]) -> list[int]:
     """The parts that the gates *roots* depend on, as they are first met. It suits a tree that was drawn by hand."""
     return list(dict.fromkeys(_met(system, roots)))

@@ -16,12 +16,14 @@ UP = 0  # the state in which no effect holds; in the others, bit i says that the
 class Shares:
     """A part in the long run: the share of the time in each state, and the changes per second between two.
 
-    *out* is the share of the time from a failure until it can fail again.
+    *out* is the share of the time from a failure until its repair and all effects but the aftermath have ended;
+    *of_aftermath* is that of each state after this.
     """
 
     of_state: dict[int, float]
     changes: dict[tuple[int, int], float]
     out: float
+    of_aftermath: dict[int, float]
 
 
 @dataclass(frozen=True)
@@ -44,13 +46,20 @@ class PartStates:
 def states_of(part: Part, effects: Sequence[Effect]) -> PartStates:
     """The states of *part*, all of whose *effects* are given."""
     if math.isinf(part.mtbf_s):
-        never = Shares({UP: 1.0}, {}, 0.0)
+        never = Shares({UP: 1.0}, {}, 0.0, {})
         return PartStates([UP], never, never, [(0.0, UP)])
     shares = _shares(part, effects)
     faster = _shares(replace(part, repair_s=(part.repair_s[0] / 2, part.repair_s[1] / 2)), effects)
     longest = _course(effects, math.inf if part.is_exponential else part.repair_s[1])
     states = sorted({*shares.of_state, *faster.of_state, *(state for _, state in longest)})
     return PartStates(states, shares, faster, longest)
+
+
+def making_up_for_aftermath(part: Part, effects: Sequence[Effect]) -> Part:
+    """*part* with so much less time up that it fails as often as it would without the aftermath among its *effects*."""
+    acute = [effect for effect in effects if not effect.is_aftermath]
+    longer_s = _course(effects, part.mean_repair_s)[-1][0] - _course(acute, part.mean_repair_s)[-1][0]
+    return replace(part, mtbf_s=part.mtbf_s - longer_s)
 
 
 def _course(effects: Sequence[Effect], repair_s: float) -> list[tuple[float, int]]:
@@ -69,12 +78,16 @@ def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
     """The mean of each quantity in one cycle over the mean length of a cycle: the renewal-reward theorem."""
     time_in: dict[int, float] = defaultdict(float)
     changes: dict[tuple[int, int], float] = defaultdict(float)
+    aftermath: dict[int, float] = defaultdict(float)
+    acute = sum(1 << bit for bit, effect in enumerate(effects) if not effect.is_aftermath)
     out_s = 0.0
     for probability, repair_s in _repairs(part, effects):
         course = _course(effects, repair_s)
         out_s += probability * course[-1][0]
         for (start_s, state), (end_s, _) in pairwise(course):
             time_in[state] += probability * (end_s - start_s)
+            if state and not state & acute and start_s >= repair_s:
+                aftermath[state] += probability * (end_s - start_s)
         for change in pairwise([UP, *(state for _, state in course)]):
             changes[change] += probability
     time_in[UP] += part.mtbf_s
@@ -82,7 +95,8 @@ def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
     return Shares(
         {state: time_s / cycle_s for state, time_s in time_in.items()},
         {change: count / cycle_s for change, count in changes.items() if change[0] != change[1]},
-        out_s / cycle_s,
+        (out_s - sum(aftermath.values())) / cycle_s,
+        {state: time_s / cycle_s for state, time_s in aftermath.items()},
     )
 
 

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from itertools import combinations
 
+from gxsim.reliability.bounds import bounds_of_any
 from gxsim.reliability.cut_sets import CutSets, Members
 from gxsim.reliability.exact import Exact, Importance, solve_each
-from gxsim.reliability.part_states import states_of
-from gxsim.reliability.system import Effect, System
+from gxsim.reliability.system import System
 
 
 @dataclass(frozen=True)
@@ -16,22 +16,25 @@ class Approximation:
     """The minimal cut sets of a subject, and what follows if no two of them are ever down at once.
 
     The sets are exact. The unavailability of each is the highest that it has for one of the smaller gates, which is
-    too low where these are down at different times after the failure. *unavailability* is their sum.
+    too low where these are down at different times after the failure. *unavailability* is their sum. The true one lies
+    within the *bounds* for certain.
     """
 
     unavailability: float
     cut_sets: CutSets
     importance: Mapping[int, Importance]
+    bounds: tuple[float, float]
 
 
-def approximate(system: System, subject: str, order: int = 3) -> Approximation | None:
-    """The rare-event approximation of *subject*; None unless it is "any of" gates that can each be solved."""
-    kind, count, inputs = system.formula.gates[system.subjects[subject]]
-    if (kind, count) != ("at_least", 1):
-        return None
-    results = solve_each(replace(system, subjects={str(gate): gate for gate in inputs}), order).values()
-    terms = [result for result in results if isinstance(result, Exact)]
-    if len(terms) < len(inputs):
+def approximate(
+    system: System, subject: str, order: int = 3, *, solved: dict[int, Exact | None] | None = None
+) -> Approximation | None:
+    """The rare-event approximation of *subject*; None unless it is "any of" gates that can each be solved.
+
+    *solved* has the gates that were tried before, None for those that are too large, and gets those tried here.
+    """
+    terms = _terms(system, system.subjects[subject], order=order, solved={} if solved is None else solved)
+    if not terms:
         return None
     order = min(term.cut_sets.order for term in terms)
     worst_term = _worst_terms(terms, order)
@@ -43,16 +46,27 @@ def approximate(system: System, subject: str, order: int = 3) -> Approximation |
         for part in (part for part in parts if shares[parts] and term.importance[part].gain):
             gains[part] += shares[parts]
             faster[part] += shares[parts] * term.importance[part].gain_if_faster / term.importance[part].gain
-    effects_of: dict[int, list[Effect]] = defaultdict(list)
-    for effect in system.effects:
-        effects_of[effect.part].append(effect)
+    out = {layer.part: layer.states.shares.out for term in terms for layer in term.diagram.layers}
     importance = {
-        part: Importance(
-            gain / states_of(system.parts[part], effects_of[part]).shares.out, gain / total, gain, faster[part]
-        )
+        part: Importance(min(gain / out[part], 1.0), gain / total, gain, faster[part])
         for part, gain in sorted(gains.items())
     }
-    return Approximation(total, CutSets(shares, order), importance)
+    return Approximation(total, CutSets(shares, order), importance, bounds_of_any([term.diagram for term in terms]))
+
+
+def _terms(system: System, top: int, *, order: int, solved: dict[int, Exact | None]) -> list[Exact]:
+    """The inputs of the gate *top*, and for those that are too large, theirs; none unless each is an "any of"."""
+    gates, terms, too_large = system.formula.gates, dict[int, Exact](), [top]
+    while too_large:
+        if any(gates[gate][:2] != ("at_least", 1) for gate in too_large):
+            return []
+        inputs = sorted({one for gate in too_large for one in gates[gate].inputs})
+        new = {str(gate): gate for gate in inputs if gate not in solved}
+        for name, result in solve_each(replace(system, subjects=new), order).items():
+            solved[new[name]] = result if isinstance(result, Exact) else None
+        terms |= {gate: term for gate in inputs if (term := solved[gate])}
+        too_large = [gate for gate in inputs if gate not in terms]
+    return list(terms.values())
 
 
 def _worst_terms(terms: list[Exact], order: int) -> dict[Members, Exact]:

@@ -1,7 +1,7 @@
 """Parts that fail, the effects of their failures, and the formula that says which effects take a subject down."""
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
@@ -36,13 +36,15 @@ class Effect:
     """A basic event: what follows from the failure of the part with the index *part*, for some time.
 
     It holds from *from_s* after the failure until the earlier of *until_s* after the failure and *after_repair_s*
-    after the repair; never, if that is not later than its beginning.
+    after the repair; never, if that is not later than its beginning. One that *is aftermath* only remembers the
+    failure, and does not make its part count as out.
     """
 
     part: int
     from_s: float = 0.0
     until_s: float = math.inf
     after_repair_s: float = 0.0
+    is_aftermath: bool = False
 
 
 class Gate(NamedTuple):
@@ -108,6 +110,26 @@ class Formula:
             return self.negated(other) if one == TRUE else other
         return self._shared(Gate("xor", 0, (one, other)))
 
+    def without(self, gate: int, events: Container[int]) -> int:
+        """The gate that *gate* is if *events* never hold."""
+        return self.copy_of(self, gate, lambda event: FALSE if event in events else self.event(event))
+
+    def copy_of(self, other: "Formula", gate: int, of_event: Callable[[int], int]) -> int:
+        """The *gate* of *other* in this formula, with the gate *of_event* in the place of each event."""
+        copies = {FALSE: FALSE, TRUE: TRUE}
+        for index in other.below([gate]):
+            kind, number, old_inputs = other.gates[index]
+            inputs = [copies[one] for one in old_inputs]
+            if kind == "event":
+                copies[index] = of_event(number)
+            elif kind == "at_least":
+                copies[index] = self.at_least(number, inputs)
+            elif kind == "not":
+                copies[index] = self.negated(*inputs)
+            elif kind == "xor":
+                copies[index] = self.xor(*inputs)
+        return copies[gate]
+
     def below(self, gates: Iterable[int]) -> list[int]:
         """*gates* and all that they depend on, each after its inputs."""
         found = set(gates)
@@ -150,7 +172,7 @@ class Formula:
 def _at_least(count: int, rows: Sequence[NDArray[np.bool_]]) -> NDArray[np.bool_]:
     true = np.zeros(len(rows[0]), dtype=np.min_scalar_type(len(rows)))
     for row in rows:
-        true += row
+        true += row.view(np.uint8)
     return true >= count
 
 
@@ -158,10 +180,12 @@ def _at_least(count: int, rows: Sequence[NDArray[np.bool_]]) -> NDArray[np.bool_
 class System:
     """Parts and what their failures do. Event i of *formula* is ``effects[i]``.
 
-    *subjects* has, by name, the gate that is true while that subject is down.
+    *subjects* has, by name, the gate that is true while that subject is down. *order* may list the parts so
+    that those stand together which take the same replica down.
     """
 
     parts: Sequence[Part]
     effects: Sequence[Effect]
     formula: Formula
     subjects: dict[str, int]
+    order: Sequence[int] = ()

@@ -22,7 +22,8 @@ def answer_texts(answer: Answer, tables: Mapping[str, Table], *, name: str, ques
     page = page_template("answer.html.j2").render(
         name=name,
         question=question,
-        sentences=[*answer.sentences, *answer.lines],
+        sentences=answer.sentences,
+        lines=answer.lines,
         grids=[*answer.grids(), *answer.details()],
         command=COMMAND,
         closing=[*input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],

@@ -1,7 +1,9 @@
 """An answer on availability as files: a page, the document, the tables, and scenarios of the likeliest cut sets."""
 
 import os
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -17,10 +19,13 @@ def write_availability(answer: Availability, folder: Path) -> list[Path]:
     """Write *answer* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
     question = "How many minutes a year is each Service down, and why?"
     texts = answer_texts(availability_answer(answer), answer.tables, name="Availability", question=question)
-    for name, scenario in answer.scenarios.items():
-        spec = _base(answer.case, folder) | scenario["spec"]
-        texts[name] = msgspec.yaml.encode({**scenario, "spec": spec}).decode()
+    texts |= {name: scenario_text(scenario, answer.case, folder) for name, scenario in answer.scenarios.items()}
     return write_texts(texts, folder, answer.case)
+
+
+def scenario_text(scenario: Mapping[str, Any], case: Case, folder: Path) -> str:
+    """*scenario*, of a cut set of *case*, as a file in *folder*."""
+    return msgspec.yaml.encode({**scenario, "spec": _base(case, folder) | scenario["spec"]}).decode()
 
 
 def _base(case: Case, folder: Path) -> dict[str, str]:

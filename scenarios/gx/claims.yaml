@@ -331,7 +331,7 @@ spec:
       value: [120, 300]
       unit: s
       says: "pods rescheduled to the other nodes"
-      measure: rescheduled(*) in s, at most
+      measure: recovery_time(node, *) in s, at most
       scenario: ../node-loss.yaml
       record:
         source: I WORK_RECORD_2025-12-13.md, sessions 6 and 8, 13 Dec

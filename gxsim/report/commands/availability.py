@@ -1,24 +1,26 @@
 """What ``availability`` shows."""
 
+import math
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any
 
-from gxsim.downtime.availability import EXACT, Availability
+from gxsim.downtime.availability import BOUNDS, EXACT, Availability
 from gxsim.downtime.structure import PRODUCT
-from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE
+from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, Heading, heading, headings, row
-from gxsim.units import human_duration, listed
+from gxsim.units import counted, human_duration, listed
 
 Row = Mapping[str, Any]
 MOST_CAUSES = 3  # in a sentence, and for each subject in the details
 MOST_ROWS = 10  # of the cut sets of the product
 WIDE = 120  # a terminal with room for the columns that are read least
+EQUAL = 0.01  # gains within this share of the largest count as equal; chosen
 MARK = "*"  # behind a figure that rests on chosen rates
 
 
@@ -28,7 +30,13 @@ def availability_answer(answer: Availability) -> Answer:
         sentences=[*_verdict(answer), *_on_rates(answer)],
         lines=[*_causes(answer), *_first_fix(answer), *_doubts(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
-        details=lambda: [_commands(answer), _outages(answer), _cut_sets_of_each(answer), _importance(answer)],
+        details=lambda: [
+            _commands(answer),
+            _outages(answer),
+            _recoveries(answer),
+            _cut_sets_of_each(answer),
+            _importance(answer),
+        ],
         document=lambda: tables_document("AvailabilityResult", answer.tables.values(), seed=answer.seed),
         main_table=AVAILABILITY.name,
         beginning=answer.beginning,
@@ -50,13 +58,22 @@ def _verdict(answer: Availability) -> Iterator[str]:
     else:
         bad_year = product["year_p90_minutes"]
         spread = f", in one year of ten more than {minutes_text(bad_year)}" if bad_year else ""
-        sampled = "" if product["method"] == EXACT else f" (sampled, 95 % interval {_interval(product)})"
+        how = _precision(product)
         yield (
-            f"The product is available {percent_text(product['available_percent'])} of the time: down "
-            f"{minutes_text(product['down_minutes'])} a year{sampled}{spread}."
+            f"The product ({_members(answer)}) is available "
+            f"{percent_text(product['available_percent'])} of the time: down "
+            f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
         )
+    yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
     if answer.failing:
         yield f"Left out, as down without any failure: {listed(answer.failing)}."
+
+
+def _members(answer: Availability) -> str:
+    """What has to work for the product to: ``Service shop/web``, ``12 Services, all at once``."""
+    first, *others = answer.product
+    noun = first.kind.replace("path", "request path") if all(one.kind == first.kind for one in others) else "subject"
+    return f"{counted(len(answer.product), noun)}, all at once" if others else first.key
 
 
 def _on_rates(answer: Availability) -> Iterator[str]:
@@ -75,8 +92,11 @@ def _causes(answer: Availability) -> Iterator[str]:
 
 def _first_fix(answer: Availability) -> Iterator[str]:
     for fix in islice(answer.fix_first.rows(), 1):
+        shares = {one["part"]: one["fussell_vesely"] for one in answer.importance.rows() if one["kind"] == PRODUCT}
+        equal = [part for part, share in shares.items() if share >= (1 - EQUAL) * shares[fix["part"]]]
+        which = fix["part"] if len(equal) == 1 else f"any of {listed(equal)}, which gain alike"
         yield (
-            f"Fix first: {fix['part']}. Surviving its failure gains {minutes_text(fix['gain_minutes'])} a year, "
+            f"Fix first: {which}. Surviving its failure gains {minutes_text(fix['gain_minutes'])} a year, "
             f"repairing it twice as fast {minutes_text(fix['faster_gain_minutes'])}."
         )
         if fix["command"]:
@@ -87,7 +107,9 @@ def _doubts(answer: Availability) -> Iterator[str]:
     product = _product(answer)
     if product and product["may_be_down_minutes"] is not None:
         yield f"If the inferred needs hold too, it is down {minutes_text(product['may_be_down_minutes'])} a year."
-    if sampled := [_name(one) for one in answer.availability.rows() if one["method"] != EXACT]:
+    if names := [_name(one) for one in answer.availability.rows() if one["method"] == BOUNDS]:
+        yield f"Too large to solve exactly, so bounded, with approximate causes and gains: {listed(names)}."
+    if sampled := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:
         explained = set(map(_name, answer.cut_sets.rows()))
         if names := [name for name in sampled if name in explained]:
             yield f"Too large to solve exactly, so sampled, with approximate causes and gains: {listed(names)}."
@@ -130,7 +152,7 @@ def _commands(answer: Availability) -> Grid:
     return Grid(
         name=CUT_SETS.name,
         title="Commands that play the failures",
-        note="--out writes a scenario for each.",
+        note="--out writes a scenario for each; --scenario-of PARTS prints that of any cut set.",
         columns=headings(CUT_SETS, "parts", "command"),
         rows=tuple(row(one["parts"], one["command"] or f"gxsim run {one['scenario']}") for one in sets),
         records_below=WIDE,
@@ -207,6 +229,26 @@ def _outages(answer: Availability) -> Grid:
     )
 
 
+def _recoveries(answer: Availability) -> Grid:
+    groups = [list(own) for _, own in groupby(answer.recovery_times.rows(), key=itemgetter("kind", "back"))]
+    return Grid(
+        name=RECOVERIES.name,
+        title="Recovery times",
+        note="From one failure until a replica answers again. What is not back by itself counts until the repair.",
+        columns=(*headings(RECOVERIES, "kind", "back", "shortest_s", "longest_s"), Heading("Workloads")),
+        rows=tuple(
+            row(
+                own[0]["kind"],
+                own[0]["back"],
+                human_duration(min(one["shortest_s"] for one in own)),
+                human_duration(own[0]["longest_s"]),
+                listed([one["workload"] for one in own], 2),
+            )
+            for own in groups
+        ),
+    )
+
+
 def _cut_sets_of_each(answer: Availability) -> Grid:
     sets = [one for one in _first_of_each(answer.cut_sets.rows()) if one["kind"] != PRODUCT]
     return Grid(
@@ -259,6 +301,13 @@ def _mark_legend(rows: Iterable[Row]) -> str:
 def _interval(subject: Row) -> str:
     ends = subject["sampled_low_minutes"], subject["sampled_high_minutes"]
     return " to ".join(dict.fromkeys(map(minutes_text, ends)))
+
+
+def _precision(subject: Row) -> str:
+    if subject["method"] == BOUNDS:
+        share = subject["most_minutes"] / subject["down_minutes"] - 1
+        return f" (bounded within {max(math.ceil(1000 * share), 1) / 10:g} %)"
+    return "" if subject["method"] == EXACT else f" (sampled, 95 % interval {_interval(subject)})"
 
 
 def _share(percent: float) -> str:

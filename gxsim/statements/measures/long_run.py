@@ -1,19 +1,24 @@
-"""The availability of Services in the long run, as ``gxsim availability`` gives it."""
+"""The availability of Services in the long run and the times of recovery, as ``gxsim availability`` gives them."""
 
+import math
 from dataclasses import replace
 from fnmatch import fnmatchcase
 
 from gxsim.dependencies.graph import SERVICE
 from gxsim.downtime.availability import YEAR_MINUTES, exact_results, parts_below
-from gxsim.downtime.rates import chosen_kinds, rates_of
+from gxsim.downtime.rates import KINDS, TARGETS, chosen_kinds, rates_of
+from gxsim.downtime.recovery_times import BEFORE_REPAIR, NOT_BY_ITSELF, recovery_rows
 from gxsim.downtime.structure import SUBJECT_KINDS, Structure, structure_of
 from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.statements.measure import Measured, not_measured
 from gxsim.statements.measures.runs import open_placement
+from gxsim.statements.measures.start_ups import with_start_ups
+from gxsim.statements.measures.volumes import workloads_of
+from gxsim.statements.quantities import DURATION, shown_range
 from gxsim.statements.subject import Subject
-from gxsim.units import listed
+from gxsim.units import counted, listed
 
 
 def in_the_long_run(subject: Subject, pattern: str) -> Measured:
@@ -43,17 +48,55 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
     chosen = chosen_kinds(rates_of(subject.case), kinds)
     inferred = "inferred needs, by which it may fail longer" * any(one.key in structure.may_fail for one in own)
     from_start = f"{listed(failing, 2)}, down without any failure" if failing else ""
+    doubts = (f"further time down ({doubt})" for doubt in structure.doubts)
     return Measured(
         value=1 - worst.unavailability,
         evidence=f"{evidence}{f'; {len(failing)} more never work' * bool(failing)}.",
         depends_on=f"failure rates that are chosen: {', '.join(chosen)}" if chosen else "",
-        holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), inferred))),
+        holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), inferred, *doubts))),
         command=command,
     )
 
 
-def _structure(subject: Subject) -> Structure | ScenarioError:
-    rates = rates_of(subject.case)
+def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
+    """How long the slowest replica of these workloads is down after the failure of any one *target*."""
+    kinds, command = {name: kind for kind, name in TARGETS.items()}, subject.command("availability", "-v")
+    if target not in kinds:
+        raise ValueError(f"nothing is named {target!r}; {unknown_name(target, list(kinds))}")
+    workloads, structure = workloads_of(subject, patterns), subject.once(_structure, kinds[target])
+    if isinstance(structure, ScenarioError):
+        return not_measured(f"No recovery: {structure}.", lacking="what gxsim availability needs", command=command)
+    if not (rows := [row for row in recovery_rows(structure) if row["workload"] in workloads]):
+        why = f"No failure of a {target} stops a pod of {patterns} that a Service or consensus group needs."
+        return not_measured(why, lacking="a scenario in which one fails", command=command)
+    found = []
+    for back in dict.fromkeys(row["back"] for row in rows):
+        own = [row for row in rows if row["back"] == back]
+        times = shown_range(DURATION, min(row["shortest_s"] for row in own), own[0]["longest_s"])
+        found.append(f"{counted(len(own), 'workload')} back {back}" + f", in {times}" * (back != NOT_BY_ITSELF))
+    moved_s = max((row["longest_s"] for row in rows if row["back"] == BEFORE_REPAIR), default=0.0)
+    unseen = sorted(workloads - {row["workload"] for row in rows})
+    others = f"the recovery of {listed(unseen, 2)}" if unseen else ""
+    moved = Measured(
+        value=moved_s,
+        evidence=f"After the failure of each {target} in turn: {'; '.join(found)}.",
+        holding_depends_on=" and ".join(filter(None, (open_placement(subject), others))),
+        command=command,
+    )
+    moved = with_start_ups(subject, (row["workload"] for row in rows if row["back"] == BEFORE_REPAIR), moved)
+    if rows[0]["back"] == BEFORE_REPAIR:
+        return moved
+    bounds = moved.bounds or (moved_s, math.inf)
+    if rows[0]["back"] == NOT_BY_ITSELF:
+        return replace(moved, value=None, depends_on=f"when an operator restores {rows[0]['workload']}", bounds=bounds)
+    value = max(row["shortest_s"] for row in rows), max(row["longest_s"] for row in rows)
+    lacking = f"how long the repair of a {target} takes in operation"
+    return replace(moved, value=value, depends_on=lacking, bounds=bounds)
+
+
+def _structure(subject: Subject, *kinds: str) -> Structure | ScenarioError:
+    """That in which parts of *kinds* fail; without any, all."""
+    rates = {kind: rate for kind, rate in rates_of(subject.case).items() if kind in (kinds or KINDS)}
     try:
         return structure_of(subject.case, rates)
     except ScenarioError as refusal:

@@ -15,7 +15,7 @@ from gxsim.observe.expectations import LASTING
 from gxsim.statements.lines import Lines, entry_lines, object_lines, workload_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import is_available, matching_pods, unless_input_lacks
-from gxsim.statements.measures.long_run import in_the_long_run
+from gxsim.statements.measures.long_run import in_the_long_run, recovery_time
 from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
 from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.measures.volumes import workloads_of
@@ -248,6 +248,13 @@ MEASURES = {
         "`failureRates`; it depends where these are absent or chosen",
         _availability,
         is_promised=True,
+    ),
+    "recovery_time": Measure(
+        DURATION,
+        ("TARGET", "PODS"),
+        "Longest time until a replica answers again after any one `node`, `pod` or other target of `failureRates` "
+        "fails, as `gxsim availability` plays them; it depends where a replica waits for the repair",
+        recovery_time,
     ),
     "repair_time": Measure(DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _repair_time),
     "daily_failures": Measure(SHARE, ("TARGET",), "Share of these that fail in a day", _daily_failures),

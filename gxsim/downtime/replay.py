@@ -1,0 +1,60 @@
+"""A cut set as a Scenario."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import fields
+from typing import Any
+
+import numpy as np
+
+from gxsim.downtime.parts import BEGIN_S, Failure, failures_of
+from gxsim.downtime.rates import rates_of
+from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.fields import unknown_name
+from gxsim.loader.own_kinds import API_VERSION
+from gxsim.model.fault import Fault
+from gxsim.model.fields import file_name
+from gxsim.plan.loss import horizon_s
+from gxsim.study.play import Start
+from gxsim.units import listed
+
+AND = " + "  # between the parts of a cut set
+
+
+def named_scenario(case: Case, parts: str) -> dict[str, Any]:
+    """The Scenario of *parts* of *case*, written as in the table ``cut_sets``; raises ScenarioError."""
+    start = Start(case)
+    pods = np.flatnonzero(start.state.pod_active).tolist()
+    failures = {failure.title: failure for failure in failures_of(start, rates_of(case), pods)}
+    titles = dict.fromkeys(title.strip() for title in parts.split(AND))
+    for title in (title for title in titles if title not in failures):
+        raise ScenarioError("--scenario-of", f"no part is named {title!r}; {unknown_name(title, list(failures))}")
+    return scenario_of(start, (failures[title] for title in titles))
+
+
+def scenario_of(start: Start, failures: Iterable[Failure]) -> dict[str, Any]:
+    """A Scenario in which *failures* begin at once, which ``gxsim run`` reads beside the files of the cluster."""
+    faults, scenario = [failure.fault for failure in failures], start.case.scenario
+    spec = {
+        "question": f"What does the failure of {listed([fault.name for fault in faults])} do?",
+        "seed": start.seed,
+        "ties": scenario.ties,
+        "horizon": f"{horizon_s(BEGIN_S, max((fault.duration_s or 0.0 for fault in faults), default=0.0)):.0f}s",
+        "faults": [_written_fault(fault) for fault in faults],
+    }
+    return {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": {"name": "cut-set"}, "spec": spec}
+
+
+def _written_fault(fault: Fault) -> dict[str, Any]:
+    selector = {
+        file_name(field.name): {k: list(v) for k, v in value.items()} if isinstance(value, Mapping) else list(value)
+        for field in fields(fault.selector)
+        if (value := getattr(fault.selector, field.name))
+    }
+    written = {"name": fault.name, "kind": fault.kind, "action": fault.action, "selector": selector}
+    written |= {
+        "parameters": dict(fault.parameters),
+        "at": f"{fault.at_s:.0f}s",
+        "duration": f"{fault.duration_s:.0f}s",
+    }
+    return {name: value for name, value in written.items() if value}
