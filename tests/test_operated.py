@@ -187,7 +187,7 @@ def test_a_long_list_of_lost_services_begins_with_the_first_cause_and_counts_wha
 
 
 def test_survive_says_that_the_loss_of_any_node_stops_the_channel() -> None:
-    text = " ".join(CliRunner().invoke(app, ["survive", "-f", OPERATED]).stdout.split())
+    text = " ".join(CliRunner().invoke(app, ["survive", "--no-score", "-f", OPERATED]).stdout.split())
     paths = "request paths admin, governance and 6 more without srv1089618 or srv1117946"  # the entry, the database
     assert f"Down at the end: {paths}; channel mainnet without any one node." in text
 

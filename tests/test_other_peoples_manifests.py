@@ -18,7 +18,14 @@ TRANSCRIPTS = Path(__file__).parent / "testdata" / "other_peoples_manifests"
 TWO_CLUSTERS = "manifests/third_party/np-guard+netpol-analyzer"  # refused as a whole: each of its folders is one
 PATTERNS = ("manifests/third_party/*/", f"{TWO_CLUSTERS}/tests/*/", "truth/connectivity/*/manifests")
 FOLDERS = sorted({str(path.relative_to(SHARED)) for name in PATTERNS for path in SHARED.glob(name)} - {TWO_CLUSTERS})
-COMMANDS = ("place", "headroom", "survive --jobs 1", "drain node-0", "whatif --remove-node node-0", "lose node-0")
+COMMANDS = (
+    "place",
+    "headroom",
+    "survive --jobs 1 --no-score",
+    "drain node-0",
+    "whatif --remove-node node-0",
+    "lose node-0",
+)
 NODES = "--node-shape count=3,cpu=8,memory=32Gi"
 VARIABLES = {
     "hyperledger+fabric-samples": "STORAGE_CLASS=standard ORG0_NS=fabric ORG1_NS=fabric "

@@ -26,7 +26,7 @@ COMMANDS = {
     "headroom-mix": (["headroom", "-f", GX, "--mix", DEVNET, "--ignore-quota", "--max-limit", "9"], 0, ["headroom"]),
     "whatif": (["whatif", "-f", GX, "--remove-node", "srv1117946"], 0, ["figures", "steps", "moves", "emptying"]),
     "whatif-worse": (["whatif", "-f", GX, "--remove-node", "srv1089618"], 1, ["figures", "steps"]),
-    "survive": (["survive", "-f", GX], 1, ["survival"]),
+    "survive": (["survive", "--no-score", "-f", GX], 1, ["survival"]),
     "drain": (["drain", "srv1117946", "srv1089618", "-f", GX], 1, ["drains", "obstacles", "evictions", "interrupted"]),
     "drain-easy": (["drain", "srv1117946", "-f", GX], 0, ["drains"]),
     "bench": (["bench", str(ROOT / "benchmarks/suite.yaml"), "--only", "documented", "--no-speed"], 0, ["figures"]),
@@ -91,7 +91,7 @@ def test_one_thing_at_a_time_is_asked_for(run: CliRunner) -> None:
     assert str(told.exception) == "headroom: give one of --podspec, --workload and --mix"
 
 
-@pytest.mark.parametrize("command", [["survive", "--max-losses", "1"], ["drain", "srv1117946"]])
+@pytest.mark.parametrize("command", [["survive", "--no-score", "--max-losses", "1"], ["drain", "srv1117946"]])
 def test_json_may_be_asked_for_as_of_run(run: CliRunner, command: list[str]) -> None:
     assert json.loads(run.invoke(app, [*command, "-f", GX, "--json"]).stdout)["apiVersion"] == "gxsim/v1alpha1"
 

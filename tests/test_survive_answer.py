@@ -62,7 +62,7 @@ def written(folder: Path, objects: list[Object], name: str = "cluster", nodes: s
 
 
 def survive(*words: str) -> Result:
-    return CliRunner().invoke(app, ["survive", *words], env={"COLUMNS": "200"})
+    return CliRunner().invoke(app, ["survive", "--no-score", *words], env={"COLUMNS": "200"})
 
 
 def test_the_first_sentence_names_unsafe_nodes_and_their_services_worst_first(tmp_path: Path) -> None:
@@ -163,7 +163,7 @@ def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
     path = str(Path(__file__).parent / "truth/snapshot/healthy.json.gz")
     case = gxsim.load(path)
     now_unix_s = case.cluster.taken_unix_s + 3600
-    answer = fleet([path], lambda _: case, partial(gxsim.survive, sizes=1, jobs=1), now_unix_s=now_unix_s)
+    answer = fleet([path], lambda _: case, partial(gxsim.survive, score=False, sizes=1, jobs=1), now_unix_s=now_unix_s)
     assert answer.clusters.columns["age_s"] == [3600]
 
 

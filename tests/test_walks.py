@@ -15,9 +15,9 @@ EXAMPLE = DOCS / "example"
 SHOWN = re.compile(r"^\$ gxsim (.*)\n((?:(?![$`]).*\n)*)", re.MULTILINE)
 
 
-@pytest.mark.parametrize("page", ["your-cluster.md", "model.md", "advise.md", "optimise.md"])
+@pytest.mark.parametrize("page", ["your-cluster.md", "model.md", "advise.md", "optimise.md", "score.md"])
 def test_a_page_shows_the_first_lines_that_its_commands_print(page, tmp_path, monkeypatch):
-    if page == "model.md":
+    if page in ("model.md", "score.md"):
         shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
     else:
         shutil.copy(EXAMPLE / "shop.yaml", tmp_path)

@@ -1,6 +1,6 @@
 """``gxsim survive``: every loss of one or two nodes, of a zone and of a region; several clusters side by side."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -8,10 +8,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.cli.advice import Changes, command_words
 from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
-from gxsim.cli.view import View, with_view
+from gxsim.cli.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
+from gxsim.whole_files import check_folder, write_file
 
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
@@ -40,6 +42,20 @@ def survive(
     owner_label: Annotated[
         str, typer.Option(help="Label of Services, workloads or namespaces that names their owner, such as team.")
     ] = "",
+    score: Annotated[
+        bool | None,
+        typer.Option(
+            help="Play the standard failures for the score; absent: unless the cluster is large.", show_default=False
+        ),
+    ] = None,
+    advise: Annotated[
+        bool | None,
+        typer.Option(
+            help="Find the three changes that raise the score most; absent: in small clusters.", show_default=False
+        ),
+    ] = None,
+    changes: Changes = None,
+    badge: Annotated[Path | None, typer.Option(help="Write the score as a badge to this SVG file.")] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -48,6 +64,9 @@ def survive(
     view: View,
 ) -> None:
     """Which nodes, pairs of nodes and zones must not fail? Which of my clusters needs me first?
+
+    The score is the share of the standard failures (each node, zone, workload and part of the control plane, for an
+    hour) in which a Service keeps answering.
 
     Exits with 1 if the loss of a single node stops a Service, a workload without one, a quorum or the control plane,
     for however long, or if one of them fails even before; with 2 if one of several clusters has no answer.
@@ -58,6 +77,16 @@ def survive(
 
     if not clusters and not filename:
         raise typer.BadParameter("name the cluster with -f FILE, or several clusters as in: survive a.json b.json")
+    names = list(dict.fromkeys(map(str, clusters or ())))
+    for option, value in {"--advise": advise, "--with": changes, "--badge": badge}.items():
+        if value and names[1:]:
+            raise ScenarioError(option, "is for one cluster; name only one")
+    if badge:
+        _check_badge(badge, has_score=score is not False)
+    if (view.table or view.output == Format.csv) and view.table != "score_gains":
+        advise = False  # they would not be printed
+    if view.output == Format.csv and "score" not in view.table and not names[1:]:
+        score = False
 
     def load(*names: str) -> "Case":
         files = [*map(Path, names), *(filename or ())]
@@ -72,19 +101,40 @@ def survive(
         jobs=jobs,
         owner_label=owner_label,
         namespace=view.namespace,
+        score=True if badge else score,
+        advise=advise,
+        changes=changes or (),
     )
-    names = list(dict.fromkeys(map(str, clusters or ())))
     if len(names) > 1:
         is_safe = _show_several(names, load, play, view, most=max_losses)
     else:
-        is_safe = _show_one(load(*names), play, view)
+        inputs = {
+            "-f": [*names, *(filename or ())],
+            "--node-shape": node_shape,
+            "--scheduler-config": [scheduler_config],
+        }
+        words = command_words(["survive"], {**inputs, "--set-var": set_var, "-n": [view.namespace], "--with": changes})
+        is_safe = _show_one(load(*names), play, view, words=(*words, *["--score"] * bool(score or advise)), badge=badge)
     raise typer.Exit(0 if is_safe else 1)
 
 
-def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool:
-    """Print the answer for one cluster; returns whether it is safe."""
+def _check_badge(badge: Path, *, has_score: bool) -> None:
+    """Raise ScenarioError where *badge* cannot be written, before the work that takes long."""
+    if not has_score:
+        raise ScenarioError("--badge", "shows the score; leave out --no-score")
+    if badge.suffix.lower() != ".svg":
+        raise ScenarioError("--badge", f"expected a file that ends with .svg, got {badge}")
+    check_folder(badge.parent, badge)
+
+
+def _show_one(
+    case: "Case", play: Callable[..., "Survival"], view: View, *, words: Sequence[str], badge: Path | None
+) -> bool:
+    """Print the answer for one cluster, which the command of *words* asks again; returns whether it is safe."""
     from gxsim.cli.answers import show_answer
     from gxsim.report import survive as report
+    from gxsim.report.advice import in_documents
+    from gxsim.report.badge import badge_svg
     from gxsim.report.commands.survive import survive_answer
 
     def show_singles(so_far: "Survival") -> None:
@@ -93,7 +143,10 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
 
     with step(SIMULATE, "losses") as losses:
         answer = play(case, progress=losses.advance, after_singles=show_singles)
-    show_answer(survive_answer(answer), view)
+    words = in_documents(words, case) if view.output == Format.markdown else words
+    if badge:
+        write_file(badge, [badge_svg(answer.score).encode()])
+    show_answer(survive_answer(answer, None if view.quiet else words), view)
     for warning in answer.warnings:
         echo(f"warning: {warning}", err=True)
     return answer.is_safe

@@ -30,7 +30,7 @@ from gxsim.gate.bench_suite import (
 )
 from gxsim.gate.change import Side
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
-from gxsim.gate.expectations import RULE, Observed, Observer, ranked, read_expectation
+from gxsim.gate.expectations import RULE, SCORE, Observed, Observer, ranked, read_expectation
 from gxsim.gate.loss_rules import Losses
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
@@ -209,7 +209,8 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
         raise document.error(("spec",), "the field 'cases' is missing: the placements to measure")
     for position, expectation in enumerate(suite.expectations if len(there) == len(suite.cases) else ()):
         if not any(case.observed[expectation] for case in measured):
-            raise document.error(("spec", "expect", position), f"nothing matches {expectation.argument!r} in any case")
+            problem = f"nothing matches {expectation.argument!r}" if expectation.argument else "there is no Service"
+            raise document.error(("spec", "expect", position), f"{problem} in any case")
     return suite, measured
 
 
@@ -233,13 +234,22 @@ def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequen
     observed = {expectation: observer.observe(expectation) for expectation in (*expect, *own)}
     return Measured(
         name=case.name,
-        figures={**placement_quality.figures, **on_clock, **distance_to_best(placed)},
+        figures={**placement_quality.figures, **on_clock, **distance_to_best(placed), **_score(case, observer)},
         quorum=placement_quality.quorum,
         places=places(placed),
         speed=round(ratio(lambda: place_case(loaded), repeats), 3) if speed else None,
         beginning=placed.beginning.with_notes(observer.notes),
         observed=observed,
     )
+
+
+def _score(case: BenchCase, observer: Observer) -> dict[str, float]:
+    """The figure, if *case* asks for it; raises ScenarioError where there is none."""
+    if not case.score:
+        return {}
+    if observer.score.percent is None:
+        raise ScenarioError(f"{case.name}: score", f"there is no score: {observer.score.why_none}")
+    return {SCORE: round(observer.score.percent, 6)}
 
 
 def _on_clock(case: Case, most: int) -> dict[str, float]:

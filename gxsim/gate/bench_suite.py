@@ -14,7 +14,7 @@ from msgspec import Struct
 from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.exceptions import Accepted
-from gxsim.gate.expectations import read_expectation
+from gxsim.gate.expectations import SCORE, read_expectation
 from gxsim.gate.sides import rendered_case
 from gxsim.loader.bounds import check_growth
 from gxsim.loader.case import Case
@@ -39,7 +39,7 @@ from gxsim.plan.edited import edited_cluster
 from gxsim.plan.edits import edits, nodes_as_documents
 from gxsim.plan.keep_placement import rolled_out_from
 from gxsim.plan.place import place_case
-from gxsim.plan.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES
+from gxsim.plan.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES, HIGHER
 from gxsim.study.case import case_of
 from gxsim.units import listed
 
@@ -47,7 +47,7 @@ FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with tha
 
 QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
-ALL_FIGURES = {**FIGURES, **CLOCK_FIGURES, **DISTANCE_FIGURES}
+ALL_FIGURES = {**FIGURES, **CLOCK_FIGURES, **DISTANCE_FIGURES, SCORE: (HIGHER, "score, in percent")}
 TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # what a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
@@ -67,6 +67,7 @@ class BenchCase:
     trace_nodes: str = spec("", doc="CSV with the nodes of a trace, in place of files")
     trace_pods: str = spec("", doc="CSV with its pods, in the order they arrive")
     clock: bool = spec(False, doc="Whether each single loss is played through on the clock as well")
+    score: bool = spec(False, doc="Whether the score of gxsim survive is a figure, which may not fall")
     losses: int = spec(64, doc="Most losses of one and of two nodes to look at; the dearest", ge=0)
     optional: bool = spec(False, doc="Whether the case is left out where its files are not there")
     tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in its own unit", ge=0, factory=dict)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from gxsim.gate.bench_suite import Policy
 from gxsim.gate.exceptions import Exceptions
-from gxsim.gate.expectations import RULE, UNAVAILABLE, Observed, Observer, badness, ranked
+from gxsim.gate.expectations import OF_SERVICES, RULE, UNAVAILABLE, Observed, Observer, badness, ranked
 from gxsim.gate.findings import ACCEPTED, ERROR, Finding, Key, key_of
 from gxsim.gate.loss_rules import OTHER_NODE_S, Losses
 from gxsim.model.expectation import Expectation
@@ -86,7 +86,7 @@ def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict
             after=now.text,
             message=f"{expectation.text} does not hold: {now.text}, {f'before: {old.text}' if old else 'it is new'}",
             summary=f"{expectation.text} does not hold" + (f" for {name}" if expectation.argument else ""),
-            cause=key_of(f"Service {name}") if expectation.measure == UNAVAILABLE else None,
+            cause=key_of(f"Service {name}") if expectation.measure in OF_SERVICES else None,
             workloads=now.workloads,
         )
 

@@ -17,16 +17,21 @@ from gxsim.model.notes import ASSUMED, Note
 from gxsim.plan.increments import OnePod
 from gxsim.plan.outages import Subject
 from gxsim.plan.quality import FIGURES, Quality, quality, quorum_tolerance
+from gxsim.plan.score import Score, score_of, score_text
 from gxsim.progress import SIMULATE, step
 from gxsim.study.beginning import unready_services
 from gxsim.study.node_loss_headroom import MOST_LOSSES
-from gxsim.units import human_duration
+from gxsim.units import counted, human_duration
 
 RULE = "expectation"
 UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
+SCORE, SERVICE_SCORE = "score", "service_score"
+OF_SERVICES = (UNAVAILABLE, SERVICE_SCORE)
 MEASURES = {
     UNAVAILABLE: (True, "duration", "how long a matching Service fails after the worst loss of one node"),
     TOLERATES: (True, "count", "nodes that a matching consensus group may lose, whichever they are"),
+    SCORE: (False, "percent", "the score of gxsim survive"),
+    SERVICE_SCORE: (True, "percent", "that of a matching Service"),
     **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in FIGURES.items()},
 }
 
@@ -87,7 +92,9 @@ class Observer:
 
     def why_no_object(self, expectation: Expectation) -> str:
         """That *expectation* is about nothing, and the nearest name."""
-        noun = "Service" if expectation.measure == UNAVAILABLE else "consensus group"
+        if expectation.measure in (SCORE, SERVICE_SCORE) and self.score.why_none:
+            return f"there is no score: {self.score.why_none}"
+        noun = "Service" if expectation.measure in OF_SERVICES else "consensus group"
         return f"no {noun} matches; {unknown_name(expectation.argument, self._names(expectation))}"
 
     def observe(self, expectation: Expectation) -> dict[str, Observed]:
@@ -97,6 +104,8 @@ class Observer:
             return dict(self._outages(names, expectation))
         if expectation.measure == TOLERATES:
             return {name: Observed(self._tolerances[name], str(self._tolerances[name])) for name in names}
+        if expectation.measure in (SCORE, SERVICE_SCORE):
+            return {name: self._scores[name] for name in names}
         self.known = self.known or quality(self.losses.side.placed, self.typical, most_losses=MOST_LOSSES)
         value = self.known.figures[expectation.measure]
         return {CLUSTER: Observed(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
@@ -104,7 +113,29 @@ class Observer:
     def _names(self, expectation: Expectation) -> list[str]:
         if expectation.measure == UNAVAILABLE:
             return sorted(service.key for service in self.state.cluster.services)
+        if expectation.measure in (SCORE, SERVICE_SCORE):
+            return sorted(name for name in self._scores if (name == CLUSTER) == (expectation.measure == SCORE))
         return sorted(self._tolerances) if expectation.measure == TOLERATES else [CLUSTER]
+
+    @cached_property
+    def score(self) -> Score:
+        """That of ``survive``, however large the cluster is."""
+        return score_of(self.losses.start)
+
+    @cached_property
+    def _scores(self) -> dict[str, Observed]:
+        """Of each Service, and of the cluster."""
+
+        def observed(percent: float, outages: int, workloads: tuple[Key, ...] = ()) -> Observed:
+            counts = f"{counted(outages, 'outage')} in {self.score.failures} failures"
+            return Observed(percent, f"{score_text(percent)} ({counts})", workloads)
+
+        if self.score.percent is None:
+            return {}
+        return {CLUSTER: observed(self.score.percent, self.score.outages)} | {
+            row["service"]: observed(row["score_percent"], row["outages"], self._workloads(row["service"]))
+            for row in self.score.services.rows()
+        }
 
     @cached_property
     def _tolerances(self) -> dict[str, int]:

@@ -279,8 +279,12 @@ class Cluster:
     def survive(self, **options: Any) -> Reply:
         """Which nodes, pairs of nodes and zones must not fail? ``sizes=1`` plays single nodes only."""
         from gxsim.plan.survive import survive
+        from gxsim.report.commands.survive import survive_answer
+        from gxsim.report.score import gain_lists
 
-        return self._asked(survive, options)
+        check_options(survive, options)
+        answer = survive(self.case, **options)
+        return Reply(answer, partial(survive_answer, answer), advice=lambda: gain_lists(answer.gains, None))
 
     def drain(self, *nodes: Names, all: bool = False, **options: Any) -> Reply:
         """In which order can *nodes* be drained, or *all* of them as in an upgrade, and what blocks it?"""

@@ -71,9 +71,10 @@ def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None
     from gxsim.plan.upgrade import UpgradePlan
     from gxsim.plan.whatif import WhatIf
     from gxsim.report.answer_bars import drains_picture, headroom_picture, survival_picture
-    from gxsim.report.commands import diff, drain, headroom, lose, survive, whatif
+    from gxsim.report.commands import diff, drain, headroom, lose, whatif
     from gxsim.report.endpoints_over_time import course_of_loss, course_of_run, course_picture
     from gxsim.report.size_levels import resilience_picture
+    from gxsim.report.survive import survival_sentences
     from gxsim.report.terminal import run_answer
     from gxsim.study.result import Result
 
@@ -91,7 +92,7 @@ def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None
         case Result():
             return course_picture(course_of_run(answer), paper, title_of(run_answer(answer).sentences, paper))
         case Survival():
-            return survival_picture(answer, paper, title_of(survive.survive_answer(answer).sentences, paper))
+            return survival_picture(answer, paper, title_of(survival_sentences(answer), paper))
         case DrainPlan():
             return drains_picture(answer, paper, title_of(drain.drain_answer(answer).sentences, paper))
         case UpgradePlan():

@@ -17,7 +17,7 @@ from gxsim.plan.pools import pools_of
 from gxsim.plan.price_gains import neighbours, price_gains, workers_of
 from gxsim.plan.request_advice import RAISE, request_advice
 from gxsim.plan.request_gains import request_gains
-from gxsim.plan.resilience import NOTHING, Resilience
+from gxsim.plan.resilience import NOTHING, Resilience, losses_to_play
 from gxsim.plan.revisions import Revision
 from gxsim.progress import SIMULATE, step
 from gxsim.state.names import is_in_namespace
@@ -28,9 +28,8 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.missing_kinds import with_missing_kinds
 
 # A loss takes time in proportion to the pods, and each change is held against all losses. Chosen:
-PODS_BY_LOSSES = 6000  # pods of the cluster times the nodes that are lost, and times the zones
 PODS_BY_TRIES = 30_000  # pods times losses times changes, for each goal
-FEWEST_LOSSES, MOST_LOSSES, MOST_TRIES = 2, 12, 12
+MOST_TRIES = 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,7 +89,7 @@ def advise(
     check_namespace(case, namespace)
     first = Revision.first(case)
     state, pods = first.start.state, max(1, len(first.start.state.pod_names))
-    before = Resilience(first.start, most or min(max(PODS_BY_LOSSES // pods, FEWEST_LOSSES), MOST_LOSSES))
+    before = Resilience(first.start, most or losses_to_play(state))
     offered = items_of(shapes) or neighbours(state, workers_of(before))
     pools, notes = pools_of(offered, case.cluster, needs_zones=False) if offered else ([], [])
     with step(SIMULATE, "losses of nodes and zones") as losses:

@@ -122,7 +122,7 @@ def outages_of(
         for row in failing
         if row["kind"] in kinds and row["state"] == STATES[FAILS]
     ]
-    stopped += _without_some_data(health, start, from_s, beside={one.name for one in stopped if not one.is_workload})
+    stopped += without_some_data(health, start, from_s, beside={one.name for one in stopped if not one.is_workload})
     counts = dependent_counts(failing)
     needed = {vertex.key: counts[vertex.written] for vertex in health.graph.vertices if vertex.kind == SERVICE}
     stopped.sort(key=lambda one: (not one.lasts, -needed.get(one.name, 0), -round(one.failing_s), one.name))
@@ -135,7 +135,7 @@ def outages_of(
     return (*outages, *(outage for outage in stopped if outage.is_workload))
 
 
-def _without_some_data(health: Health, start: ClusterState, from_s: float, *, beside: Collection[str]) -> list[Outage]:
+def without_some_data(health: Health, start: ClusterState, from_s: float, *, beside: Collection[str]) -> list[Outage]:
     """The Services, *beside* those that fail, that lose a pod from *from_s* on whose data no other has."""
     found = separate_databases(start, health.model, lambda: health.graph)
     outages = dict[str, Outage]()

@@ -1,7 +1,7 @@
 """Several clusters side by side: what one lost node stops, the room without it, what blocks a drain."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
@@ -13,6 +13,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.blocked_drains import blocked_drains
 from gxsim.plan.damage import ONE_NODE, REGIONS, SELECTS_NO_POD, ZONES
 from gxsim.plan.headroom import headroom
+from gxsim.plan.score import Score
 from gxsim.plan.snapshot_pair import taken_unix_s
 from gxsim.plan.survive import Survival, most_losses
 from gxsim.progress import SIMULATE, step
@@ -51,6 +52,7 @@ CLUSTERS = TableSchema(
         Column("taken", str, "When the snapshot was taken, in UTC; empty: the input is no snapshot"),
         Column("age_s", float, "How long ago that is; empty: the input is no snapshot", "Age"),
         Column("error", str, "Why there is no answer for it, so that the other columns are empty; empty: there is one"),
+        Column("score_percent", float, "Its score, which grows with the size of a cluster; empty: none", "Score"),
     ),
     given_by=("gxsim survive",),
 )
@@ -76,6 +78,7 @@ class Member(NamedTuple):
     survival: Survival
     failing: int
     without_owners: str = ""  # why the owners that were asked for are not known
+    score: Score = Score()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -173,9 +176,10 @@ def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix
             **_drains(case, most),
             **_age(case, now_unix_s),
             "error": "",
+            "score_percent": survival.score.percent,
         }
     failing = len({*survival.failing_before.columns["service"], *_stopped(case, survival)})
-    return Member(row, survival, failing, without_owners)
+    return Member(row, replace(survival, scoring=None), failing, without_owners, survival.score)
 
 
 def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, str]:

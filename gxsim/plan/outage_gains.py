@@ -42,28 +42,31 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
     for subject in before.down_s(NOTHING):
         if _concerns(subject, namespace):
             yield NoAdvice(OUTAGE, NONE_APPLIES, "it is down without any loss: repair it first", name_of(subject))
-    trials, outages = dict[Lost, Trials](), _worst_first(before, namespace)
+    trials, outages = dict[Lost, Trials](), worst_outages(before, namespace)
     tried, helped = set[tuple[Target | None, str]](), set[tuple[Subject, str]]()
-    nodes = before.start.state.nodes  # nothing outlasts the loss of the only one without a second
-    made = [] if nodes[1:] else [Change(ONE_MORE_NODE, Target(kind="Node", name=nodes[0].name))]
     with step(SIMULATE, "changes against outages", lambda: len(tried) / max(1, min(tries, len(outages)))):
         for subject, lost in outages:
             if (subject, lost.kind) in helped:
                 continue
             if lost not in trials:
-                replay = partial(play_loss, lost=lost)
-                trials[lost] = Trials(
-                    before.outages(lost), before.start.case, replay, made, is_of_zones=lost.kind == ZONE
-                )
+                trials[lost] = trials_of(before, lost)
             target = trials[lost].workload_of(subject)
             if (target or subject == CONTROL_PLANE) and (target, lost.kind) not in tried and len(tried) >= tries:
                 yield NoAdvice(OUTAGE, NOT_TRIED, BEYOND_TRIES, name_of(subject), lost=lost.words)
                 continue
-            trial, shortened = _trial(before, trials[lost], subject, lost)
+            trial, shortened = outage_trial(before, trials[lost], subject, lost)
             if isinstance(trial, Gain) or trial.verdict != NONE_APPLIES:
                 tried.add((target, lost.kind))
             helped |= shortened
             yield trial
+
+
+def trials_of(before: Resilience, lost: Lost) -> Trials:
+    """What plays changes against the loss of *lost*."""
+    nodes = before.start.state.nodes  # nothing outlasts the loss of the only one without a second
+    made = [] if nodes[1:] else [Change(ONE_MORE_NODE, Target(kind="Node", name=nodes[0].name))]
+    replay = partial(play_loss, lost=lost)
+    return Trials(before.outages(lost), before.start.case, replay, made, is_of_zones=lost.kind == ZONE)
 
 
 def name_of(subject: Subject) -> str:
@@ -81,7 +84,7 @@ def _callers(before: Resilience, subjects: list[Subject]) -> int:
     return len(with_callers(before.outages(NOTHING).health.graph, services)) - len(services)
 
 
-def _worst_first(before: Resilience, namespace: str) -> list[tuple[Subject, Lost]]:
+def worst_outages(before: Resilience, namespace: str) -> list[tuple[Subject, Lost]]:
     """Each subject with the node, and with the zone, whose loss stops it longest."""
 
     def severity(outage: tuple[Subject, Lost]) -> tuple[float, ...]:
@@ -97,7 +100,9 @@ def _worst_first(before: Resilience, namespace: str) -> list[tuple[Subject, Lost
     return sorted(outages, key=severity, reverse=True)
 
 
-def _trial(before: Resilience, trials: Trials, subject: Subject, lost: Lost) -> tuple[Trial, set[tuple[Subject, str]]]:
+def outage_trial(
+    before: Resilience, trials: Trials, subject: Subject, lost: Lost
+) -> tuple[Trial, set[tuple[Subject, str]]]:
     """What comes of the best change for *subject*, and the outages that it shortens, each with its kind of loss."""
     is_servers = subject == CONTROL_PLANE
     rows = server_advice(trials, is_tried=True) if is_servers else advice([subject], trials, most_trials=inf)

@@ -18,13 +18,15 @@ from gxsim.plan.outages import CHANCE_S, Outages, Subject
 from gxsim.plan.scheduled import Shortage
 from gxsim.plan.server_advice import SUBJECT as CONTROL_PLANE
 from gxsim.plan.starved_pods import without_cpu, without_volume
-from gxsim.state import READY, workload_of
+from gxsim.state import READY, ClusterState, workload_of
 from gxsim.study.beginning import refused_pods
 from gxsim.study.node_loss_headroom import may_move, pods_on
 from gxsim.study.play import Future, Loss, Start, play
 from gxsim.units import human_duration, listed
 
 NODE, ZONE = "node", "zone"
+PODS_BY_LOSSES = 6000  # pods of the cluster times the nodes that are lost, and times the zones; chosen
+FEWEST_LOSSES, MOST_LOSSES = 2, 12
 
 
 class Lost(NamedTuple):
@@ -58,6 +60,11 @@ def play_loss(start: Start, lost: Lost) -> Future:
     targets = [find_target(start.state, lost.target)] if lost.kind else []
     loss = Loss(faults=faults_of(start.state, targets, BEGIN_S, None), horizon_s=horizon_s(BEGIN_S, None))
     return next(play(start, (), [loss]))
+
+
+def losses_to_play(state: ClusterState) -> int:
+    """Against the loss of how many nodes, and zones, a change is held unless more are asked for."""
+    return min(max(PODS_BY_LOSSES // max(1, len(state.pod_names)), FEWEST_LOSSES), MOST_LOSSES)
 
 
 class Resilience:

@@ -19,11 +19,13 @@ KINDS = NODE, ZONE, POD, WORKLOAD, COMPONENT = "node", "zone", "crash loop", "al
 
 
 class StandardFailure(NamedTuple):
-    """The *faults* by which *subject* fails in one of the ``KINDS``."""
+    """The *faults* by which *subject* fails in one of the ``KINDS``; they hit these rows of *pods*, or of *nodes*."""
 
     kind: str
     subject: str
     faults: tuple[Fault, ...]
+    pods: tuple[int, ...] = ()
+    nodes: tuple[int, ...] = ()
 
     @property
     def name(self) -> str:
@@ -48,7 +50,8 @@ def _of_places(state: ClusterState, pods: list[int] | None) -> Iterator[Standard
         is_up &= np.isin(np.arange(len(is_up)), state.pod_node[pods])
     for place in places:
         if is_up[list(place.nodes)].any() and (place.kind == "Node" or len(place.nodes) < len(state.nodes)):
-            yield StandardFailure(place.kind.lower(), place.name, faults_of(state, [place], BEGIN_S, DURATION_S))
+            faults = faults_of(state, [place], BEGIN_S, DURATION_S)
+            yield StandardFailure(place.kind.lower(), place.name, faults, nodes=tuple(place.nodes))
 
 
 def _of_components() -> Iterator[StandardFailure]:
@@ -58,17 +61,18 @@ def _of_components() -> Iterator[StandardFailure]:
 
 
 def _of_workloads(state: ClusterState, pods: list[int]) -> Iterator[StandardFailure]:
-    """One replica stands for all that are alike; each pod of a StatefulSet has a place of its own."""
+    """The first ready replica by name stands for all; each pod of a StatefulSet has a place of its own."""
     by_workload = dict[tuple[str, str], list[int]]()
     for pod in pods:
         by_workload.setdefault((workload_of(state, pod), kind_of(state, pod)), []).append(pod)
     for (name, kind), own in sorted(by_workload.items()):
-        for pod in own if kind == "StatefulSet" else own[:1]:
+        first = min(own, key=lambda pod: (not state.pod_ready[pod], state.pod_names[pod]))
+        for pod in own if kind == "StatefulSet" else [first]:
             namespace, _, pod_name = state.pod_key(pod).partition("/")
             loop = _fault("PodChaos", "crash-loop", FaultSelector(pods={namespace: (pod_name,)}), {})
-            yield StandardFailure(POD, state.pod_key(pod) if kind == "StatefulSet" else name, (loop,))
+            yield StandardFailure(POD, state.pod_key(pod) if kind == "StatefulSet" else name, (loop,), (pod,))
         whole = Target(kind=kind, name=name, pods=tuple(own))
-        yield StandardFailure(WORKLOAD, name, faults_of(state, [whole], BEGIN_S, DURATION_S))
+        yield StandardFailure(WORKLOAD, name, faults_of(state, [whole], BEGIN_S, DURATION_S), whole.pods)
 
 
 def _fault(kind: str, action: str, selector: FaultSelector, parameters: dict[str, str]) -> Fault:

@@ -2,11 +2,11 @@
 
 import gc
 import math
-from collections import Counter, defaultdict
+from collections import ChainMap, Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,13 +24,14 @@ from gxsim.loader.node_shape import EXAMPLE
 from gxsim.loader.targets import LABELS
 from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.node import Node
-from gxsim.observe.answer import Answer
+from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.health import FAILING, failing_table
 from gxsim.observe.nodes import KINDS_OF_LOAD, capacity
 from gxsim.observe.scope import concerns
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.observe.workloads import answering_by_owner
+from gxsim.plan.advice_changes import changes_of, with_changes
 from gxsim.plan.damage import (
     FAILING_BEFORE,
     ONE_NODE,
@@ -54,6 +55,10 @@ from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.restart_tables import NOT_RESTARTABLE, never_replaced, not_restartable
 from gxsim.plan.restarts import judge_restarts
 from gxsim.plan.roles import back_earlier
+from gxsim.plan.score import Score
+from gxsim.plan.score_gains import ScoreGains
+from gxsim.plan.scoring import Scoring
+from gxsim.plan.stopped_services import RUNS_PER_WORKER
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
 from gxsim.state.usage import UsageCoverage, usage_coverage
@@ -68,7 +73,6 @@ from gxsim.study.workers import cpu_count, in_workers
 from gxsim.units import counted
 
 AT_S, HORIZON_S = 60.0, 3600.0
-RUNS_PER_WORKER = 16  # below so many runs a further worker takes longer to start than it saves
 SURVIVAL = TableSchema(
     "survival",
     "What is left at the end after each loss: consensus groups without a majority, Services that never answer "
@@ -163,6 +167,23 @@ class Survival(Answer):
     region_label: str = ""  # where another one than that of the Model or of Kubernetes was asked for
     owner_label: str = ""
     owners: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
+    scoring: Scoring | None = field(default=None, repr=False, compare=False)  # None: no score is wanted
+
+    @property
+    def score(self) -> Score:
+        """The share of the standard failures in which a Service keeps answering; played when it is first read."""
+        return self.scoring.score if self.scoring else Score()
+
+    @property
+    def gains(self) -> ScoreGains:
+        """The changes that raise the score most; played when they are first read."""
+        return self.scoring.gains if self.scoring else ScoreGains()
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """Every table by its name; the last are those of the score."""
+        own = by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
+        return ChainMap(cast("dict[str, Table]", self.scoring), own) if self.scoring else own
 
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
         """The losses of a *kind* that stop a Service, a workload, a quorum or the control plane, worst first."""
@@ -202,6 +223,9 @@ def survive(
     jobs: int = 0,
     owner_label: str = "",
     namespace: str = "",
+    score: bool | None = None,
+    advise: bool | None = None,
+    changes: str | Sequence[str] = (),
     progress: Callable[[int, int], None] | None = None,
     after_singles: Callable[[Survival], None] | None = None,
 ) -> Survival:
@@ -214,10 +238,17 @@ def survive(
     Single nodes are lost first; *after_singles* gets the answer so far, if more follows. *owner_label* names who owns
     what fails. With *namespace* only its objects count, and those of none, such as the control plane. Raises
     ScenarioError where there is no node or no such namespace, or nothing has a label.
+
+    *score* says whether the answer has the score, *advise* whether it has the changes that raise it; None: unless the
+    cluster is too large for that. *changes* are made first, as in ``lose``.
     """
     until_s = seconds("horizon_s", horizon_s)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
     case, sizes = case_of(case), sorted(items_of(sizes))
+    if advise and score is False:
+        raise ScenarioError(Argument("advise"), "the changes are ranked by the score, which is turned off")
+    if changes and case.cluster.nodes:
+        case = with_changes(case, changes_of(changes, case.cluster, namespace))
     start = Start(case)
     state = start.state
     if not state.nodes:
@@ -240,6 +271,7 @@ def survive(
     groups = (*quorum_tolerance(state, case.model), *store_names(state, case.model))
     possible = {f"{size} node{'s' if size > 1 else ''}": math.comb(len(state.nodes), size) for size in sizes}
     restarts = judge_restarts(case, state)
+    scoring = Scoring(start, namespace, jobs=jobs, is_limited=not (score or advise), advise=advise)
     asked = Survival(
         matrix=SURVIVAL.table(()),
         asked={kind: len(named) for kind, named in sets.items()},
@@ -257,6 +289,7 @@ def survive(
         region_label=label,
         owner_label=owner_label,
         owners=owners_by_label(case, state, graph, owner_label),
+        scoring=None if score is False else scoring,
     )
     started, played = beginning(case, state), list[Played]()
     question = Question(until_s, lasting_s, started.unready_services, workloads, frozenset(unsteady), namespace)

@@ -6,13 +6,16 @@ from typing import Any
 
 from gxsim.plan.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.plan.fleet import Fleet, Member
+from gxsim.plan.score import score_text
 from gxsim.report.footer import input_lines
 from gxsim.report.grid import Cell, Grid, Heading, row
+from gxsim.report.score import score_lines
 from gxsim.report.survive import area_noun, outage_names, single_node_sentences
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.words import DAY_S, counted, duration, listed
 
 MEANINGS = {
+    "Score": "share of the standard failures in which a Service keeps answering; larger clusters score higher",
     "Room": "further pods of the median size with one node less",
     "Drain blocked by": "with each node drained alone",
     "Age": "of the snapshot; at most, where only its objects tell a time",
@@ -54,7 +57,8 @@ def fleet_sentences(fleet: Fleet) -> list[str]:
 def fleet_notes(fleet: Fleet, about: Collection[str], *, full: bool) -> list[str]:
     """What the input of each cluster lacks, behind its name."""
     owners = [f"{one.row['cluster']}: {one.without_owners}" for one in fleet.members if one.without_owners]
-    return owners + [
+    scores = [f"{one.row['cluster']}: {line}" for one in fleet.members for line in score_lines(one.score)]
+    return [*owners, *scores] + [
         f"{member.row['cluster']}: {line}"
         for member in fleet.members
         if member.survival.beginning is not None
@@ -66,12 +70,15 @@ def fleet_grids(fleet: Fleet) -> list[Grid]:
     """One row for each cluster, worst first."""
     has_owners = any(member.survival.owner_label or member.without_owners for member in fleet.members)
     names = _short_names(fleet)
-    titles = ("Cluster", "One lost node stops", *["Owners"] * has_owners, "Room", "Drain blocked by", "Age")
+    has_scores = any(member.score.percent is not None for member in fleet.members)
+    further = (*["Owners"] * has_owners, *["Score"] * has_scores)
+    titles = ("Cluster", "One lost node stops", *further, "Room", "Drain blocked by", "Age")
     rows = tuple(
         row(
             names[member.row["cluster"]],
             _stops(member),
             *[_owners(member)] * has_owners,
+            *[UNKNOWN_CELL if member.score.percent is None else score_text(member.score.percent)] * has_scores,
             _room(member.row),
             _drain(member.row),
             _age(member.row["age_s"]),

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from gxsim.gate.bench import Finding, Measured, Verdict, direction_and_title, failed
 from gxsim.gate.bench_suite import ALL_FIGURES, read_policy
-from gxsim.gate.expectations import RULE
+from gxsim.gate.expectations import RULE, SCORE
 from gxsim.gate.findings import ERROR, findings_table
 from gxsim.gate.findings import Finding as ChangeFinding
 from gxsim.observe.table import Table
@@ -82,10 +82,12 @@ def _difference(finding: Finding) -> str:
 
 
 def _figures(measured: Sequence[Measured]) -> Grid:
+    has_score = any(SCORE in case.figures for case in measured)
+    shown = (*SHOWN, *[SCORE] * has_score)
     rows = tuple(
-        row(case.name, *(_number(case.figures[name]) for name in SHOWN), _number(case.speed)) for case in measured
+        row(case.name, *(_number(case.figures.get(name)) for name in shown), _number(case.speed)) for case in measured
     )
-    titles = ("Pods", "Pending", "Headroom", "N−1", "Pending N−1", "N−2", "Imbalance", "Time")
+    titles = ("Pods", "Pending", "Headroom", "N−1", "Pending N−1", "N−2", "Imbalance", *["Score"] * has_score, "Time")
     wide = ("Pending N−1", "N−2", "Imbalance")
     columns = (Heading("Case"), *(Heading(title, True, 120 if title in wide else 0) for title in titles))
     note = f"{counted(len(measured), 'case')}; time is in calibration loops of the same run."

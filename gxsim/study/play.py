@@ -193,13 +193,13 @@ def play(
 def _play_elections(start: Start, timeline: Timeline) -> None:
     """Add to *timeline* when consensus groups keep no leader, where links or disks can be a cause of that."""
     model = start.case.model
-    if model.consensus_groups and (timeline.degradations or _has_far_links(model)):
+    if model.consensus_groups and (timeline.degradations or has_far_links(model)):
         from gxsim.study.leaderless import record_leaderless  # most answers start sooner without the voters
 
         record_leaderless(timeline, model, start.seed)
 
 
-def _has_far_links(model: Model) -> bool:
+def has_far_links(model: Model) -> bool:
     """Whether the network of *model* may be too slow for the elections of one of its groups."""
     network = model.network
     if network is None:

@@ -1,25 +1,48 @@
 """What ``survive`` shows of one cluster."""
 
+from collections.abc import Sequence
+from typing import Any
+
 from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
 from gxsim.plan.survive import Survival
 from gxsim.report import survive as report
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
+from gxsim.report.score import gain_lists, score_closing, score_details, score_grids, score_lines, score_sentences
 
 
-def survive_answer(answer: Survival) -> Answer:
-    """What is unsafe to lose, the worst first."""
-    fields = {"warnings": answer.warnings, "groups": answer.groups, "safe": answer.is_safe}
-    fields |= {"down_before": tuple(answer.down_before), "anyway": answer.anyway}
+def survive_answer(answer: Survival, words: Sequence[str] | None = None) -> Answer:
+    """The score, and what is unsafe to lose, the worst first; with the *words* of the command what raises the score."""
+    score = answer.score
     return Answer(
-        sentences=report.survival_sentences(answer),
-        lines=report.survival_lines(answer),
-        grids=lambda: report.damage_grids(answer),
-        details=lambda: report.survival_grids(answer),
-        closing=report.survival_closing(answer),
-        document=lambda: tables_document("SurviveResult", answer.tables.values(), **fields),
+        sentences=[*score_sentences(score), *report.survival_sentences(answer)],
+        lines=[*report.survival_lines(answer), *score_lines(score)],
+        advice=gain_lists(answer.gains, words) if words else (),
+        grids=lambda: (*score_grids(score), *report.damage_grids(answer)),
+        details=lambda: (*report.survival_grids(answer), *score_details(score)),
+        closing=[*report.survival_closing(answer), *score_closing(score)],
+        document=lambda: _document(answer),
         main_table=answer.matrix.name,
         beginning=answer.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
         of_all_namespaces="the control plane and the figures of nodes",
+    )
+
+
+def _document(answer: Survival) -> dict[str, Any]:
+    score, gains = answer.score, answer.gains
+    return tables_document(
+        "SurviveResult",
+        answer.tables.values(),
+        warnings=answer.warnings,
+        groups=answer.groups,
+        safe=answer.is_safe,
+        down_before=tuple(answer.down_before),
+        anyway=answer.anyway,
+        score_percent=score.percent,
+        score_notes=[
+            *score_lines(score),
+            *score_closing(score),
+            *(one.title.removesuffix(":") for one in gain_lists(gains, None) if gains.untried or not one.items),
+        ],
     )
