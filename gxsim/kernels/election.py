@@ -104,6 +104,11 @@ def last_heard(
     return arrives
 
 
+def _positions(chosen: NDArray) -> NDArray:
+    """``np.flatnonzero`` for one axis, without its wrappers, which take most of the time once few lanes are left."""
+    return chosen.nonzero()[0]
+
+
 class _Lanes:
     """Groups in hand; arrays are (lanes, survivors) or (lanes, links), flattened where rows are picked."""
 
@@ -116,7 +121,7 @@ class _Lanes:
         self.quorum = contest.voters // 2 + 1
         self.lost_votes = contest.voters - self.quorum  # more refusals than this decide against a campaign
         self.delays = contest.delays_us.astype(np.int64).ravel()
-        self.own_links = self.links if contest.delays_us.ndim == 3 else 0  # delays that each lane has for itself
+        self.has_own_links = contest.delays_us.ndim == 3  # each lane
         self.phase = phases_us.astype(np.int64).ravel()
         self.reset_tick = (heard_us.ravel() - self.phase) // contest.tick_us
         self.term = np.zeros(shape, np.int64)
@@ -130,38 +135,42 @@ class _Lanes:
         self.arrived = np.full(lanes * self.links, -NEVER)
         stale = np.zeros((self.size, self.size), bool) if contest.stale is None else contest.stale
         self.stale = np.tile(stale.ravel(), lanes)
-        self.when = np.full((lanes, self.columns), NEVER)
-        self.lane = np.arange(lanes)
+        self.when = np.full(lanes * self.columns, NEVER)
+        self.kind_of, link = np.divmod(np.arange(self.columns), self.links)  # by column; quicker than dividing
+        self.sender_of, self.to_of = np.divmod(link, self.size)
         voters = np.arange(shape)
         self._set_due(voters // self.size, voters % self.size)
 
     def run(self, times: NDArray, terms: NDArray) -> None:
         """Handle events until every lane has a leader or has given up; fill the results of the lanes."""
         give_up = self.contest.give_up_ticks * self.contest.tick_us
-        times[0] = self.when.min(axis=1)
-        lanes = np.arange(len(self.when))
+        when = self.when.reshape(-1, self.columns)
+        times[0] = when.min(axis=1)
+        lanes = np.arange(len(when))
         while len(lanes):
-            column = self.when[lanes].argmin(axis=1)
-            now = self.when[lanes, column]
-            self.when[lanes, column] = NEVER
+            are_most = 2 * len(lanes) > len(when)  # then copying their rows takes longer than searching all
+            column = when.argmin(axis=1)[lanes] if are_most else when.take(lanes, axis=0).argmin(axis=1)
+            event = lanes * self.columns + column
+            now = self.when[event]
+            self.when[event] = NEVER
             won, node = self._handle(lanes, column, now)
             times[1, won], times[2, won] = self.now_won, node
             terms[won] = self.term[won * self.size + node]
-            lanes = lanes[(now < give_up) & (times[2, lanes] == NEVER)]
+            lanes = lanes[(now < give_up) & (times[2][lanes] == NEVER)]
 
     def _handle(self, lanes: NDArray, column: NDArray, now: NDArray) -> tuple[NDArray, NDArray]:
         """One event per lane; returns the lanes that have a leader now, and who it is."""
-        kind, link = np.divmod(column, self.links)
-        sender, to = np.divmod(link, self.size)
-        if len(due := np.flatnonzero(kind == KINDS)):
-            self._campaign(lanes[due], link[due], now[due])
-        if len(asks := np.flatnonzero(kind < 2)):
+        kind, sender, to = self.kind_of[column], self.sender_of[column], self.to_of[column]
+        if len(due := _positions(kind == KINDS)):
+            self._campaign(lanes[due], to[due], now[due])
+        if len(asks := _positions(kind < 2)):
             self._request(lanes[asks], sender[asks], to[asks], kind[asks] == 1, now[asks])
-        won = answers = np.flatnonzero((kind == 2) | (kind == 3))
+        won = answers = _positions((kind == 2) | (kind == 3))
         if len(answers):
             won = self._response(lanes[answers], sender[answers], to[answers], kind[answers] == 3, now[answers])
-        self.now_won = now[answers][won]
-        return lanes[answers][won], to[answers][won]
+        won = answers[won]
+        self.now_won = now[won]
+        return lanes[won], to[won]
 
     # ---- what voters do -----------------------------------------------------------------------------------------
 
@@ -195,19 +204,20 @@ class _Lanes:
         if self.contest.check_quorum:
             elapsed = self._tick(at, now) - self.reset_tick[at]
             leased = ~self.leaderless[at] & (elapsed < self.contest.election_ticks)
-            heard = np.flatnonzero(~(ahead & leased) & ((message_term >= self.term[at]) | ~real))
+            heard = _positions(~(ahead & leased) & ((message_term >= self.term[at]) | ~real))
         else:
-            heard = np.flatnonzero((message_term >= self.term[at]) | ~real)
-        lanes, sender, to, real, now = (a[heard] for a in (lanes, sender, to, real, now))
-        at, message_term, ahead = at[heard], message_term[heard], ahead[heard]
-        newer = np.flatnonzero(ahead & real)
+            heard = _positions((message_term >= self.term[at]) | ~real)
+        if len(heard) < len(lanes):
+            lanes, sender, to, real, now = (a[heard] for a in (lanes, sender, to, real, now))
+            at, message_term, ahead = at[heard], message_term[heard], ahead[heard]
+        newer = _positions(ahead & real)
         self.term[at[newer]] = message_term[newer]
         self.vote[at[newer]] = NO_MEMBER
         self._reset(lanes[newer], to[newer], now[newer])
         term, vote = self.term[at], self.vote[at]
         free = (vote == sender) | ((vote == NO_MEMBER) & self.leaderless[at])
         granted = (free & (message_term == term)) | (~real & ahead)
-        cast = np.flatnonzero(granted & real)
+        cast = _positions(granted & real)
         self.vote[at[cast]] = sender[cast]
         self.reset_tick[at[cast]] = self._tick(at[cast], now[cast])
         self._set_due(lanes[cast], to[cast])
@@ -219,7 +229,7 @@ class _Lanes:
         at = lanes * self.size + to
         slot = (lanes * KINDS + 2 + real) * self.links + sender * self.size + to
         message_term, yes = self.message_terms[slot], self.yes[slot]
-        newer = np.flatnonzero((message_term > self.term[at]) & (real | ~yes))
+        newer = _positions((message_term > self.term[at]) & (real | ~yes))
         self.term[at[newer]], self.vote[at[newer]] = message_term[newer], NO_MEMBER
         self._reset(lanes[newer], to[newer], now[newer])
         counts = (message_term >= self.term[at]) & (self.role[at] == np.where(real, CANDIDATE, PRE_CANDIDATE))
@@ -227,11 +237,11 @@ class _Lanes:
         self.granted[at] |= np.where(yes, bit, 0)
         self.refused[at] |= np.where(yes, 0, bit)
         majority = counts & (np.bitwise_count(self.granted[at]) >= self.quorum)
-        if len(stand := np.flatnonzero(majority & ~real)):
+        if len(stand := _positions(majority & ~real)):
             self._stand(lanes[stand], to[stand], now[stand])
-        beaten = np.flatnonzero(counts & (np.bitwise_count(self.refused[at]) > self.lost_votes))
+        beaten = _positions(counts & (np.bitwise_count(self.refused[at]) > self.lost_votes))
         self._reset(lanes[beaten], to[beaten], now[beaten])
-        return np.flatnonzero(majority & real)
+        return _positions(majority & real)
 
     # ---- bookkeeping --------------------------------------------------------------------------------------------
 
@@ -250,7 +260,7 @@ class _Lanes:
     def _set_due(self, lanes: NDArray, node: NDArray) -> None:
         at = lanes * self.size + node
         due = self.phase[at] + (self.reset_tick[at] + self.timeout[at]) * self.contest.tick_us
-        self.when[lanes, KINDS * self.links + node] = due
+        self.when[lanes * self.columns + KINDS * self.links + node] = due
 
     def _tick(self, at: NDArray, now: NDArray) -> NDArray:
         """Number of the voter's latest tick."""
@@ -261,8 +271,12 @@ class _Lanes:
 
     def _ask(self, lanes: NDArray, node: NDArray, kind: int, term: NDArray, leaves: NDArray) -> None:
         """Send a request to every other survivor."""
+        if not (self.contest.jitter_us and self.contest.loss):  # or draws of both kinds take turns
+            tos, others = np.nonzero(node != np.arange(self.size)[:, None])
+            self._send(lanes[others], node[others], tos, kind, term[others], False, leaves[others])
+            return
         for to in range(self.size):
-            others = np.flatnonzero(node != to)
+            others = _positions(node != to)
             self._send(lanes[others], node[others], to, kind, term[others], False, leaves[others])
 
     def _send(
@@ -270,18 +284,18 @@ class _Lanes:
     ) -> None:
         """Put messages on their links; a link keeps the order of its messages."""
         link = sender * self.size + to
-        arrives = leaves + self.delays[lanes * self.own_links + link]
+        at = lanes * self.links + link
+        arrives = leaves + self.delays[at if self.has_own_links else link]
         if self.contest.jitter_us:
             arrives += self.rng.integers(0, self.contest.jitter_us + 1, len(arrives))
         if self.contest.jitter_us or self.contest.persist_us:
-            arrives = np.maximum(arrives, self.arrived[lanes * self.links + link])
-            self.arrived[lanes * self.links + link] = arrives
+            arrives = np.maximum(arrives, self.arrived[at])
+            self.arrived[at] = arrives
         if self.contest.loss:
             arrives = np.where(self.rng.random(len(arrives)) < self.contest.loss, NEVER, arrives)
         if self.contest.stale is not None:
-            at = lanes * self.links + link
             arrives = np.where(self.stale[at], NEVER, arrives)
             self.stale[at] = False
         slot = (lanes * KINDS + kind) * self.links + link
         self.message_terms[slot], self.yes[slot] = term, yes
-        self.when[lanes, kind * self.links + link] = arrives
+        self.when[lanes * self.columns + kind * self.links + link] = arrives
