@@ -60,7 +60,7 @@ class Group:
         self.now_s = 0.0
         self.relink(delays_s, jitter_s=np.full((voters, voters), jitter_s))
         self.persist_s = [profile.persist_s] * voters
-        self.phases_s = list(rng.uniform(0.0, profile.tick_s, voters) if phases_s is None else phases_s)
+        self.phases_s = [*map(float, rng.uniform(0.0, profile.tick_s, voters) if phases_s is None else phases_s)]
         self._timeouts = self._drawn()
         rules = profile.rules(voters)
         self.voters = [Voter(id=i, rules=rules, timeout=next(self._timeouts)) for i in range(voters)]
@@ -242,8 +242,7 @@ class Group:
     def _count_ticks(self, member: int) -> None:
         """Tell a voter of the quiet ticks before a message; one that is due at this very instant comes after it."""
         passed = self._ticks_until(member, self.now_s) - self._ticked[member]
-        ticks = min(passed, self.voters[member].due_ticks - 1)
-        if ticks > 0:
+        if passed > 0 and (ticks := min(passed, self.voters[member].due_ticks - 1)) > 0:
             self._ticked[member] += ticks
             self.voters[member], _ = tick(self.voters[member], 0, ticks)
 

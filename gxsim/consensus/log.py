@@ -23,12 +23,12 @@ class Log:
         """The term of an entry; 0 for index 0, -1 for one that is not there."""
         if index == 0:
             return 0
-        if index > self.last_index:
-            return -1
-        first = len(self.runs) - 1
-        while first > 0 and self.runs[first - 1][1] >= index:
-            first -= 1
-        return self.runs[first][0]
+        found = -1
+        for term, end in reversed(self.runs):
+            if end < index:
+                break
+            found = term
+        return found
 
     def append(self, term: int, count: int) -> "Log":
         """The log with *count* more entries of *term*."""
@@ -37,12 +37,14 @@ class Log:
 
     def after(self, index: int) -> tuple[Run, ...]:
         """What follows *index*, for a message."""
-        return tuple(run for run in self.runs if run[1] > index)
+        return tuple([run for run in self.runs if run[1] > index])
 
     def spliced(self, index: int, runs: tuple[Run, ...]) -> "Log":
         """The log with *runs* after *index*, which must be there; entries that differ from them are dropped."""
         if not runs or self.term_at(runs[-1][1]) == runs[-1][0]:
             return self  # equal term and index: the logs are equal up to there
+        if len(runs) == 1 and self.runs and self.runs[-1] == (runs[0][0], index):
+            return Log(self.runs[:-1] + runs)  # the last run goes on, as nearly always
         prefix = [(term, min(end, index)) for term, end in self.runs]
         ends = {term: end for term, end in prefix if end > 0 and self.term_at(end) == term}
         ends.update(runs)

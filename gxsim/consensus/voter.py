@@ -267,7 +267,8 @@ def _on_append(voter: Voter, message: Append, timeout: int) -> Outcome:
 
 def _on_heartbeat(voter: Voter, message: Heartbeat, timeout: int) -> Outcome:
     voter = _heed(voter, message, timeout)
-    voter = voter._replace(commit=max(voter.commit, message.commit))
+    if message.commit > voter.commit:
+        voter = voter._replace(commit=message.commit)
     return voter, (HeartbeatResponse(voter.id, message.sender, voter.term),)
 
 
@@ -302,7 +303,8 @@ def _on_heartbeat_response(voter: Voter, message: HeartbeatResponse, timeout: in
 def _heed(voter: Voter, message: Message, timeout: int) -> Voter:
     """The voter as follower of the sender, which leads this term; only a change of role draws a new timeout."""
     if voter.role is Role.FOLLOWER:
-        return voter._replace(elapsed=0, leader=message.sender)
+        is_news = voter.elapsed or voter.leader != message.sender
+        return voter._replace(elapsed=0, leader=message.sender) if is_news else voter
     return follow(voter, message.term, message.sender, timeout)
 
 
@@ -337,13 +339,15 @@ def _replicate(voter: Voter, only: int | None = None) -> Outcome:
         follower = progress[message.to]
         if follower.probing:
             progress[message.to] = follower._replace(paused=bool(message.runs))
-        else:
+        elif follower.next != log.last_index + 1:
             progress[message.to] = follower._replace(next=log.last_index + 1)
     return voter._replace(progress=tuple(progress)), tuple(sent)
 
 
 def _acknowledge(voter: Voter, sender: int, index: int) -> Voter:
     progress = voter.progress[sender]
+    if index <= progress.match < progress.next and progress.heard and not (progress.probing or progress.paused):
+        return voter  # the answer to an append that only told of a commit
     match = max(progress.match, index)
     return _with_progress(
         voter, sender, Progress(match=match, next=max(progress.next, match + 1), heard=True, probing=False)
