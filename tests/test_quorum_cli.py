@@ -14,6 +14,7 @@ from gxsim.report.details import details
 from gxsim.report.fitted import FittedGrid
 from gxsim.report.quorum import groups_grid, quorum_sentences
 from gxsim.report.sections import sections
+from gxsim.study import quorum_tables
 from gxsim.study.case import load
 from gxsim.study.quorum import quorum
 from gxsim.study.result import Result
@@ -46,8 +47,10 @@ def test_every_environment_s_groups_stand_side_by_side() -> None:
 
 @pytest.mark.slow
 def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
-    one, other = (CliRunner().invoke(app, ["quorum", "gx/node-loss", "-o", "json"]).output for _ in range(2))
-    assert one == other
+    command = ["quorum", "gx/node-loss", "-o", "json"]
+    one = CliRunner().invoke(app, command).output
+    quorum_tables._figures.cache_clear()  # the elections are played again
+    assert CliRunner().invoke(app, command).output == one
     tables = json.loads(one)["tables"]
     assert set(tables) == {
         "consensus_groups",

@@ -1,12 +1,13 @@
 """What each consensus group of a model can survive and how fast it is, as placed when the clock starts."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from functools import lru_cache
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.failover import TRIALS, Failover, failover
+from gxsim.consensus.failover import TRIALS, failover
 from gxsim.consensus.members import Members
 from gxsim.consensus.profiles import TIMERS, Profile, profile_of
 from gxsim.consensus.subsets import Subsets, member_subsets, node_subsets
@@ -128,7 +129,7 @@ def group_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *,
         whole = node_subsets(members.node[0], members.up[0])
         commit_s, forwarded_s = _commit(profile, between_s, members.up[0])
         failovers = _failovers(
-            members, profile, between_s, streams.take(f"consensus/{members.group.name}/failover"), TRIALS
+            members, profile, between_s, streams, f"consensus/{members.group.name}/failover", trials=TRIALS
         )
         least_commit_s, most_commit_s = _range(commit_s)
         is_known = commit_is_known(members, has_network=has_network)
@@ -147,8 +148,8 @@ def group_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *,
                 "least_commit_s": _if_known(least_commit_s, is_known),
                 "most_commit_s": _if_known(most_commit_s, is_known),
                 "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
-                "mean_gap_s": float(failovers.write_gap_s.mean()),
-                "p99_gap_s": _quantile(failovers.write_gap_s, 0.99),
+                "mean_gap_s": failovers.mean_gap_s,
+                "p99_gap_s": failovers.p99_gap_s,
                 "assumes": _assumptions(profile, has_network),
             }
         )
@@ -207,8 +208,8 @@ def round_trip_table(
         for name, delays_s in networks.items():
             between_s = _between(members, delays_s)
             commit_s, forwarded_s = _commit(profile, between_s, members.up[0])
-            rng = streams.take(f"consensus/{members.group.name}/round trips/{name}")
-            failovers = _failovers(members, profile, between_s, rng, COMPARED)
+            stream = f"consensus/{members.group.name}/round trips/{name}"
+            failovers = _failovers(members, profile, between_s, streams, stream, trials=COMPARED)
             least_commit_s, most_commit_s = _range(commit_s)
             is_known = has_network or name != MODELLED
             rows.append(
@@ -219,8 +220,8 @@ def round_trip_table(
                     "least_commit_s": _if_known(least_commit_s, is_known),
                     "most_commit_s": _if_known(most_commit_s, is_known),
                     "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
-                    "mean_gap_s": float(failovers.write_gap_s.mean()),
-                    "more_than_one_term": float(np.mean(failovers.terms > 1)),
+                    "mean_gap_s": failovers.mean_gap_s,
+                    "more_than_one_term": failovers.more_than_one_term,
                 }
             )
     return ROUND_TRIPS.table(rows)
@@ -237,19 +238,19 @@ def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams,
         if len(members.names) < 2:
             continue
         for name, profile in {MODELLED: profile_of(members.group), **TIMERS}.items():
-            rng = streams.take(f"consensus/{members.group.name}/failover/{name}")
-            failovers = _failovers(members, profile, _between(members, delays_s), rng, trials)
+            stream = f"consensus/{members.group.name}/failover/{name}"
+            failovers = _failovers(members, profile, _between(members, delays_s), streams, stream, trials=trials)
             rows.append(
                 {
                     "group": members.group.name,
                     "timers": name,
                     "heartbeat_s": profile.tick_s * profile.heartbeat_ticks,
                     "election_timeout_s": profile.election_timeout_s,
-                    "mean_s": float(failovers.new_leader_s.mean()),
-                    "median_s": _quantile(failovers.new_leader_s, 0.5),
-                    "p99_s": _quantile(failovers.new_leader_s, 0.99),
-                    "mean_gap_s": float(failovers.write_gap_s.mean()),
-                    "more_than_one_term": float(np.mean(failovers.terms > 1)),
+                    "mean_s": failovers.mean_s,
+                    "median_s": failovers.median_s,
+                    "p99_s": failovers.p99_s,
+                    "mean_gap_s": failovers.mean_gap_s,
+                    "more_than_one_term": failovers.more_than_one_term,
                 }
             )
     return FAILOVER.table(rows)
@@ -270,12 +271,47 @@ def _between(members: Members, delays_s: Pairs) -> NDArray:
     return among(delays_s, np.maximum(members.node[0], 0))
 
 
+class _Figures(NamedTuple):
+    """What the tables say of many failovers."""
+
+    mean_gap_s: float
+    p99_gap_s: float
+    more_than_one_term: float
+    mean_s: float
+    median_s: float
+    p99_s: float
+
+
 def _failovers(
-    members: Members, profile: Profile, between_s: NDArray, rng: np.random.Generator, trials: int
-) -> Failover:
+    members: Members, profile: Profile, between_s: NDArray, streams: Streams, stream: str, *, trials: int
+) -> _Figures:
     """Many failovers of a group; each member that runs at the start is the lost leader equally often."""
-    leaders, down = np.flatnonzero(members.up[0]).tolist(), np.flatnonzero(~members.up[0]).tolist()
-    return failover(profile, between_s, leaders, rng, down=down, trials=trials)
+    up, delays_s = tuple(members.up[0].tolist()), tuple(map(tuple, between_s.tolist()))
+    return _figures(profile, up, delays_s, chance=(streams.seed, streams.replication, stream), trials=trials)
+
+
+@lru_cache(maxsize=1024)  # they do not depend on faults: all runs of one cluster and seed ask for the same
+def _figures(
+    profile: Profile,
+    up: tuple[bool, ...],
+    delays_s: tuple[tuple[float, ...], ...],
+    *,
+    chance: tuple[int, int, str],
+    trials: int,
+) -> _Figures:
+    """The figures of *trials* failovers; *chance* is the seed, the replication and the name of the stream."""
+    seed, replication, stream = chance
+    leaders, down = np.flatnonzero(up).tolist(), np.flatnonzero(np.logical_not(up)).tolist()
+    rng = Streams(seed, replication).take(stream)
+    failovers = failover(profile, np.array(delays_s), leaders, rng, down=down, trials=trials)
+    return _Figures(
+        mean_gap_s=float(failovers.write_gap_s.mean()),
+        p99_gap_s=_quantile(failovers.write_gap_s, 0.99),
+        more_than_one_term=float(np.mean(failovers.terms > 1)),
+        mean_s=float(failovers.new_leader_s.mean()),
+        median_s=_quantile(failovers.new_leader_s, 0.5),
+        p99_s=_quantile(failovers.new_leader_s, 0.99),
+    )
 
 
 def _nodes(members: Members) -> NDArray:
