@@ -4,7 +4,7 @@ The same rules hold for a moment of the clock, for a question about one failure,
 """
 
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -56,7 +56,9 @@ WORKING, FAILING = Steps.always(WORKS), Steps.always(FAILS)
 
 def on_one_grid(several: Sequence[Steps]) -> tuple[NDArray, NDArray]:
     """(changes,) all times at which one of *several* changes, and (several, changes) their states then."""
-    times_s = np.unique(np.concatenate([steps.times_s for steps in several]))
+    times_s = np.concatenate([steps.times_s for steps in several])
+    times_s.sort()
+    times_s = times_s[np.concatenate(([True], times_s[1:] != times_s[:-1]))]  # np.unique is slow for a few
     return times_s, np.array([steps.at(times_s) for steps in several])
 
 
@@ -92,6 +94,7 @@ class States:
                 self._needs.setdefault(dependency.source, []).append(dependency)
         self._by_needs: dict[Vertex, Steps] = {}
         self._of: dict[Vertex, Steps] = {}
+        self._effects: dict[Hashable, Steps] = {}
         self._solve()
 
     @property
@@ -129,6 +132,15 @@ class States:
         return worst(partly, self._of_targets(group, targets))
 
     def _of_targets(self, group: Sequence[Dependency], targets: Sequence[Steps]) -> Steps:
+        """The effect of *group*, worked out once for the many that need the same states in the same way."""
+        needs = tuple((one.kind, one.origin, one.is_certain, bool(one.group), one.enough) for one in group)
+        key = needs, tuple((steps.times_s.tobytes(), steps.states.tobytes()) for steps in targets)
+        if key not in self._effects:
+            self._effects[key] = self._passed_on(group, targets)
+        return self._effects[key]
+
+    @staticmethod
+    def _passed_on(group: Sequence[Dependency], targets: Sequence[Steps]) -> Steps:
         times_s, states = on_one_grid(targets)
         for row, dependency in enumerate(group):
             if dependency.origin == INFERRED:  # what ran without its target at the start shows no need of it

@@ -108,6 +108,8 @@ def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
 
 def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
     """*value* as the type *hint* of its field."""
+    if hint in (str, float, int, bool):  # most fields
+        return _read_scalar(hint, value, field, document, path)
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
     if origin in (types.UnionType, typing.Union):
         if value is None and type(None) in arguments:

@@ -4,6 +4,7 @@ import dataclasses
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,7 @@ BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
 
 
+@cache
 def bundled() -> Path:
     """The folder of the scenarios that come with gxsim: in the wheel, or in a checkout."""
     packaged = Path(str(resources.files("gxsim"))) / "scenarios"

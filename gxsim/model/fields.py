@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import MISSING, field, fields
+from functools import cache
 from typing import Any
 
 FOR_READERS = "it is for readers only"  # a reason for no_effect
@@ -49,6 +50,7 @@ def spec(
     return field(default=default, metadata=metadata)
 
 
+@cache
 def file_name(python_name: str, declared: str | None = None) -> str:
     """The field's name in a file: camelCase, without the unit suffix."""
     if declared:

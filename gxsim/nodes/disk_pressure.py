@@ -42,6 +42,7 @@ class DiskPressure:
         share = max(parameters.nodefs_available, parameters.imagefs_available)  # of one disk the stricter one counts
         self._least, self._reclaim = threshold(share, disk), threshold(parameters.minimum_reclaim, disk)
         self._collected_below = (1 - parameters.image_gc_high) * disk
+        self._first_threshold = np.maximum(self._least, self._collected_below)
         self._next_s, self._next_gc_s = pressures.next_s, pressures.next_gc_s
 
     # ---- what it does -------------------------------------------------------------------------------------------
@@ -49,9 +50,10 @@ class DiskPressure:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
         self.disks.follow(state, now)
-        changed = self._collect_images(state, now)
+        is_calm = self._is_calm(now)
+        changed = not is_calm and self._collect_images(state, now)
         changed |= self.pressure.refuse(state, now, lambda template: True)  # DaemonSets' pods tolerate the taint
-        for node in np.flatnonzero(self._looks_s(now) <= now + TOLERANCE_S).tolist():
+        for node in () if is_calm else np.flatnonzero(self._looks_s(now) <= now + TOLERANCE_S).tolist():
             changed |= self._look(state, node, now)
         return self.pressure.tell(state, now, self.leases.online) or changed
 
@@ -81,6 +83,11 @@ class DiskPressure:
         return min(float(first_s), self.pressure.due_s(self.leases.online))
 
     # ---- when it looks ------------------------------------------------------------------------------------------
+
+    def _is_calm(self, now: float) -> bool:
+        """Whether all disks are more than a second from both thresholds, so that no look would find anything now."""
+        is_near = self.disks.available_bytes(now) - np.abs(self.disks.levels.rate) <= self._first_threshold
+        return not np.count_nonzero(is_near | self.pressure.starved | self.pressure.says | self._short_of_inodes())
 
     def _looks_s(self, now: float) -> NDArray[np.float64]:
         """(nodes,) the next look that finds something: soon while there is pressure, else once it begins."""

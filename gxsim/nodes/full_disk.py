@@ -65,6 +65,8 @@ class NoSpace:
 def turn(disks: Disks, known: FullDisks, now: float) -> list[int]:
     """Write into *known* which of *disks* are full now or have room again, and return their rows."""
     full = disks.is_full(now)
+    if np.count_nonzero(known.writable & ~full) == len(full):  # as nearly always
+        return []
     room = ~full & (disks.available_bytes(now) >= np.minimum(ROOM_BYTES, disks.disk_bytes))
     rows = np.flatnonzero(np.where(known.writable, full, room))
     known.writable[rows], known.since_s[rows] = ~known.writable[rows], now
