@@ -328,7 +328,8 @@ def test_the_documented_node_loss_gives_the_same_bytes_twice(run: Run, shop: Pat
 
 
 def test_a_bundled_scenario_runs_by_its_name(run: Run) -> None:
-    assert run("run", "gx/node-loss", "--json")[1] == run("run", str(NODE_LOSS), "--json")[1]
+    by_name, by_path = (run("run", one, "--json", "--no-advise") for one in ("gx/node-loss", str(NODE_LOSS)))
+    assert by_name[:2] == (0, by_path[1])
 
 
 def test_scenarios_lists_every_bundled_one_with_its_question(run: Run) -> None:

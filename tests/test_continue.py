@@ -19,13 +19,14 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, UNKNOWN, ClusterState
 from gxsim.timeline import QUANTITIES, Timeline
+from tests.examples import examples
 from tests.slow import slow_except
 from tests.test_engine import PHASES, pods, small_cluster, workload
 from tests.test_swarm import HOUR_S, MEBIBYTE, SMALL, USAGE, random_cluster, random_faults
 
 GIBIBYTE = 2**30
 DISK = {"cpu": 4000, "memory": 16 * GIBIBYTE, "pods": 20, "ephemeral-storage": 100 * GIBIBYTE}
-SEEDS = int(os.environ.get("GXSIM_CONTINUED_SEEDS", "40"))
+SEEDS = int(os.environ.get("GXSIM_CONTINUED_SEEDS", examples(40)))
 UNREACHABLE = "node.kubernetes.io/unreachable"
 
 

@@ -14,9 +14,10 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import NO_OWNER, ClusterState, workload_of
 from tests.api_objects import api_objects
+from tests.examples import examples
 from tests.test_swarm import random_cluster
 
-SEEDS = int(os.environ.get("GXSIM_EXPORT_SEEDS", "25"))
+SEEDS = int(os.environ.get("GXSIM_EXPORT_SEEDS", examples(25)))
 LOST_S, UNTIL_S = 100.0, 900.0
 TAKEN_UNIX_S = 1_767_225_600.0
 

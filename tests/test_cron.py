@@ -2,6 +2,7 @@
 
 import math
 from datetime import UTC, datetime, timedelta
+from functools import cache
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -81,9 +82,12 @@ def test_instants_are_those_a_clock_finds_that_looks_every_minute(
     assert schedule.last(begin_s + 3 * 86_400 - 1, begin_s) == (seen[-1] if seen else -math.inf)
 
 
+_fields_of = cache(schedule_fields)
+
+
 def _matches(line: str, unix_s: float, zone: str | None) -> bool:
     local = datetime.fromtimestamp(unix_s, ZoneInfo(zone) if zone else UTC)
-    minute, hour, day, month, weekday = schedule_fields(line)
+    minute, hour, day, month, weekday = _fields_of(line)
     if local.minute not in minute.numbers or local.hour not in hour.numbers or local.month not in month.numbers:
         return False
     days = (local.day in day.numbers, local.isoweekday() % 7 in weekday.numbers)

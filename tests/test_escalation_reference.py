@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import gxsim
+from tests.examples import examples
 from tests.reference.escalation import reaching_admin
 from tests.test_check import APPROVING, PRIVILEGED, RBAC, binding, deployment, granted, namespace, node, obj
 
@@ -87,7 +88,7 @@ clusters = st.integers(0, 2**32).map(Random).map(cluster)  # Hypothesis' own cho
 
 
 @pytest.mark.slow
-@settings(max_examples=60, derandomize=True, deadline=None)
+@settings(max_examples=examples(60), derandomize=True, deadline=None)
 @given(clusters)
 def test_the_same_workloads_reach_cluster_admin_as_by_the_fixed_point(tmp_path_factory, objects):
     path = tmp_path_factory.getbasetemp() / "escalation.json"

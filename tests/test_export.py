@@ -14,10 +14,11 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import NO_OWNER, ORIGIN_SCHEDULER, PENDING, ClusterState
 from tests.api_objects import api_objects
+from tests.examples import examples
 from tests.slow import slow_except
 from tests.test_swarm import HOUR_S, SMALL, USAGE, random_cluster, random_faults
 
-SEEDS = int(os.environ.get("GXSIM_EXPORT_SEEDS", "25"))
+SEEDS = int(os.environ.get("GXSIM_EXPORT_SEEDS", examples(25)))
 TAKEN_UNIX_S = 1_767_225_600.0
 
 

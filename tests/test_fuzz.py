@@ -5,12 +5,13 @@ from pathlib import Path
 import pytest
 
 from gxsim.model.cluster import Cluster
+from tests.examples import examples
 from tests.fuzz import Search, limited_memory, outcome, smallest
 from tests.fuzz_changes import Command
 from tests.fuzz_inputs import documents
 from tests.slow import slow_except
 
-EXAMPLES = 250
+EXAMPLES = examples(250)
 
 
 @pytest.mark.parametrize("first_seed", slow_except((0,), range(2)))

@@ -16,6 +16,7 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from tests.consequences import HARM, NONE, consequence
+from tests.examples import in_turn
 from tests.made_changes import HARMFUL, HARMLESS, Made, harmful, harmless
 from tests.manifest_sets import GX, OTHER_PEOPLES, SETS, THIRD_PARTY, WORKLOADS, Manifests
 from tests.test_diff_in_git import git
@@ -62,7 +63,7 @@ def is_named(made: Made, effect: str, verdict: Verdict) -> bool:
 def test_harmful_changes_are_named_with_their_object_and_exit_code(name, tmp_path):
     """The consequence of a change that is named as an error is played only where the counts are needed."""
     counts, missed, errors = Counter[str](), [], []
-    for seed, kind in ((seed, kind) for seed in SEEDS for kind in HARMFUL):
+    for seed, kind in ((seed, kind) for seed in SEEDS for kind in in_turn(HARMFUL, SETS.index(name))):
         made, folder = harmful(name, kind, seed), tmp_path / f"{kind}-{seed}"
         verdict = judged(made.old, made.new, tmp_path / f"repository-{kind}-{seed}")
         if is_named(made, HARM, verdict):
@@ -80,7 +81,8 @@ def test_harmful_changes_are_named_with_their_object_and_exit_code(name, tmp_pat
 
 @EACH_SET
 def test_harmless_changes_pass_without_a_finding(name, tmp_path):
-    changes = ((seed, kind, harmless(name, kind, seed)) for seed in SEEDS for kind in HARMLESS)
+    kinds = in_turn(HARMLESS, SETS.index(name))
+    changes = ((seed, kind, harmless(name, kind, seed)) for seed in SEEDS for kind in kinds)
     answers = {(kind, seed): judged(*states, tmp_path / f"{kind}-{seed}") for seed, kind, states in changes}
     assert {change: answer for change, answer in answers.items() if answer != (0, [], False)} == {}
 

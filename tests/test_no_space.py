@@ -26,6 +26,7 @@ from gxsim.state import ClusterState
 from gxsim.storage.contents import contents
 from gxsim.storage.disk_levels import disk_levels
 from gxsim.timeline import Timeline
+from tests.examples import examples
 from tests.slow import slow_except
 
 GB = 1e9
@@ -424,7 +425,7 @@ def random_fill(rng: np.random.Generator, number: int) -> Fault:
     )
 
 
-@pytest.mark.parametrize("seed", slow_except(range(5), range(12)))
+@pytest.mark.parametrize("seed", slow_except(range(5), range(examples(12))))
 def test_whatever_fills_disks_the_cluster_recovers_once_there_is_room_and_repeats_itself(seed: int) -> None:
     rng = np.random.default_rng(seed)
     level = (int(rng.uniform(0, 40) * GB),) * 2

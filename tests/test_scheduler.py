@@ -18,11 +18,12 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework, Profile, place
 from gxsim.state import PENDING, ClusterState
 from gxsim.state.volume_nodes import volume_nodes
+from tests.examples import examples
 from tests.reference import preemption as slow
 from tests.reference.scheduler_plugins import Placed
 from tests.worlds import template, world
 
-FEW = settings(max_examples=60, deadline=None)
+FEW = settings(max_examples=examples(60), deadline=None)
 SEEDS = st.integers(0, 2**32 - 1)
 GIBIBYTE = 2**30
 HOSTNAME = "kubernetes.io/hostname"
@@ -179,7 +180,7 @@ def test_scores_of_a_decision_add_up_to_its_total(seed: int) -> None:
 # ---- preemption ------------------------------------------------------------------------------------------------
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=examples(150), deadline=None)
 @given(SEEDS)
 def test_preemption_finds_what_the_plain_search_finds(seed: int) -> None:
     random = Random(seed)

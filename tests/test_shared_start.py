@@ -24,6 +24,7 @@ from gxsim.scheduler import Framework
 from gxsim.state import ClusterState
 from gxsim.study.case import case_of
 from gxsim.study.play import Start, simulation
+from tests.examples import examples
 from tests.slow import slow_except
 from tests.small_runs import app, node, write
 from tests.test_continue import history
@@ -78,7 +79,7 @@ def random_run(seed: int, *, shares_start: bool = False) -> dict[str, list[tuple
     return history(run.run(SMALL.faults_s + HOUR_S), -1.0)
 
 
-@pytest.mark.parametrize("seed", slow_except(range(2), range(10)))
+@pytest.mark.parametrize("seed", slow_except(range(2), range(examples(10))))
 def test_a_settled_start_and_pods_at_rest_change_no_run(monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     quick = random_run(seed, shares_start=True)
     monkeypatch.setattr(kubelet, "_is_at_rest", lambda state, pod: False)

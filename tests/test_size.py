@@ -19,6 +19,7 @@ from gxsim.plan import fewer_nodes, mix_search
 from gxsim.plan.repacking import unbound
 from gxsim.progress import watched
 from gxsim.scheduler import Framework
+from tests.examples import examples
 from tests.test_diff_beside_snapshot import deployment, running, write
 
 HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -35,7 +36,7 @@ RULES = (
     "zone a",
     "volume",
 )
-EXAMPLES = int(os.environ.get("GXSIM_SIZE_EXAMPLES", "25"))
+EXAMPLES = int(os.environ.get("GXSIM_SIZE_EXAMPLES", examples(25)))
 WORKLOADS = st.lists(st.tuples(st.integers(1, 2), st.integers(1, 3), st.sampled_from(RULES)), min_size=2, max_size=3)
 FOUR = "cpu=4,memory=16Gi"
 QUOTA = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": "4"}}}

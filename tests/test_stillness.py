@@ -18,6 +18,7 @@ from gxsim.state import ClusterState
 from gxsim.study.case import case_of
 from gxsim.study.play import Loss, play
 from gxsim.timeline import Timeline
+from tests.examples import examples
 from tests.slow import slow_except
 from tests.small_runs import Object, app, node, stop, write
 from tests.test_continue import history
@@ -116,7 +117,7 @@ def test_a_leap_counts_what_steps_would_have_done(played: Play, monkeypatch: pyt
     assert few < many
 
 
-@pytest.mark.parametrize("seed", slow_except(range(3), range(12)))
+@pytest.mark.parametrize("seed", slow_except(range(3), range(examples(12))))
 def test_leaps_change_no_random_run(monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     def run() -> Timeline:
         rng = np.random.default_rng(seed)

@@ -20,9 +20,10 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import NO_OWNER, PENDING, READY, ClusterState
 from gxsim.state.workloads import Jobs
+from tests.examples import examples
 from tests.slow import slow_except
 
-SEEDS = int(os.environ.get("GXSIM_SWARM_SEEDS", "60"))
+SEEDS = int(os.environ.get("GXSIM_SWARM_SEEDS", examples(60)))
 HOUR_S = 3600.0
 
 

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from gxsim.garbage import collector_paused
+
 ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
@@ -53,6 +55,7 @@ class Source:
     unit: str
     tree: ast.Module
     nodes: tuple[ast.AST, ...]
+    calls: tuple[tuple[str, str], ...]  # place and name of every function that it calls
 
     @property
     def module(self) -> str:
@@ -62,12 +65,15 @@ class Source:
 def parsed(path: Path) -> Source:
     tree = ast.parse(path.read_text())
     unit = path.relative_to(PACKAGE).parts[0].removesuffix(".py")
-    return Source(str(path.relative_to(ROOT)), unit, tree, tuple(ast.walk(tree)))
+    name, nodes = str(path.relative_to(ROOT)), tuple(ast.walk(tree))
+    calls = ((f"{name}:{node.lineno}", ast.unparse(node.func)) for node in nodes if isinstance(node, ast.Call))
+    return Source(name, unit, tree, nodes, tuple(calls))
 
 
 @pytest.fixture(scope="module")
 def sources() -> list[Source]:
-    return [parsed(path) for path in FILES]
+    with collector_paused():
+        return [parsed(path) for path in FILES]
 
 
 def imports(nodes: tuple[ast.AST, ...]) -> Iterator[str]:
@@ -92,13 +98,6 @@ def imports_at_run_time(tree: ast.Module) -> Iterator[str]:
     """What the tree imports outside ``if TYPE_CHECKING:``."""
     body = [n for n in tree.body if not (isinstance(n, ast.If) and getattr(n.test, "id", "") == "TYPE_CHECKING")]
     return imports(tuple(ast.walk(ast.Module(body, []))))
-
-
-def calls(source: Source) -> Iterator[tuple[str, str]]:
-    """Place and name of every function that the file calls."""
-    for node in source.nodes:
-        if isinstance(node, ast.Call):
-            yield f"{source.path}:{node.lineno}", ast.unparse(node.func)
 
 
 def test_units_import_only_what_stands_before_them(sources):
@@ -187,21 +186,19 @@ def test_functions_read_a_run_from_its_timeline_alone(sources):
 
 
 def test_banned_calls_are_absent(sources):
-    banned = [(source.path, place, name) for source in sources for place, name in calls(source) if name in BANNED]
+    banned = [(source.path, place, name) for source in sources for place, name in source.calls if name in BANNED]
     offenders = [f"{place}: {name}()" for path, place, name in banned if (path, name) not in ALLOWED]
     assert not offenders, "\n".join(offenders)
 
 
 def test_only_commands_print(sources):
-    offenders = [
-        place for source in sources if source.unit != "cli" for place, name in calls(source) if name == "print"
-    ]
+    offenders = [place for source in sources if source.unit != "cli" for place, name in source.calls if name == "print"]
     assert not offenders, "\n".join(offenders)
 
 
 def test_random_numbers_come_from_named_streams(sources):
     drawn = re.compile(rf"(np|numpy)\.random\.({'|'.join(DRAWS)})")
-    offenders = [f"{place}: {name}()" for source in sources for place, name in calls(source) if drawn.fullmatch(name)]
+    offenders = [f"{place}: {name}()" for source in sources for place, name in source.calls if drawn.fullmatch(name)]
     offenders += [source.path for source in sources if "random" in {m.split(".")[0] for m in imports(source.nodes)}]
     assert not offenders, "\n".join(offenders)
 

@@ -38,6 +38,7 @@ from gxsim.traffic.stages import stage_of
 from gxsim.traffic.tally import ANSWERED, CAUSES, EDGE_DOWN, FULL, RATE_LIMITED, VISITS, Tally
 from gxsim.traffic.visits import serve
 from gxsim.traffic.ways import Ways
+from tests.examples import examples
 from tests.reference import stations
 from tests.small_world import network, path, small_world, traffic_table
 
@@ -514,7 +515,7 @@ def test_a_model_without_a_network_has_no_delays(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=examples(25), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.data())
 def test_no_traffic_breaks_littles_law_flow_balance_or_a_station(tmp_path: Path, data: st.DataObject) -> None:
     """run_traffic checks all three; whatever the stations, the calls and the failure."""
