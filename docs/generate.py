@@ -26,6 +26,7 @@ from gxsim.model.model import Model
 from gxsim.model.placement import Placement
 from gxsim.model.release import DISTRIBUTIONS
 from gxsim.model.scenario import Scenario
+from gxsim.model.study import Study
 from gxsim.observe.table import TableSchema
 from gxsim.report.json_schema import SPECS, meaning, schema_text
 from gxsim.report.starter_files import schema_name
@@ -34,7 +35,7 @@ from gxsim.statements.registry import SUBJECTS
 from gxsim.units import listed
 
 FOLDER = Path(__file__).parent
-HEAD = """# Scenario, Model and Placement files
+HEAD = """# Scenario, Model, Placement and Study files
 
 Written by `make docs` from the dataclasses that read these files; do not edit.
 
@@ -109,7 +110,7 @@ UNITS = {
 def reference() -> str:
     """The whole page."""
     parts, seen = [HEAD], set()
-    for kind in (Scenario, Model, Placement):
+    for kind in (Scenario, Model, Placement, Study):
         parts.append(f"## {kind.__name__}\n\n{prose(kind)}\n")
         waiting = [kind]
         while waiting:

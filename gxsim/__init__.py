@@ -60,6 +60,8 @@ if TYPE_CHECKING:
     from gxsim.study.result import Result
     from gxsim.study.rule_tests import rule_tests
     from gxsim.study.simulate import simulate
+    from gxsim.sweeps.paired import paired
+    from gxsim.sweeps.sweep import sweep
 
 __version__ = VERSION
 
@@ -91,6 +93,7 @@ __all__ = [
     "load",
     "lose",
     "optimise",
+    "paired",
     "paths",
     "place",
     "quorum",
@@ -101,6 +104,7 @@ __all__ = [
     "simulate",
     "size",
     "survive",
+    "sweep",
     "upgrade",
     "validate",
     "whatif",
@@ -135,6 +139,7 @@ _MODULES = {
     "load": "study.case",
     "lose": "plan.lose",
     "optimise": "plan.optimise",
+    "paired": "sweeps.paired",
     "paths": "plan.paths",
     "place": "plan.place",
     "quorum": "study.quorum",
@@ -145,6 +150,7 @@ _MODULES = {
     "simulate": "study.simulate",
     "size": "plan.size",
     "survive": "plan.survive",
+    "sweep": "sweeps.sweep",
     "upgrade": "plan.upgrade",
     "validate": "recordings",
     "whatif": "plan.whatif",

@@ -16,9 +16,9 @@ ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
-    "version errors units garbage progress whole_files kernels rng reliability model promql api state timeline "
-    "scheduler loader security controllers nodes consensus dependencies engine traffic storage observe fabric "
-    "monitoring study packing plan downtime gate statements recordings export report notebook cli"
+    "version errors units garbage progress whole_files command_words kernels rng reliability model promql api state "
+    "timeline scheduler loader security controllers nodes consensus dependencies engine traffic storage observe fabric "
+    "monitoring study packing plan sweeps downtime gate statements recordings export report notebook cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {
@@ -26,6 +26,8 @@ ONLY_IN = {
     "highspy": "packing",
     "dd": "reliability",
     "promql_parser": "promql",
+    "SALib": "sweeps",
+    "distributed": "sweeps",
     "yaml": "loader",
     "typer": "cli",
     "jinja2": "report",

@@ -46,6 +46,7 @@ from gxsim.cli.scenarios import scenarios
 from gxsim.cli.size import size
 from gxsim.cli.snapshot import snapshot
 from gxsim.cli.survive import survive
+from gxsim.cli.sweep import sweep
 from gxsim.cli.validate import validate
 from gxsim.cli.warnings import printed_warnings
 from gxsim.cli.whatif import whatif
@@ -166,7 +167,7 @@ COMMANDS: dict[str, Any] = {
     verb.__name__.replace("_", "-"): verb
     for verb in (
         *(advise, alerts, audit, bench, can_i, check, diff, drain, explain, forecast, graph, headroom, init, ledger),
-        *(availability, lose, reach),
+        *(availability, lose, reach, sweep),
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }

@@ -1,6 +1,5 @@
-"""The options of advice, and the words of the command that it tells the user to repeat."""
+"""The options of advice."""
 
-from collections.abc import Mapping, Sequence
 from typing import Annotated
 
 import typer
@@ -23,11 +22,3 @@ Advise = Annotated[
         show_default=False,
     ),
 ]
-
-
-def command_words(words: Sequence[str], options: Mapping[str, Sequence[object] | None]) -> tuple[str, ...]:
-    """``gxsim``, *words*, and each of *options* once for each value that it was given."""
-    given = [
-        (name, str(value)) for name, values in options.items() for value in values or () if value not in ("", None)
-    ]
-    return ("gxsim", *filter(None, words), *(word for pair in given for word in pair))

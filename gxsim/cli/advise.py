@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.advice import command_words
 from gxsim.cli.output import Files, Prometheus, Scheduler, Shapes, Since, Strict, Usage, Variables, with_usage
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 
 WITHOUT_SERVER = "The commands read no usage from the server; give them its saved answers with -f."
 

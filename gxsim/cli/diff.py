@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import gc
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -51,6 +52,11 @@ def diff(
     markdown: Annotated[
         Path | None, typer.Option(help="Append the comment for a pull request to this file, beside any -o.")
     ] = None,
+    runs: Annotated[
+        int | None,
+        typer.Option(help="In place of findings: play both scenarios with so many seeds, and give paired differences."),
+    ] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="The first seed of --runs; else that of OLD.")] = None,
     *,
     view: View,
 ) -> None:
@@ -58,7 +64,8 @@ def diff(
 
     Names what the change makes worse, each with its file and line: outages when a node or zone is lost, protections
     that are taken away, pods that do not start, the rollout itself, requests and room. What -f names belongs to both
-    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error.
+    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error; with
+    --runs if a total or an expectation is worse beyond chance.
     """
     from gxsim.cli.output import variables_of
     from gxsim.gate.bench_suite import is_suite
@@ -73,6 +80,15 @@ def diff(
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
     files = FindingFiles(sarif, junit, code_quality)
+    if runs is not None:
+        others = {"--base": base, "--values": values, "--release": release, "--suite": suites, "--markdown": markdown}
+        others |= {"--sarif": sarif, "--junit": junit, "--code-quality": code_quality}
+        if option := next(filter(others.get, others), ""):
+            raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
+        loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
+        raise typer.Exit(_print_pairs(sides, fail_on, view, runs=runs, seed=seed, strict=strict, **loading))
+    if seed is not None:
+        raise typer.BadParameter("--seed is the first seed of --runs; add --runs 24")
     outputs = filter(None, (markdown, *files))
     check_not_input(outputs, (*(one for side in sides for one in side), *(values or ())), "name another file")
     with step(SIMULATE, "the change"):
@@ -95,6 +111,20 @@ def diff(
         append_to_file(markdown, f"{_comment(review, own, view)}\n".encode(errors="backslashreplace"))
     files.write(own.findings, command="diff", fail_on=fail_on)
     raise typer.Exit(1 if own.fails else 0)
+
+
+def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: Any) -> int:
+    """Print the paired differences of two *sides*, and return the exit code."""
+    from gxsim.cli.answers import show_answer
+    from gxsim.gate.findings import check_fail_on
+    from gxsim.report.commands.paired import paired_answer
+    from gxsim.sweeps.paired import paired
+
+    check_fail_on(fail_on)
+    gc.enable()  # the entry point has turned it off for a single comparison
+    answer = paired(*sides, **options)
+    show_answer(paired_answer(answer), view)
+    return int(answer.is_worse and fail_on != "never")
 
 
 def _comment(review: Review, own: Review, view: View) -> str:

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from gxsim.cli.advice import Advise, Changes, command_words
+from gxsim.cli.advice import Advise, Changes
 from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:

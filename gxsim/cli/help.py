@@ -108,6 +108,10 @@ GROUPS = {
             "Did placement get worse since the baseline?",
             ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
         ),
+        "sweep": Entry(
+            "How does the answer depend on these values?",
+            ("study.yaml --resume --dask tcp://scheduler:8786", "-f scenario.yaml"),
+        ),
         "audit": Entry(
             "Is what our documentation says about the cluster true?",
             ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml"),

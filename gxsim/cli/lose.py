@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.advice import Advise, Changes, command_words
+from gxsim.cli.advice import Advise, Changes
 from gxsim.cli.edits import Edits, with_edits
 from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:

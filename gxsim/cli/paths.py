@@ -9,9 +9,10 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.advice import Advise, Changes, command_words
+from gxsim.cli.advice import Advise, Changes
 from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 from gxsim.progress import SIMULATE, step
 
 

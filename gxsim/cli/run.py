@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.advice import Advise, Changes, command_words
+from gxsim.cli.advice import Advise, Changes
 from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
 
@@ -90,7 +91,7 @@ def run(
     result = replace(result, command=command_words(["run", scenario], options))
     export = write_openmetrics(result, openmetrics, match=match or ()) if openmetrics is not None else None
     written = files.write(result, folder, page=report) if folder is not None else []
-    _print_result(result, view)
+    print_result(result, view)
     if folder is not None and view.is_terminal and not view.quiet:
         echo(f"Written: {files.summary(written, folder)}")
     if export is not None and not view.quiet:
@@ -107,7 +108,8 @@ def _no_scenario(case: Case, scenario: str, filename: list[Path] | None) -> tupl
     return " ".join(files), f"there is no Scenario in this input, so nothing fails; try: {command}"
 
 
-def _print_result(result: Result, view: View) -> None:
+def print_result(result: Result, view: View) -> None:
+    """Print the *result* of a run."""
     from gxsim.cli.answers import show_answer
     from gxsim.observe.scope import scope_of
     from gxsim.report.answer import Answer

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.advice import Changes, command_words
+from gxsim.cli.advice import Changes
 from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
+from gxsim.command_words import command_words
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
 from gxsim.whole_files import check_folder, write_file

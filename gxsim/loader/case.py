@@ -16,7 +16,6 @@ from gxsim.loader.additions import notes_on_additions
 from gxsim.loader.applied import new_in_default, with_shown_workloads
 from gxsim.loader.assumed import given_fields, with_assumed
 from gxsim.loader.autoscalers import unmodelled_autoscalers
-from gxsim.loader.bases import layers_of
 from gxsim.loader.bounds import check_members, check_requests, check_schedules, check_size
 from gxsim.loader.clusters import files_of_one_cluster
 from gxsim.loader.costs import warn_of_placement, warn_of_requests
@@ -30,7 +29,7 @@ from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.horizontal_autoscalers import with_autoscaled_replicas
 from gxsim.loader.ingresses import with_routed_ports
-from gxsim.loader.inputs import SCHEDULER, Input, Inputs, items_of
+from gxsim.loader.inputs import Input, Inputs, items_of
 from gxsim.loader.manifests import cluster_of
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.needs import with_needs
@@ -43,6 +42,7 @@ from gxsim.loader.pod_fields import unmodelled_disk_limits
 from gxsim.loader.pod_security import with_pod_security, without_refused_pods
 from gxsim.loader.precedence import as_manifest, identity_of, manifests_last
 from gxsim.loader.priorities import notes_on_priorities
+from gxsim.loader.reading import Reading, read_paths, with_named_files
 from gxsim.loader.references import (
     names_in,
     notes_on_idle_entries,
@@ -52,7 +52,6 @@ from gxsim.loader.references import (
 )
 from gxsim.loader.request_traces import with_request_traces
 from gxsim.loader.required_objects import with_required_objects
-from gxsim.loader.scenario_files import ScenarioFiles
 from gxsim.loader.scheduler_configuration import read_scheduler_configuration, scheduler_configuration_of
 from gxsim.loader.servers import with_servers
 from gxsim.loader.storage_classes import notes_on_refused_claims
@@ -170,26 +169,22 @@ def case_of(
     lacks have gone with it, and a Placement that names it no longer holds. Only with *needs_nodes* is it an error
     that pods are bound to a node that the input lacks. Raises ScenarioError.
     """
-    paths = items_of(inputs)
-    contents = Inputs(variables or {})
-    contents.add(paths)
-    document = contents.chosen("Scenario")
-    return _case(
-        contents,
-        document,
-        tuple(map(str, paths)),
-        node_shapes,
-        scheduler,
-        strict=strict,
-        former_nodes=former_nodes,
-        needs_nodes=needs_nodes,
-    )
+    reading = with_named_files(read_paths(inputs, variables))
+    case = made_of(reading, node_shapes, scheduler, strict=strict, former_nodes=former_nodes, needs_nodes=needs_nodes)
+    return with_file_names(case, reading)
 
 
-def _case(
-    inputs: Inputs,
-    document: Document | None,
-    names: tuple[str, ...],
+def with_file_names(case: Case, reading: Reading) -> Case:
+    """*case*, which was made of *reading*, with the names that stored documents have for its files."""
+    assert reading.files
+    names = reading.files.names([*case.digests, *(file for note in case.notes for file in note.files)], reading.paths)
+    digests = dict(sorted((names.get(file, file), digest) for file, digest in case.digests.items()))
+    return replace(case, digests=digests, file_names=names)
+
+
+@collector_paused()
+def made_of(
+    reading: Reading,
     node_shapes: Sequence[str] = (),
     scheduler: Input | None = None,
     *,
@@ -197,20 +192,17 @@ def _case(
     former_nodes: Collection[str] = (),
     needs_nodes: bool = True,
 ) -> Case:
-    """The Case of what was read, and of everything that the scenario in *document* names.
-
-    *names* are the paths of the input as the user wrote them.
-    """
-    stated = ScenarioFiles(inputs, layers_of(document, inputs.digests) if document else ())
-    scenario, overlays = Scenario(name="manifests", manifests=names), list[Document]()
+    """The Case of *reading*, with its files called by their paths; the other arguments are those of ``case_of``."""
+    inputs, document, overlays = reading.inputs.copy(), reading.scenario, reading.overlays
+    description, places, configuration = reading.model, reading.placement, reading.scheduler
+    scenario = Scenario(name="manifests", manifests=reading.paths)
     if document:
-        scenario, folder = stated.layers[-1].scenario, stated.layers[-1].folder
+        scenario, folder = read_kind(document, "Scenario"), Path(document.file).parent
         refuse_empty_traces(document)
         inputs.notes += notes_without_effect(document, scenario)
         with located(document):
             check_schedules(scenario)
             scenario = replace(scenario, faults=with_traces(scenario.faults, folder, inputs.digests))
-        overlays = stated.add_objects()
         if not inputs.objects:
             raise document.error(
                 ("spec",), "the field 'manifests' is missing: files and folders of Kubernetes manifests"
@@ -228,7 +220,6 @@ def _case(
     documents = manifests_last(inputs.objects)
     notes += notes_on_lacking_pods(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
-    description = stated.chosen("Model")
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
     model, assumed = _model(inputs, description, question)
     cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
@@ -236,10 +227,8 @@ def _case(
     cluster = without_refused_pods(with_pod_security(cluster, model, documents), existing)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
-    places = stated.chosen("Placement")
     placement = _placement(places, cluster, gone) if places else None
     inputs.notes += notes_on_repeated_entries(placement, places) if placement and places else ()
-    configuration = stated.chosen(SCHEDULER)
     profile = DEFAULT_PROFILE
     if configuration:
         scheduling = scheduler_configuration_of(configuration)
@@ -252,16 +241,13 @@ def _case(
     if scheduler is not None:
         profile, cluster = with_scheduler(scheduler, cluster, inputs.digests)
     warn_of_placement(cluster)
-    inputs.digest_rule_files()
-    file_names = stated.names([*inputs.digests, *(file for note in notes for file in note.files)], names)
     return Case(
         scenario=starting_at(scenario, cluster.taken_unix_s, document.value["spec"] if document else ()),
         cluster=cluster,
         model=model,
         placement=placement,
         profile=profile.of(model.control_plane),
-        digests=dict(sorted((file_names.get(file, file), digest) for file, digest in inputs.digests.items())),
-        file_names=file_names,
+        digests=inputs.digests,
         notes=tuple(notes),
         document=document,
         own_documents=tuple(one for one in (document, description, places) if one),

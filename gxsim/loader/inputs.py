@@ -4,7 +4,8 @@ import functools
 import os
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from copy import copy
+from dataclasses import dataclass, field, fields, replace
 from itertools import filterfalse
 from pathlib import Path, PurePath
 from typing import Any
@@ -23,7 +24,7 @@ from gxsim.units import listed
 Input = str | Path
 
 SCHEDULER = "KubeSchedulerConfiguration"
-OTHERS = ("BenchSuite", "BenchBaseline", "Claims")
+OTHERS = ("BenchSuite", "BenchBaseline", "Claims", "Study")
 
 _DISCOVERY = ("APIGroupList", "APIResourceList", "APIVersions")  # what an API server says about itself
 
@@ -51,6 +52,12 @@ class Inputs:
     notes: list[Note] = field(default_factory=list)
     named_files: set[str] = field(default_factory=set)
     whole: bool = False
+
+    def copy(self) -> "Inputs":
+        """The same documents in lists of their own."""
+        parts = {one.name: copy(getattr(self, one.name)) for one in fields(self) if one.name != "variables"}
+        parts["own"] = {kind: [*documents] for kind, documents in self.own.items()}
+        return replace(self, **parts)
 
     def add(self, paths: Sequence[Input]) -> None:
         """Read *paths*, each file once, and sort their documents; raises ScenarioError."""

@@ -2,9 +2,11 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from operator import attrgetter
 from pathlib import Path
 
+from gxsim.loader.carried_files import carried
 from gxsim.loader.case import Case, admitted_objects
 from gxsim.loader.documents import Document, read
 from gxsim.loader.flaws import refuse_left_out
@@ -39,7 +41,7 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
     for name in dict.fromkeys(_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
         path, read_now = Path(case.document.file).parent / name, dict[str, str]()
         with named_in(case.document, "faults"):
-            documents = read([path], read_now, variables, notes)
+            documents = carried("manifests", path, partial(read, [path], read_now, variables, notes))
         for file, digest in read_now.items():
             names[file] = f"{name}{file.removeprefix(str(path))}"
             digests[names[file]] = digest

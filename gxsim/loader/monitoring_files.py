@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+from gxsim.loader.carried_files import carried
 from gxsim.loader.documents import Document
 from gxsim.model.notes import NO_EFFECT, Note
 
@@ -65,6 +66,10 @@ def files_beside(document: Document, pattern: str) -> list[Path]:
     An absolute path is one of the container, and is not looked for on the disk.
     """
     folder = Path(document.file).parent
+    return carried("pattern", folder / pattern, lambda: _files_in(folder, pattern))
+
+
+def _files_in(folder: Path, pattern: str) -> list[Path]:
     names = [] if posixpath.isabs(pattern) or "\0" in pattern else sorted(glob.glob(pattern, root_dir=folder))
     return [folder / name for name in names if (folder / name).is_file()]
 

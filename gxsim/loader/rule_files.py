@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.carried_files import carried
 from gxsim.loader.documents import Document, read
 from gxsim.loader.parts import Part
 from gxsim.model.alert_rules import Rule, RuleGroup
@@ -29,13 +30,15 @@ _RENDER = "it looks like a template of Helm; render it first with helm template"
 
 def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
     """The groups of a rule file, or of the PrometheusRule objects in a file; raises ScenarioError."""
-    if Path(path).is_file() and not Path(path).stat().st_size:
-        return ()
-    documents = read_with_unique_keys(path)
+    documents = carried("rules", Path(path), lambda: [] if _is_empty(Path(path)) else read_with_unique_keys(path))
     with_rules = [document for document in documents if document.kind in ("", PROMETHEUS_RULE)]
     if documents and not with_rules:
         raise documents[0].error((), f"expected groups of rules or a {PROMETHEUS_RULE}, got a {documents[0].kind}")
     return tuple(group for document in with_rules for group in rule_groups(document, query_offset_s))
+
+
+def _is_empty(file: Path) -> bool:
+    return file.is_file() and not file.stat().st_size
 
 
 def read_with_unique_keys(path: str | Path) -> list[Document]:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.bounds import check_rows
+from gxsim.loader.carried_files import carried
 from gxsim.loader.files import nearest_file, text_of
 from gxsim.units import duration_s, duration_unit_s
 
@@ -168,6 +169,12 @@ class UserTable:
         return signs.pop() if len(signs) == 1 else ""
 
 
+def _text_of_table(file: Path, field: str, digests: dict[str, str] | None) -> str:
+    if not file.exists():
+        raise ScenarioError(field or str(file), f"there is no file {str(file)!r}{nearest_file(file)}")
+    return text_of(file, digests, otherwise=_OF_WINDOWS)
+
+
 def read_table(
     file: Path, columns: Sequence[str] = (), *, field: str = "", digests: dict[str, str] | None = None
 ) -> UserTable:
@@ -177,9 +184,7 @@ def read_table(
     the header. *digests* receives the SHA-256 of the file. Raises ScenarioError for a file that cannot be read, for
     cells beyond the header, and where no row has the *columns*.
     """
-    if not file.exists():
-        raise ScenarioError(field or str(file), f"there is no file {str(file)!r}{nearest_file(file)}")
-    text = text_of(file, digests, otherwise=_OF_WINDOWS)
+    text = carried("table", file, lambda: _text_of_table(file, field, digests))
     check_rows(str(file), text.count("\n"))
     try:
         headers = {separator: _header(text, separator, columns) for separator in SEPARATORS}

@@ -122,6 +122,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
 }
 OF_ALERTS = ("fires", "notified")
+OF_GROUPS = ("commit", "members")  # which read the table consensus_groups
 OF_SCRAPES = "targets_down"
 NEVER = "never"  # the delay of what does not happen
 WORDS = ("kept", "lost")

@@ -103,6 +103,16 @@ def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None
             return change(answer.before, answer.after, whatif.whatif_answer(answer).sentences)
         case Review() if sides:
             return change(*sides, diff.diff_answer(answer).sentences)
+    return _of_study(answer, paper)
+
+
+def _of_study(answer: Answer, paper: Paper) -> Picture:
+    """Asked last: the libraries of studies take a second to import."""
+    from gxsim.report.sweep_pictures import sweep_pictures
+    from gxsim.sweeps.results import Sweep
+
+    if isinstance(answer, Sweep) and (pictures := sweep_pictures(answer, paper)):
+        return next(iter(pictures.values()))
     raise ScenarioError("plot", "this answer has no picture; its sentences and tables say all")
 
 

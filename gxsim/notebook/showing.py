@@ -25,6 +25,7 @@ SHOWN_BY = {
     "LedgerAnswer": "commands.ledger:ledger_answer",
     "LossAnswer": "commands.lose:lose_answer",
     "Optimised": "commands.optimise:optimise_answer",
+    "Paired": "commands.paired:paired_answer",
     "PathsAnswer": "commands.paths:paths_answer",
     "Placed": "commands.place:place_answer",
     "QuorumAnswer": "commands.quorum:quorum_answer",
@@ -35,6 +36,7 @@ SHOWN_BY = {
     "Sizing": "commands.size:size_answer",
     "StorageForecast": "commands.forecast:forecast_answer",
     "Survival": "commands.survive:survive_answer",
+    "Sweep": "commands.sweep:sweep_answer",
     "UpgradePlan": "commands.drain:upgrade_answer",
     "WhatIf": "commands.whatif:whatif_answer",
 }

@@ -113,6 +113,28 @@ def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
     return Verdict(expectation=expectation, observed=observed, holds=holds, may_fail_s=may_fail_s, assumed_run_s=run_s)
 
 
+def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, str]:
+    """The value of a numeric *measure* of what matches *argument*, or None, and why it may be worse or is unknown.
+
+    Raises LookupError where nothing matches.
+    """
+    bound = Expectation(text=measure, measure=measure, argument=argument, comparison="<", value=math.inf)
+    value = None
+    try:
+        value = float(MEASURERS[measure](tables, bound))
+        _need_an_end(tables, bound, value)
+    except NotKnown as reason:
+        return value, str(reason)
+    if measure in AT_WORST and (names := _may_fail_s(tables, replace(bound, comparison="==", value=value), value)):
+        return value, may_fail_remark([*names])
+    return value, ""
+
+
+def may_fail_remark(names: Sequence[str]) -> str:
+    """What to say of a measure that leaves out the time in which the objects with these *names* only may fail."""
+    return f"{listed(names, 3)} may fail beyond that, which is not counted"
+
+
 def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str) -> None:
     """Raise NotKnown if an outage stays below its bound only because the run ends first."""
     if expectation.measure in LASTING and expectation.comparison in ("<", "<=") and expectation.holds(observed):

@@ -31,6 +31,7 @@ Steps = Sequence[tuple[str | None, str | None]]  # to a field: each a key of a m
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # what a name without a kind may mean
 REPLICATED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 SYSTEM = "kube-system"
+REMOVED = object()  # in place of the value of a field
 _GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
 _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
 
@@ -136,7 +137,7 @@ def _with_nodes(shape: str, documents: Documents, where: Argument) -> Documents:
     """New nodes by their amounts, or ``like=NAME[,count=2]`` as twins of a node that is there, with its CSINode."""
     if asks_for_twins(shape):
         name, count = name_and_count(Argument(where.name, shape))
-        return [*documents, *twins(documents, documents[_index_of(documents, name, where, kind="Node")], count)]
+        return [*documents, *twins(documents, documents[index_of(documents, name, where, kind="Node")], count)]
     try:
         return [*documents, *nodes_as_documents(nodes_of_shape(shape, by_name(documents, "Node")))]
     except ScenarioError as error:
@@ -161,7 +162,7 @@ def _manifest(node: Node) -> dict[str, Any]:
 
 def _remove_node(name: str, documents: Documents) -> Documents:
     """Without the Node; pods that were bound to it are left to their controllers, bare ones are gone."""
-    last = _index_of(documents, name, Argument("remove_node", name), kind="Node")
+    last = index_of(documents, name, Argument("remove_node", name), kind="Node")
     node = documents[last].value["metadata"]["name"]
     gone = next(indexes for indexes in _indexes(documents, "Node").values() if last in indexes)  # of several snapshots
     return [d for i, d in enumerate(documents) if i not in gone and _spec(d).get("nodeName") != node]
@@ -174,11 +175,11 @@ def _scale(text: str, documents: Documents) -> Documents:
     name, equals, count = (part.strip() for part in text.rpartition("="))
     if not equals or not count.isdecimal():
         raise ScenarioError(Argument("scale", text), "expected a workload and a number, for example deploy/web=5")
-    index = _index_of(documents, name, Argument("scale", text))
+    index = index_of(documents, name, Argument("scale", text))
     if documents[index].kind == "DaemonSet":
         raise ScenarioError(Argument("scale", text), "a DaemonSet has no replicas: it runs one pod on each node")
     return _with_change(
-        documents, index, _with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
+        documents, index, with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
     )
 
 
@@ -196,7 +197,7 @@ def _grow(text: str, documents: Documents, autoscaled: Mapping[tuple[str, str, s
     known = _indexes(documents, "Deployment")
     chosen = [one for one in known if (one.namespace == name if name else one.namespace != SYSTEM)]
     if name and not chosen:
-        index = _index_of(documents, name, where)
+        index = index_of(documents, name, where)
         known = _indexes(documents, documents[index].kind)
         chosen = [one for one, indexes in known.items() if index in indexes]
     if not chosen:
@@ -205,7 +206,7 @@ def _grow(text: str, documents: Documents, autoscaled: Mapping[tuple[str, str, s
     for one, indexes in ((one, known[one]) for one in chosen):
         given = [count for index in indexes if isinstance(count := _spec(documents[index]).get("replicas"), int)]
         replicas = math.ceil(factor * autoscaled.get((one.kind, one.namespace, one.name), given[-1] if given else 1))
-        grown[indexes[-1]] = _with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
+        grown[indexes[-1]] = with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
     largest = max(grown, key=lambda index: _spec(grown[index])["replicas"])
     check_change(documents[largest], grown[largest])  # all are of one kind, and differ in nothing else
     return [grown.get(index, document) for index, document in enumerate(documents)]
@@ -240,7 +241,7 @@ def _set_together(texts: Sequence[str], documents: Documents) -> Documents:
     changed = documents[index]
     for text, (_, steps, value) in zip(texts, assignments, strict=True):
         with _about(text):
-            changed = _with_field(changed, steps, value)
+            changed = with_field(changed, steps, value)
     with _about(" and ".join(texts)):
         return _with_change(documents, index, changed)
 
@@ -258,11 +259,16 @@ def _assignment(text: str, documents: Documents) -> tuple[int, Steps, Any]:
     """Which of *documents*, which field of it and which value ``WORKLOAD:PATH=VALUE`` means."""
     target, equals, value = text.partition("=")
     name, colon, path = target.partition(":")
-    steps = [(field or None, item or None) for field, item in _STEP.findall(path)]
+    steps = steps_of(path)
     if not (equals and colon and steps):
         example = "deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2"
         raise ScenarioError(Argument("sets", text), f"expected WORKLOAD:PATH=VALUE, for example {example}")
-    return _index_of(documents, name, Argument("sets", text)), steps, _value(value)
+    return index_of(documents, name, Argument("sets", text)), steps, _value(value)
+
+
+def steps_of(path: str) -> Steps:
+    """The steps of ``spec.containers[web].image``; a key with dots stands in brackets, too."""
+    return [(field or None, item or None) for field, item in _STEP.findall(path)]
 
 
 def _value(text: str) -> Any:
@@ -273,8 +279,8 @@ def _value(text: str) -> Any:
         return text
 
 
-def _with_field(document: Document, steps: Steps, value: Any) -> Document:
-    """*document* with one field set; mappings on the way are made where they lack.
+def with_field(document: Document, steps: Steps, value: Any) -> Document:
+    """*document* with one field set, or ``REMOVED``; mappings on the way are made where they lack.
 
     Only the parts on the way are copied: equal parts, as the resources of two containers, may be one value.
     """
@@ -285,7 +291,10 @@ def _with_field(document: Document, steps: Steps, value: Any) -> Document:
         path.append(key)
         holder[key] = copy.copy(holder[key] if isinstance(holder, list) else holder.get(key, {}))
         holder = holder[key]
-    holder[_key(changed, holder, *steps[-1], path)] = value
+    key = _key(changed, holder, *steps[-1], path)
+    holder[key] = value
+    if value is REMOVED:
+        del holder[key]
     return changed
 
 
@@ -299,20 +308,24 @@ def _key(document: Document, holder: Any, field: str | None, item: str | None, p
     """A mapping's key, or the place of a list's item that is named by number or by its ``name``."""
     if field is not None and isinstance(holder, dict):
         return field
+    if item is not None and isinstance(holder, dict) and (item in holder or "." in item):
+        return item
     if item is not None and isinstance(holder, list):
         names = [entry.get("name") if isinstance(entry, dict) else None for entry in holder]
         if item in names:
             return names.index(item)
         if item.isdecimal() and int(item) < len(holder):
             return int(item)
-        raise document.error(path, f"there is no item [{item}] among {len(holder)}")
+        near = nearest_name(item, [name for name in names if isinstance(name, str)])
+        hint = f"; did you mean [{near}]?" if near else ""
+        raise document.error(path, f"there is no item [{item}] among {len(holder)}{hint}")
     raise document.error(path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{item}]'}")
 
 
 # ---- finding them ---------------------------------------------------------------------------------------------------
 
 
-def _index_of(documents: Documents, name: str, where: Argument, *, kind: str = "") -> int:
+def index_of(documents: Documents, name: str, where: Argument, *, kind: str = "") -> int:
     """The last document that *name* means, as ``choose`` reads it; without a kind, a workload or one of *kind*.
 
     Raises ScenarioError about *where*.

@@ -9,14 +9,23 @@ from gxsim.report.files import DOCUMENT, PAGE, table_files
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.palette import PALETTE
 from gxsim.report.printable import printable
+from gxsim.report.shapes import Picture
+from gxsim.report.svg_picture import svg_file
 from gxsim.report.templating import page_template
 from gxsim.version import VERSION
 
 COMMAND = "Command"  # a last column with this title stands below the text of the cell before it
 
 
-def answer_texts(answer: Answer, tables: Mapping[str, Table], *, name: str, question: str) -> dict[str, str]:
-    """The files of *answer* to a *question* about the input *name*, by their names."""
+def answer_texts(
+    answer: Answer,
+    tables: Mapping[str, Table],
+    *,
+    name: str,
+    question: str,
+    pictures: Mapping[str, Picture] | None = None,
+) -> dict[str, str]:
+    """The files of *answer* to a *question* about the input *name*, by their names; *pictures* have titles."""
     assert answer.beginning is not None
     beginning = answer.beginning.in_documents()
     page = page_template("answer.html.j2").render(
@@ -26,7 +35,8 @@ def answer_texts(answer: Answer, tables: Mapping[str, Table], *, name: str, ques
         lines=answer.lines,
         grids=[*answer.grids(), *answer.details()],
         command=COMMAND,
-        closing=[*input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],
+        pictures={title: svg_file(picture, title) for title, picture in (pictures or {}).items()},
+        closing=[*answer.closing, *input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],
         palette=PALETTE,
         version=VERSION,
     )

@@ -22,12 +22,14 @@ from gxsim.loader.own_kinds import API_VERSION, KINDS
 from gxsim.model.expectation import COMPARISONS, MEASURES, CitedExpectation, Expectation
 from gxsim.model.fault import Fault
 from gxsim.model.fields import file_name, unit_of
+from gxsim.model.study import KIND as STUDY
+from gxsim.model.study import Study
 from gxsim.units import DURATION_UNITS
 
 Schema = dict[str, Any]
 
 DRAFT = "http://json-schema.org/draft-07/schema#"  # the newest that all editors know; an identifier, never fetched
-SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite}
+SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite, STUDY: Study}
 TYPES = {str: "string", int: "integer", float: "number", bool: "boolean"}
 BOUNDS = {"gt": ("exclusiveMinimum", "more than"), "ge": ("minimum", "at least"), "le": ("maximum", "at most")}
 _NUMBER = r"(\d+\.?\d*|\.\d+)"

@@ -34,12 +34,16 @@ def drawing(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
         yield
 
 
+def check_picture(file: Path) -> None:
+    """Raise ScenarioError unless the name of *file* is that of a picture."""
+    if file.suffix.lower() not in KINDS:
+        raise ScenarioError(str(file), f"expected a name that ends with one of {', '.join(KINDS)}")
+
+
 def write_picture(draw: Callable[[], Figure], file: Path) -> None:
     """Write what *draw* returns to *file*; raises ScenarioError where that cannot be."""
-    kind = file.suffix.lower()
-    if kind not in KINDS:
-        raise ScenarioError(str(file), f"expected a name that ends with one of {', '.join(KINDS)}")
-    write_file(file, [picture_bytes(draw, kind)])
+    check_picture(file)
+    write_file(file, [picture_bytes(draw, file.suffix.lower())])
 
 
 def picture_bytes(draw: Callable[[], Figure], kind: str) -> bytes:

@@ -72,7 +72,7 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
             "steps": [(round(time_s, 2), values[text]) for time_s, text in steps],
         }
 
-    attributes = f' role="img" aria-label="{escape(label)}"' if label else ""
+    attributes = _labelled(label)
     if zooms:
         forms = [short_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
         chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
@@ -98,8 +98,11 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
     return "\n".join(parts)
 
 
-def svg_file(picture: Picture) -> str:
-    """A picture in pixels, as a ``Sheet`` makes it, on its own paper and with its own colours, for any background."""
+def svg_file(picture: Picture, label: str = "") -> str:
+    """A picture in pixels, as a ``Sheet`` makes it, on its own paper and with its own colours, for any background.
+
+    *label* is for screen readers.
+    """
     (_, width), (height, _) = picture.x_limits, picture.y_limits
     colours = "".join(f"--{name}:{colour};" for name, colour in LIGHT.items())
     areas = [
@@ -108,7 +111,7 @@ def svg_file(picture: Picture) -> str:
     ]
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
-        f'style="{colours}font-family:sans-serif">',
+        f'style="{colours}font-family:sans-serif"{_labelled(label)}>',
         _hatch("hatch"),
         '<rect width="100%" height="100%" style="fill:var(--paper)"/>',
         *(_area(area, "hatch") for area in areas),
@@ -117,6 +120,10 @@ def svg_file(picture: Picture) -> str:
         "</svg>",
     ]
     return "\n".join(parts)
+
+
+def _labelled(label: str) -> str:
+    return f' role="img" aria-label="{escape(label)}"' if label else ""
 
 
 def _hatch(name: str) -> str:

@@ -41,9 +41,13 @@ def case_of(
         case = reading.case_of(
             inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes, needs_nodes=needs_nodes
         )
-        case = _with_applied_powers(with_later_manifests(case, variables or {}, strict=strict))
-        case = _with_notes_on_faults(case)
-        return _rolled_out(case) if rolls_out else case
+        return completed(case, variables or {}, strict=strict, rolls_out=rolls_out)
+
+
+def completed(case: Case, variables: Mapping[str, str], *, strict: bool, rolls_out: bool = True) -> Case:
+    """The loader's *case* with the manifests that its faults apply, and with those beside a snapshot rolled out."""
+    case = _with_notes_on_faults(_with_applied_powers(with_later_manifests(case, variables, strict=strict)))
+    return _rolled_out(case) if rolls_out else case
 
 
 def load(

@@ -2,15 +2,17 @@
 
 import math
 from collections import ChainMap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
+from itertools import chain
 from typing import NamedTuple
 
 from gxsim.dependencies.stores import notes_on_removed_members
 from gxsim.loader.case import Case
 from gxsim.loader.monitoring_use import with_monitoring_read
-from gxsim.model.expectation import MEASURES, OF_ALERTS, OF_SCRAPES
+from gxsim.model.expectation import MEASURES, OF_ALERTS, OF_GROUPS, OF_SCRAPES
+from gxsim.model.notes import Note
 from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
 from gxsim.observe.event_harms import event_harms
@@ -99,19 +101,43 @@ class _Measured(NamedTuple):
         return cls(figures, tuple(verdict.expectation.text for verdict in verdicts if not verdict.holds))
 
 
+class LeanRun(Mapping[str, Table]):
+    """The run of a case, of whose tables only those are made that are read: by figures, or by its expectations."""
+
+    def __init__(self, case: Case):
+        self.case, self.start = case, Start(case)
+        self.future = _future(self.start, None)
+        self.of_timeline = RunTables(case, self.future.timeline)
+        self.notes: tuple[Note, ...] = ()  # of the data plane, once it is played
+
+    @cached_property
+    def _of_data_plane(self) -> dict[str, Table]:
+        run, with_answers = self.of_timeline, any(one.measure in OF_GROUPS for one in self.case.scenario.expect)
+        played = data_plane.play(self.case, run.health, self.future.streams, with_answers=with_answers)
+        played = _with_targets(run, _with_alerts(self.start, run, played))
+        self.notes = played.notes
+        return by_name(*played.tables)
+
+    def __getitem__(self, name: str) -> Table:
+        return self.of_timeline[name] if name in self.of_timeline else self._of_data_plane[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return chain(self.of_timeline, self._of_data_plane)
+
+    def __len__(self) -> int:
+        return len(self.of_timeline) + len(self._of_data_plane)
+
+
 def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
-    """A further run, of whose tables only those are made that figures and expectations read."""
+    """A further run; requests and ledgers are played only for expectations."""
     case = case.with_seed(seed)
     with case.located():
-        future = _future(start := Start(case, seed), None)
-        run = RunTables(case, future.timeline)
+        run = LeanRun(case)
+        timeline = run.future.timeline
         if case.scenario.expect:
-            whole = data_plane.play(case, run.health, future.streams)
-            played: Sequence[Table] = _with_targets(run, _with_alerts(start, run, whole)).tables
-        else:
-            played = data_plane.gap_tables(case, future.timeline, future.streams)
-        tables = ChainMap(by_name(*played), run)  # type: ignore[arg-type]  # only read
-        return _Measured.of(tables, judge(case.scenario.expect, tables, scope), future.timeline)
+            return _Measured.of(run, judge(case.scenario.expect, run, scope), timeline)
+        gaps = by_name(*data_plane.gap_tables(case, timeline, run.future.streams))
+        return _Measured.of(ChainMap(gaps, run.of_timeline), (), timeline)  # type: ignore[arg-type]  # only read
 
 
 def _with_ranges(first: Result, by_seed: Mapping[int, _Measured]) -> Result:

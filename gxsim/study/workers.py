@@ -16,7 +16,7 @@ from joblib import Parallel, cpu_count, delayed
 from joblib.externals.loky.backend import resource_tracker as joblib_tracker
 from joblib.externals.loky.backend.reduction import dumps
 
-__all__ = ["cpu_count", "in_workers"]
+__all__ = ["cpu_count", "end_with", "in_workers", "without_ctrl_c"]
 
 T = TypeVar("T")
 
@@ -33,12 +33,12 @@ def in_workers(
         return (function(*shared, *arguments) for arguments in calls)
     parent, packed = os.getpid(), bytes(dumps((gc.get_threshold(), shared)))
     asked = (delayed(_called)(parent, function, packed, *arguments) for arguments in calls)
-    with _without_ctrl_c():
+    with without_ctrl_c():
         return Parallel(n_jobs=workers, return_as="generator")(asked)
 
 
 @contextmanager
-def _without_ctrl_c() -> Iterator[None]:
+def without_ctrl_c() -> Iterator[None]:
     """Keep Ctrl-C, which a terminal sends to every process, from workers that start in here; their parent ends them.
 
     One that is pressed meanwhile stops this process afterwards.
@@ -57,7 +57,7 @@ def _without_ctrl_c() -> Iterator[None]:
 
 def _called(parent: int, function: Callable[..., T], packed: bytes, *arguments: Any) -> T:
     """What *function* returns, in a worker of the process *parent*."""
-    _end_with(parent)
+    end_with(parent)
     return function(*_unpacked(packed), *arguments)
 
 
@@ -70,7 +70,7 @@ def _unpacked(packed: bytes) -> Any:
 
 
 @functools.cache
-def _end_with(parent: int) -> None:
+def end_with(parent: int) -> None:
     """End this worker once *parent* is gone, which may be killed for want of memory; joblib leaves it for minutes."""
 
     def watch() -> None:

@@ -1,0 +1,129 @@
+"""Which points a study plays, and which axis moves a measure most; samples and indices are SALib's."""
+
+import json
+import math
+import warnings
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import product
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+from SALib.analyze import morris, sobol
+from SALib.sample import morris as morris_sample
+from SALib.sample import sobol as sobol_sample
+
+from gxsim.model.study import GRID, MORRIS, SOBOL, Study
+from gxsim.sweeps.axes import Dimension
+
+SAMPLES = {MORRIS: 10, SOBOL: 64}
+GRID_SAMPLES = 8192  # they are looked up in the grid, and cost no run
+LEVELS = 4  # of Morris, as in SALib; more where an axis lists more values
+SEED = 1  # of the design, so that a point has its number with any seed of the runs
+NOISE = 1e-9  # relative differences of sums in another order
+
+
+class Influence(NamedTuple):
+    """What one axis does to a measure: the columns of the table ``sensitivity``."""
+
+    effect: float
+    effect_error: float | None = None
+    alone_percent: float | None = None
+    total_percent: float | None = None
+    total_error_percent: float | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Design:
+    """The ``points``, each with a value for every axis.
+
+    ``shares`` (blocks, rows, axes) is SALib's sample of the unit cube, in blocks that can be left out one by one:
+    trajectories or base samples. ``sampled`` (blocks, rows) is the index of the point at each.
+    """
+
+    name: str
+    points: list[tuple[Any, ...]]
+    shares: NDArray[np.float64]
+    sampled: NDArray[np.intp]
+    shape: tuple[int, ...]  # how many values each axis lists
+
+
+def most_points(study: Study, dimensions: Sequence[Dimension]) -> int:
+    """How many points the design of *study* has if no two are equal."""
+    if study.design == GRID:
+        return math.prod(len(one.values) for one in dimensions)
+    return (study.samples or SAMPLES[study.design]) * (len(dimensions) + (1 if study.design == MORRIS else 2))
+
+
+def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
+    """The points of *study*; in a grid the last axis changes fastest."""
+    shape, problem = tuple(len(one.values) for one in dimensions), _problem(len(dimensions))
+    blocks = study.samples or SAMPLES.get(study.design, GRID_SAMPLES)
+    if study.design == MORRIS:
+        shares = morris_sample.sample(problem, blocks, num_levels=_levels(shape), seed=SEED).round(12)
+    else:
+        shares = sobol_sample.sample(problem, blocks, calc_second_order=False, seed=SEED)
+    if study.design == GRID:
+        points = list(product(*(one.values for one in dimensions)))
+        sampled = np.ravel_multi_index(tuple((shares * shape).astype(np.intp).T), shape)
+    else:
+        rows = [tuple(map(Dimension.at, dimensions, row)) for row in shares.tolist()]
+        numbers = dict[str, int]()
+        sampled = np.array([numbers.setdefault(json.dumps(row, default=str), len(numbers)) for row in rows])
+        points = [*dict(zip(sampled.tolist(), rows, strict=True)).values()]
+    shares, sampled = shares.reshape(blocks, -1, len(shape)), sampled.reshape(blocks, -1)
+    return Design(name=study.design, points=points, shares=shares, sampled=sampled, shape=shape)
+
+
+def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
+    """What each axis does to the *means* (points,); None where too few are finite, as only those count."""
+    is_whole = np.isfinite(means[design.sampled]).all(axis=1)
+    if is_whole.sum() < 2:
+        return None
+    values, problem = means[design.sampled[is_whole]], _problem(len(design.shape))
+    finite = means[np.isfinite(means)]
+    noise = NOISE * np.abs(finite).max()
+    if np.ptp(values) <= noise:
+        return [Influence(0.0)] * len(design.shape) if np.ptp(finite) <= noise else None
+    with warnings.catch_warnings(action="ignore"):  # of resamples and lines of a grid without two different values
+        if design.name == MORRIS:
+            found = _by_morris(problem, design.shares[is_whole], values, _levels(design.shape))
+        else:
+            found = _by_sobol(problem, design, values, np.where(np.isfinite(means), means, np.nan))
+    return [one if one.effect > noise else one._replace(effect=0.0) for one in found]
+
+
+def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray, levels: int) -> list[Influence]:
+    """SALib's mu* is per whole range; times the step it is the mean of the changes that were played."""
+    indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=levels, seed=SEED)
+    step = levels / (2 * (levels - 1))
+    pairs = zip(indices["mu_star"], indices["mu_star_conf"], strict=True)
+    return [Influence(float(mean * step), float(error * step)) for mean, error in pairs]
+
+
+def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: NDArray) -> list[Influence]:
+    """A block of *values* is a base point, the same with each axis drawn anew in turn, and with all drawn anew."""
+    is_grid, found = design.name == GRID, []
+    indices = sobol.analyze(
+        problem, values.ravel(), calc_second_order=False, num_resamples=2 if is_grid else 100, seed=SEED
+    )
+    for axis in range(len(design.shape)):
+        alone, total, error = (
+            round(100 * float(np.clip(indices[key][axis], 0, 1)), 1) for key in ("S1", "ST", "ST_conf")
+        )
+        if is_grid:
+            grid = means.reshape(design.shape)
+            effect = np.nanmean(np.nanmax(grid, axis) - np.nanmin(grid, axis))
+        else:
+            effect = np.abs(values[:, 1 + axis] - values[:, 0]).mean()
+        found.append(Influence(float(effect), None, min(alone, total), total, None if is_grid else error))
+    return found
+
+
+def _levels(shape: Sequence[int]) -> int:
+    return max(LEVELS, *(count + count % 2 for count in shape))
+
+
+def _problem(axes: int) -> dict[str, Any]:
+    return {"num_vars": axes, "names": [*map(str, range(axes))], "bounds": [[0.0, 1.0]] * axes}

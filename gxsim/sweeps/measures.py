@@ -1,0 +1,124 @@
+"""What a study measures of each run: the measures of expectations, comparisons, and the downtime of Services."""
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.graph import SERVICE
+from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.fields import unknown_name
+from gxsim.model.expectation import MEASURES, Expectation
+from gxsim.model.scenario import Scenario
+from gxsim.observe.expectations import LASTING, judge, may_fail_remark, observe
+from gxsim.observe.table import Table
+from gxsim.study.beginning import Beginning, beginning
+from gxsim.study.play import Start
+from gxsim.study.simulate import LeanRun
+from gxsim.units import listed
+
+DOWNTIME = "downtime"
+DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison gives 1 if it holds, else 0
+KNOWN = {**MEASURES, DOWNTIME: (True, DURATION, "time in which the matching Services fail, added up")}
+HIGHER_IS_BETTER = ("answered", "fewest", "members", "ready", "succeeded", "tolerates_members", "tolerates_nodes")
+OF_DATA_PLANE = {"traffic": ("answered(all)", "p99(all)"), "ledger": ("commit_p99(*)",)}
+OF_EVERY_RUN = (f"{DOWNTIME}(*)", "without(*)")
+_FIGURE = re.compile(r"\w+\s*(\([^()]*\))?")
+
+
+class Observation(NamedTuple):
+    """A measure in one run. The *remark* says why it is unknown or may be worse; *is_named*: its object exists."""
+
+    value: float | None
+    remark: str = ""
+    is_named: bool = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Measure:
+    """A figure such as ``p99(all)``, or a comparison; of the *expectation* of a figure only name and argument count."""
+
+    text: str
+    unit: str
+    expectation: Expectation
+    is_higher_better: bool
+
+    @classmethod
+    def parse(cls, text: str) -> "Measure":
+        """Raises ValueError with what to write instead."""
+        text = text.strip()
+        if not _FIGURE.fullmatch(text):
+            return cls(text=text, unit=HOLDS, expectation=Expectation.parse(text, KNOWN), is_higher_better=True)
+        if re.match(r"quorum\b", text):
+            raise ValueError(
+                f"quorum is no number; write {text} == kept, or {text.replace('quorum', 'quorum_lost', 1)}"
+            )
+        named = Expectation.parse(f"{text} <= 0", KNOWN)
+        unit = KNOWN[named.measure][1].replace("delay", DURATION)
+        return cls(text=text, unit=unit, expectation=named, is_higher_better=named.measure in HIGHER_IS_BETTER)
+
+    @property
+    def meaning(self) -> str:
+        """What it is, in words."""
+        return "share of the runs in which it holds" if self.unit == HOLDS else KNOWN[self.expectation.measure][2]
+
+    def of_run(self, tables: Mapping[str, Table], left_out: Collection[str]) -> Observation:
+        """Its value in the run with *tables*; a pattern of downtime does not match the Services that are *left out*."""
+        name, argument = self.expectation.measure, self.expectation.argument
+        try:
+            if name == DOWNTIME:
+                total_s, remark = _downtime_s(tables, argument, left_out)
+                return Observation(float(self.expectation.holds(total_s)) if self.unit == HOLDS else total_s, remark)
+            if self.unit != HOLDS:
+                return Observation(*observe(tables, name, argument))
+            (verdict,) = judge((self.expectation,), tables)
+        except LookupError as error:
+            return Observation(None, str(error.args[0]), is_named=False)
+        except ScenarioError as error:
+            if error.path != "expect[0]":
+                raise
+            return Observation(None, error.problem.removeprefix(f"{self.text}: "), is_named=False)
+        remark = may_fail_remark([*verdict.may_fail_s]) if verdict.may_fail_s else verdict.why_unknown
+        return Observation(float(verdict.holds), remark)
+
+
+def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[str]) -> tuple[float, str]:
+    rows = {row["object"]: row for row in tables["uptime"].rows() if row["kind"] == SERVICE}
+    names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in left_out)]
+    if not names:
+        raise LookupError(f"no Service that answers at the start matches; {unknown_name(pattern, sorted(rows))}")
+    lasting, remark = set(LASTING["unavailable"](tables)), ""
+    if down := [name for name in names if name in lasting or not rows[name]["available_percent"]]:
+        remark = f"{listed(down, 3)} {'are' if down[1:] else 'is'} still down at the end of the run"
+    elif unsure := [name for name in names if rows[name]["may_fail_s"]]:
+        remark = may_fail_remark(unsure)
+    return float(sum(rows[name]["failing_s"] for name in names)), remark
+
+
+def down_at_start(start: Beginning) -> frozenset[str]:
+    """The Services that fail before any fault."""
+    return frozenset((*start.unready_services, *start.failing_services, *start.refused_services))
+
+
+def beginning_of(case: Case) -> Beginning:
+    """What there is to say of *case* when its clock starts; raises ScenarioError."""
+    with case.located():
+        state = Start(case).state
+        return beginning(case, state).with_needs(graph_of(state, case.model))
+
+
+def main_measures(scenario: Scenario, *, has_services: bool) -> list[Measure]:
+    """The figures that say most of a run of *scenario*, what users feel first; then its expectations."""
+    texts = [text for plane, own in OF_DATA_PLANE.items() if plane in scenario.data_plane for text in own]
+    texts += [*OF_EVERY_RUN[not has_services :], *(one.text for one in scenario.expect)]
+    return [*map(Measure.parse, dict.fromkeys(texts))]
+
+
+def measured(case: Case, measures: Sequence[Measure], left_out: Collection[str]) -> tuple[LeanRun, list[Observation]]:
+    """The run of *case*, in which *measures* stand for its expectations, and their values. Raises ScenarioError."""
+    with case.located():
+        run = LeanRun(replace(case, scenario=replace(case.scenario, expect=tuple(one.expectation for one in measures))))
+        return run, [measure.of_run(run, left_out) for measure in measures]

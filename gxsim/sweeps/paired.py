@@ -1,0 +1,179 @@
+"""Two scenarios with the same seeds: the function behind ``gxsim diff --runs``."""
+
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from statistics import variance
+from typing import Any, NamedTuple
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.read_once import equal_parts_read_once
+from gxsim.observe.answer import Answer
+from gxsim.observe.event_harms import event_harms
+from gxsim.observe.ranges import EXPECTATION, HARMS, WORKLOAD, ZERO_IF_ABSENT, Figure, Figures, figures_of
+from gxsim.observe.request_ranges import channel_figures, path_figures
+from gxsim.observe.table import Table
+from gxsim.progress import SIMULATE, step
+from gxsim.study.beginning import Beginning
+from gxsim.study.case import Input, case_of
+from gxsim.study.seeds import check_runs, further_runs
+from gxsim.sweeps.intervals import difference, difference_of_shares, student
+from gxsim.sweeps.measures import HIGHER_IS_BETTER, HOLDS, Measure, beginning_of, down_at_start, main_measures, measured
+from gxsim.sweeps.tables import DIFFERENCES
+
+TOTAL = "Total"
+VERDICTS = WORSE, BETTER, UNDECIDED, UNKNOWN, SAME = "worse", "better", "undecided", "unknown", "same"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Paired(Answer):
+    """The ``differences`` of two scenarios over ``runs`` seeds from ``seed`` on.
+
+    Totals lack the Services that are ``down`` at the start of both, and the ``unshared`` ones that only one has.
+    Totals and expectations that are ``one_sided`` are not compared.
+    """
+
+    differences: Table
+    beginning: Beginning
+    seed: int
+    runs: int
+    horizons_s: tuple[float, float]
+    down: tuple[str, ...]
+    unshared: tuple[str, ...]
+    one_sided: tuple[str, ...]
+
+    @property
+    def is_worse(self) -> bool:
+        """Whether a total or an expectation of the new scenario is worse beyond chance."""
+        return any(row["kind"] in (TOTAL, EXPECTATION) and row["verdict"] == WORSE for row in self.differences.rows())
+
+
+class _Run(NamedTuple):
+    """The *figures* of one run, *remarks* on them, and the kinds and names of its Services, paths and workloads."""
+
+    figures: Figures
+    remarks: dict[Figure, str]
+    objects: set[tuple[str, str]]
+
+
+def paired(
+    old: Input,
+    new: Input,
+    *,
+    runs: int = 24,
+    seed: int | None = None,
+    node_shapes: str | Sequence[str] = (),
+    scheduler: str | Path | None = None,
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+) -> Paired:
+    """By how much each figure of the scenario *new* differs from that of *old*, with its 95 % interval.
+
+    Both are played with the same *runs* seeds, from *seed* or that of *old* on. The other arguments are those of
+    ``load``, and hold for both. Raises ScenarioError.
+    """
+    check_runs(runs)
+    if runs < 2:
+        raise ScenarioError(Argument("runs"), "an interval needs at least 2 runs; 24 are usual")
+    with equal_parts_read_once():
+        cases = [_checked(case_of(side, node_shapes, variables, scheduler, strict=strict)) for side in (old, new)]
+    before, after = map(beginning_of, cases)
+    had, has = ({service.key for service in case.cluster.services} for case in cases)
+    down = down_at_start(before) & down_at_start(after)
+    of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
+    measures = [measure for measure in of_old if measure in of_new]
+    one_sided = [measure.text for measure in (*of_old, *of_new) if measure not in measures]
+    seed = cases[0].scenario.seed if seed is None else seed
+    play = partial(_pair, cases, measures, down | had ^ has)
+    with step(SIMULATE, "pairs of runs") as progress, further_runs(play, seed, runs) as others:
+        pairs = [play(seed)]
+        for _, pair in others:
+            pairs.append(pair)
+            progress.advance(len(pairs), runs)
+    return Paired(
+        differences=DIFFERENCES.table(_rows(pairs, measures)),
+        beginning=after.with_notes(before.notes),
+        seed=seed,
+        runs=runs,
+        horizons_s=(cases[0].scenario.horizon_s, cases[1].scenario.horizon_s),
+        down=tuple(sorted(down)),
+        one_sided=tuple(one_sided),
+        unshared=tuple(sorted(had ^ has)),
+    )
+
+
+def _checked(case: Case) -> Case:
+    if case.document is None:
+        problem = "there is no Scenario in this input, so nothing fails; name one for each side, or for both with -f"
+        raise ScenarioError(" ".join(case.scenario.manifests), problem)
+    case.check_names(*case.scenario.data_plane)
+    return case
+
+
+def _pair(cases: Sequence[Case], measures: Sequence[Measure], left_out: Collection[str], seed: int) -> list[_Run]:
+    return [_played(case.with_seed(seed), measures, left_out) for case in cases]
+
+
+def _played(case: Case, measures: Sequence[Measure], left_out: Collection[str]) -> _Run:
+    run, observations = measured(case, measures, left_out)
+    with case.located():
+        figures = figures_of(run) | event_harms(run.future.timeline)
+        figures |= path_figures(run) if "paths" in run else {}
+        figures |= channel_figures(run) if "ledger_pauses" in run else {}
+    observed = dict(zip(map(_figure, measures), observations, strict=True))
+    figures |= {figure: one.value for figure, one in observed.items() if one.value is not None}
+    objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
+    objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
+    return _Run(figures, {figure: one.remark for figure, one in observed.items() if one.remark}, objects)
+
+
+def _figure(measure: Measure) -> Figure:
+    kind = EXPECTATION if measure.unit == HOLDS else TOTAL
+    return Figure(kind, measure.text, measure.expectation.measure, measure.unit)
+
+
+def _rows(pairs: Sequence[Sequence[_Run]], measures: Sequence[Measure]) -> Iterator[dict[str, Any]]:
+    """Totals and expectations in their order, then the figures of single objects that are not 0 throughout."""
+    runs, own = [run for pair in pairs for run in pair], [*map(_figure, measures)]
+    objects = set().union(*(run.objects for run in runs))
+
+    def value(run: _Run, figure: Figure) -> float | None:
+        exists = figure[:2] in run.objects or figure[:2] not in objects
+        return run.figures.get(
+            figure, 0.0 if exists and figure.measure in ZERO_IF_ABSENT and figure not in own else None
+        )
+
+    for figure in (*own, *sorted({figure for run in runs for figure in run.figures}.difference(own))):
+        values = [(value(old, figure), value(new, figure)) for old, new in pairs]
+        if figure in own or any(map(any, values)):
+            sides = ((side, run) for pair in pairs for side, run in zip(("new", "old"), pair[::-1], strict=True))
+            remark = next((f"{side}: {run.remarks[figure]}" for side, run in sides if figure in run.remarks), "")
+            yield figure._asdict() | _compared(figure, values) | {"remark": remark}
+
+
+def is_share(measure: str, unit: str) -> bool:
+    """Whether a figure is 0 or 1 in each run, so that its mean is a share of the runs."""
+    return unit == HOLDS or measure in HARMS
+
+
+def _compared(figure: Figure, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
+    both = [pair for pair in values if None not in pair]
+    old, new = ([value for value in side if value is not None] for side in zip(*both or values, strict=True))
+    subtract = difference_of_shares if is_share(figure.measure, figure.unit) else difference
+    gap, low, high = subtract(old, new) if both else (None, None, None)
+    ratio = None
+    if len(both) > 1 and all(map(math.isfinite, (*old, *new))) and (apart := variance(old) + variance(new)):
+        ratio = variance([b - a for a, b in zip(old, new, strict=True)]) / apart
+    if gap is None or math.isnan(gap):
+        verdict = UNKNOWN
+    elif all(map(math.isclose, old, new)):
+        verdict = SAME
+    elif math.isfinite(gap) and (low is None or high is None or low <= 0 <= high):
+        verdict = UNDECIDED
+    else:
+        verdict = BETTER if (gap > 0) == (figure.unit == HOLDS or figure.measure in HIGHER_IS_BETTER) else WORSE
+    means = {"old": student(old).mean, "new": student(new).mean, "difference": gap, "low": low, "high": high}
+    return means | {"pairs": len(both), "variance_ratio": ratio, "verdict": verdict}

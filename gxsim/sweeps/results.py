@@ -1,0 +1,159 @@
+"""The outcomes of a study as its tables."""
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from statistics import fmean
+from typing import Any
+
+import numpy as np
+
+from gxsim.observe.answer import Answer
+from gxsim.observe.table import Table, TableSchema
+from gxsim.study.beginning import Beginning
+from gxsim.sweeps.axes import value_text
+from gxsim.sweeps.designs import influences
+from gxsim.sweeps.intervals import difference, estimate
+from gxsim.sweeps.plan import Plan
+from gxsim.sweeps.rounds import values_of
+from gxsim.sweeps.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
+from gxsim.sweeps.worker import Outcome
+
+Row = dict[str, Any]
+Outcomes = Sequence[Sequence[Outcome]]  # by point and seed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, repr=False)
+class Sweep(Answer):
+    """The answer of ``gxsim sweep``. Of the runs that were ``played``, those ``resumed`` were stored before."""
+
+    plan: Plan
+    points: Table
+    sensitivity: Table
+    runs: Table
+    failed_runs: Table
+    point_notes: Table
+    beginning: Beginning
+    played: int
+    resumed: int
+
+    def of_measure(self, index: int = 0) -> list[Row]:
+        """The rows of ``points`` for one measure, by the number of the point."""
+        columns = {name: values[index :: len(self.plan.measures)] for name, values in self.points.columns.items()}
+        return [*Table(self.points.schema, columns).rows()]
+
+    @property
+    def ranking(self) -> list[Row]:
+        """Those of the first measure that have a rank, the best first."""
+        return sorted((row for row in self.of_measure() if row["rank"]), key=lambda row: row["rank"])
+
+    def influences(self, index: int = 0) -> list[Row]:
+        """The rows of ``sensitivity`` for one measure."""
+        return [row for row in self.sensitivity.rows() if row["measure"] == self.plan.measures[index].text]
+
+
+def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
+    """The answer that *outcomes* give."""
+    axes = [_axes_at(plan, point) for point in plan.points]
+
+    def table(schema: TableSchema, rows: Iterable[Row]) -> Table:
+        names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
+        return with_axes(schema, *names).table(row | axes[row["point"]] for row in rows)
+
+    notes = dict.fromkeys((point, note) for point, own in enumerate(outcomes) for run in own for note in run.notes)
+    failed = (
+        {"point": point, "seed": plan.seed(run), "error": one.error, "command": plan.replay(point, run)}
+        for point, own in enumerate(outcomes)
+        for run, one in enumerate(own)
+        if one.error
+    )
+    return Sweep(
+        plan=plan,
+        points=table(POINTS, _points(plan, outcomes)),
+        sensitivity=SENSITIVITY.table(_sensitivity(plan, outcomes)),
+        runs=table(RUNS, _runs(plan, outcomes)),
+        failed_runs=table(FAILED_RUNS, failed),
+        point_notes=POINT_NOTES.table(
+            {"point": at, "note": note} for at, note in notes if not at or (0, note) not in notes
+        ),
+        beginning=plan.given.beginning,
+        played=sum(map(len, outcomes)),
+        resumed=resumed,
+    )
+
+
+def _axes_at(plan: Plan, point: int) -> Row:
+    row: Row = {}
+    for axis, value in plan.values(point) or [(axis, None) for axis in plan.dimensions]:
+        row[axis.name] = value if not point or (axis.notation and not axis.has_units) else value_text(value)
+        if axis.notation and axis.has_units:
+            row[axis.name + NUMBER] = float(axis.notation.read(value)) if point else None
+    return row
+
+
+def _runs(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+    for point, own in enumerate(outcomes):
+        for run, outcome in enumerate(own):
+            for measure, (value, remark, _) in zip(plan.measures, outcome.observations, strict=False):
+                named = {"point": point, "seed": plan.seed(run), "measure": measure.text, "unit": measure.unit}
+                yield named | {"value": value, "remark": remark}
+
+
+def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+    ranks = _ranks(plan, outcomes)
+    best = values_of(outcomes[next(iter(ranks))], 0) if ranks else []
+    for point, own in enumerate(outcomes):
+        first = values_of(own, 0)
+        found, (gap, low, high) = estimate(first, plan.measures[0].unit), difference(best, first)
+        is_like_best = gap == 0 if low is None or high is None else low <= 0 <= high
+        precise = plan.precision and found.low is not None and not plan.precision.is_missed_by(found)
+        of_point = {"rank": ranks.get(point), "like_best": is_like_best if point in ranks else None, "precise": precise}
+        for index, measure in enumerate(plan.measures):
+            values = values_of(own, index)
+            observations = sorted((one.observations[index] for one in own if not one.error), key=_is_known)
+            remarks = (*(one.error for one in own), *(one.remark for one in observations))
+            yield {
+                "point": point,
+                "measure": measure.text,
+                "unit": measure.unit,
+                **estimate(values, measure.unit)._asdict(),
+                "least": min(values, default=None),
+                "most": max(values, default=None),
+                "runs": len(values),
+                **of_point,
+                "remark": next(filter(None, remarks), ""),
+            }
+
+
+def _is_known(observation: Sequence[Any]) -> bool:
+    return observation[0] is not None
+
+
+def _mean(outcomes: Sequence[Outcome], measure: int) -> float:
+    """NaN unless every run has a value: those that lack one may be the bad ones."""
+    values = values_of(outcomes, measure)
+    return fmean(values) if len(values) == len(outcomes) else math.nan
+
+
+def _ranks(plan: Plan, outcomes: Outcomes) -> dict[int, int]:
+    """The rank of each point that has one, the best first; of equals the one that the study lists first."""
+
+    def badness(point: int) -> list[float]:
+        means = (
+            (-1) ** one.is_higher_better * _mean(outcomes[point], index) for index, one in enumerate(plan.measures)
+        )
+        return [math.inf if math.isnan(mean) else float(f"{mean:.10g}") for mean in means]
+
+    ranked = sorted((point for point in plan.points[1:] if not math.isnan(_mean(outcomes[point], 0))), key=badness)
+    return {point: rank for rank, point in enumerate(ranked, 1)}
+
+
+def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+    """Over the seeds that all points have, so that no axis gains from the chance of the others."""
+    runs = min(map(len, outcomes[1:]))
+    for index, measure in enumerate(plan.measures):
+        found = influences(plan.design, np.array([_mean(own[:runs], index) for own in outcomes[1:]])) or ()
+        pairs = zip(plan.dimensions, found, strict=False)
+        for axis, influence in sorted(pairs, key=lambda pair: (-(pair[1].total_percent or 0.0), -pair[1].effect)):
+            named = {"measure": measure.text, "unit": measure.unit, "axis": axis.name}
+            yield named | {"field": ", ".join(field.text for field in axis.fields)} | influence._asdict()

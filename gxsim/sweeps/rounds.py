@@ -1,0 +1,118 @@
+"""Playing a plan in rounds: all points alike, then twice the runs for those that lack the wanted precision."""
+
+import logging
+import time
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from gxsim.model.study import MOST_RUNS
+from gxsim.progress import SIMULATE, Step, step
+from gxsim.sweeps.intervals import estimate
+from gxsim.sweeps.plan import Plan
+from gxsim.sweeps.store import Store
+from gxsim.sweeps.tasks import Tasks
+from gxsim.sweeps.worker import Outcome, Task
+from gxsim.units import counted, human_duration
+
+_LOG = logging.getLogger("gxsim")
+
+
+class Engine(Protocol):
+    """Where runs are played."""
+
+    def play(self, tasks: Sequence[Task], keep: Callable[[Task, str], None]) -> None: ...
+    def close(self) -> None: ...
+
+
+def values_of(outcomes: Sequence[Outcome], measure: int) -> list[float]:
+    """The known values of the *measure* with this index."""
+    return [value for one in outcomes if not one.error and (value := one.observations[measure].value) is not None]
+
+
+class Rounds:
+    """The runs of *plan*. Which are played depends on results alone, never on the order in which these arrive.
+
+    With *resume* those in the *store* are taken from there, unless they failed; ``resumed`` counts them.
+    """
+
+    def __init__(self, plan: Plan, tasks: Tasks, store: Store, *, resume: bool):
+        self._plan, self._tasks, self._store, self._resume = plan, tasks, store, resume
+        self._outcomes = dict[str, Outcome]()
+        self._runs = dict[str, tuple[int, int]]()  # point and run of each key so far
+        self._keys = [list[str]() for _ in plan.points]
+        self._progress, self._began_s, self.resumed = Step(SIMULATE), time.monotonic(), 0
+
+    def play(self, engine: Engine) -> list[list[Outcome]]:
+        """The outcomes of each point by their seeds; raises ScenarioError for a measure that names nothing."""
+        plan = self._plan
+        wanted = dict.fromkeys(plan.points, plan.runs)
+        with step(SIMULATE) as self._progress:
+            while wanted:
+                engine.play(self._open_tasks(wanted), self._keep)
+                wanted = self._next_round()
+        self._check_measures([outcome for point in plan.points for outcome in self._of_point(point)])
+        return [*map(self._of_point, plan.points)]
+
+    def _of_point(self, point: int) -> list[Outcome]:
+        return [self._outcomes[key] for key in self._keys[point]]
+
+    def _open_tasks(self, wanted: dict[int, int]) -> list[Task]:
+        """Those that bring each point to its *wanted* runs."""
+        tasks, stored = [], 0
+        for point, runs in wanted.items():
+            for run in range(len(self._keys[point]), runs):
+                task = self._tasks.task(point, run)
+                self._keys[point].append(task.key)
+                self._runs[task.key] = point, run
+                if (text := self._store.outcome(task.key)) and not (outcome := Outcome.parse(text)).error:
+                    stored += 1
+                    if self._resume:
+                        self._outcomes[task.key] = outcome
+                        continue
+                tasks.append(task)
+        if self._resume:
+            self.resumed += stored
+        if self._resume and not self._outcomes:
+            _LOG.warning("%s has no run of this input, these measures and this gxsim; all are played", self._store.file)
+        elif stored and not self._outcomes:
+            _LOG.warning("%s has %s of this study; --resume would keep them", self._store.file, counted(stored, "run"))
+        self._show_progress()
+        return tasks
+
+    def _next_round(self) -> dict[int, int]:
+        plan, wanted, room = self._plan, {}, MOST_RUNS - len(self._runs)
+        for point in plan.points if plan.precision else ():
+            runs, found = len(self._keys[point]), estimate(values_of(self._of_point(point), 0), plan.measures[0].unit)
+            more = min(runs, plan.max_runs - runs, room)
+            if more > 0 and plan.precision and plan.precision.is_missed_by(found):
+                wanted[point], room = runs + more, room - more
+        return wanted
+
+    def _keep(self, task: Task, text: str) -> None:
+        point, run = self._runs[task.key]
+        self._store.add(task.key, text, point=self._plan.label(point), seed=self._plan.seed(run))
+        self._outcomes[task.key] = outcome = Outcome.parse(text)
+        self._show_progress()
+        if (point, run) == (0, 0):  # a mistyped name is worth a word before hours of runs
+            for measure, observation in zip(self._plan.measures, outcome.observations, strict=False):
+                if not observation.is_named:
+                    _LOG.warning("%s of the input as it is given: %s", measure.text, observation.remark)
+
+    def _check_measures(self, outcomes: Sequence[Outcome]) -> None:
+        played = [outcome.observations for outcome in outcomes if not outcome.error]
+        for index, measure in enumerate(self._plan.measures if played and self._plan.study.measures else ()):
+            if not any(observations[index].is_named for observations in played):
+                problem = f"{measure.text}: {played[0][index].remark}"
+                raise self._plan.document.error(("spec", "measures", index), problem)
+
+    def _show_progress(self) -> None:
+        done, total = len(self._outcomes), len(self._runs)
+        self._progress.advance(done, total)
+        self._progress.subject = f"{done}/{total} runs"
+        if (played := done - self.resumed) <= 1:  # the start of the workers is no part of the rate
+            self._began_s = time.monotonic()
+        elif (took_s := time.monotonic() - self._began_s) >= 1:
+            per_s = (played - 1) / took_s
+            rate = f"{per_s:.1f}/s" if per_s >= 1 else f"{60 * per_s:.2g}/min"
+            left = human_duration(round((total - done) / per_s))
+            self._progress.subject += f", {rate}, {left}{'+' * bool(self._plan.precision)} left"

@@ -1,0 +1,229 @@
+"""``gxsim sweep`` and ``gxsim diff --runs`` on the example shop: each point is the run of files edited by hand."""
+
+import json
+import math
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.sweeps import sweep as module
+from gxsim.sweeps.designs import influences
+from gxsim.sweeps.intervals import estimate
+from gxsim.sweeps.plan import plan_of
+from tests.studies import CART, DOCS, GRACE, LOSS, REPLICAS, Serial, scenario, study, write
+
+SNAPSHOT = Path(__file__).parent / "truth" / "snapshot" / "healthy.json.gz"
+REQUESTS = "deploy/cart:spec.template.spec.containers[cart].resources.requests"
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(module, "Processes", Serial)
+    monkeypatch.setattr(Serial, "played", 0)
+    scenario()
+
+
+def means(answer, measure=0):
+    return [row["mean"] for row in answer.of_measure(measure)]
+
+
+def cli(command):
+    return CliRunner().invoke(app, shlex.split(command), catch_exceptions=False)
+
+
+def test_a_point_is_the_run_of_files_that_have_its_values():
+    at = {"field": "scenario:faults[loss].at", "values": ["93s"]}
+    answer = gxsim.sweep(study(GRACE, at, {**REPLICAS, "values": [4]}, measures=["without(shop/cart)"]), seed=7)
+    model = write("model.yaml", "Model", controlPlane={"nodeMonitorGracePeriod": "60s"})
+    file = scenario(faults=[LOSS | {"at": "93s"}], model=model, expect=["without(shop/cart) > 0s"])
+    Path("shop.yaml").write_text(Path("shop.yaml").read_text().replace("replicas: 1", "replicas: 4", 1))
+    assert means(answer)[2] == gxsim.simulate(file, seed=7).verdicts[0].observed > 0
+
+
+def test_all_points_meet_the_same_chance():
+    runs = gxsim.sweep(study(GRACE, runs=3)).table("runs").pivot(index="seed", columns="point", values="value")
+    assert runs[1].nunique() == 3
+    assert list(runs[2] - runs[1]) == pytest.approx([40] * 3, abs=0.2)
+
+
+def test_the_best_point_and_the_strongest_axis_come_first():
+    answer = gxsim.sweep(study(GRACE, REPLICAS))
+    assert [row["point"] for row in answer.ranking] == [2, 4, 1, 3]
+    assert str(answer).startswith(f"Best of 4 points: grace=20s, replicas=2. There {CART} is 0s; 1 more is as good.")
+    assert [row["axis"] for row in answer.influences()] == ["replicas", "grace"]
+
+
+def test_runs_double_only_where_the_precision_is_missed():
+    _, one, two = gxsim.sweep(study(REPLICAS, precision="1ms", maxRuns=12)).of_measure()
+    assert (one["runs"], one["precise"], two["runs"], two["precise"]) == (12, False, 10, True)
+
+
+@pytest.mark.parametrize(("measure", "rank"), [(CART, None), ("downtime(*)", 2)])
+def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
+    answer = gxsim.sweep(study({"field": f"{REQUESTS}.cpu", "values": [64, "500m"]}, measures=[measure]))
+    assert [row["rank"] for row in answer.of_measure()[1:]] == [rank, 1]
+    assert [*answer.point_notes.rows()] == [{"point": 1, "note": "pods of shop/cart are Pending at the start"}]
+
+
+def test_an_outage_that_the_horizon_cuts_short_is_marked():
+    answer = gxsim.sweep(study({"field": "scenario:horizon", "values": ["3m", "15m"]}))
+    assert ["still down" in row["remark"] for row in answer.of_measure()] == [False, True, False]
+
+
+def test_a_failing_point_stops_nothing_and_its_command_fails_alike():
+    answer = gxsim.sweep(study({**REPLICAS, "values": [-1, 2]}), seed=4)
+    (failed,) = answer.failed_runs.rows()
+    assert (means(answer)[1:], failed["command"]) == ([None, 0], "gxsim sweep study.yaml --point 1 --seed 4")
+    with pytest.raises(ScenarioError) as error:
+        cli(failed["command"].removeprefix("gxsim"))
+    assert str(error.value) == failed["error"]
+
+
+def test_an_object_of_a_snapshot_is_rolled_out_and_can_lose_a_field():
+    scenario(manifests=[str(SNAPSHOT)], faults=[])
+    wallet = "backend-mainnet/deploy/svc-wallet:spec"
+    probe = {"field": f"{wallet}.template.spec.containers[0].readinessProbe", "values": [None]}
+    plan = plan_of([study({"field": f"{wallet}.replicas", "values": [1]}, probe)])
+
+    def probes(case):
+        pods = (pod for pod in case.cluster.pods if pod.key.startswith("backend-mainnet/svc-wallet"))
+        return [pod.template.containers[0].readiness_probe is not None for pod in pods]
+
+    assert (probes(plan.given.case), probes(plan.case(1))) == ([True] * 3, [False])
+
+
+def test_workers_need_no_file_that_a_point_names(monkeypatch):
+    for seconds in (10, 30):
+        Path(f"{seconds}.csv").write_text(f"begin_s,duration_s\n60,{seconds}\n")
+        write(f"model-{seconds}.yaml", "Model", kubelet={"reboot": f"{seconds}s"})
+    Path("later.yaml").write_text("apiVersion: v1\nkind: Namespace\nmetadata: {name: later}\n")
+    Path("prometheus.yml").write_text("global: {}\nrule_files: ['rules*.yml']\nscrape_configs: []\n")
+    Path("rules.yml").write_text("groups: [{name: all, rules: [{alert: Never, expr: vector(0) > 1}]}]\n")
+    scenario(faults=[LOSS, {"kind": "Operation", "action": "apply", "parameters": {"file": "later.yaml"}}])
+    traces = {"field": "scenario:faults[0].traceFile", "values": ["10.csv", "30.csv"]}
+    models = {"field": "scenario:model", "values": ["model-10.yaml", "model-30.yaml"]}
+
+    def without_files(parcel, jobs):
+        Path("empty").mkdir()
+        monkeypatch.chdir("empty")
+        return Serial(parcel)
+
+    monkeypatch.setattr(module, "Processes", without_files)
+    answer = gxsim.sweep([study(traces, models, measures=[CART, "fires(Never)"]), "prometheus.yml"])
+    assert np.subtract(means(answer)[1:], means(answer)[1]) == pytest.approx([0, 20, 20, 40], abs=2)
+    assert means(answer, 1) == [math.inf] * 5
+
+
+def test_resume_plays_only_what_is_new_and_all_of_a_changed_input():
+    gxsim.sweep(study(GRACE), out="out")
+    file = study({**GRACE, "values": ["40s", "60s", "20s"]})
+    assert (gxsim.sweep(file, out="out", resume=True).resumed, Serial.played) == (3, 4)
+    scenario(horizon="16m")
+    assert gxsim.sweep(file, out="out", resume=True).resumed == 0
+
+
+def test_without_a_study_only_what_is_assumed_varies(monkeypatch):
+    monkeypatch.setattr("gxsim.sweeps.assumptions.TRAJECTORIES", 2)
+    file = scenario(model=write("model.yaml", "Model", kubelet={"imagePull": "5s"}))
+    rows = json.loads(cli(f"sweep -f {file} --out out -o rows").stdout)["tables"]["sensitivity"]
+    effects = {row["axis"]: row["effect"] for row in rows if row["measure"] == "downtime(*)"}
+    assert "kubelet.imagePull" not in effects
+    assert next(iter(effects.items())) == ("controlPlane.nodeMonitorGracePeriod", pytest.approx(75 * 2 / 3, abs=0.2))
+    assert plan_of(["out/assumptions.yaml", file]).design.points == plan_of([file]).design.points
+
+
+def test_the_page_marks_the_best_point_and_keeps_names_as_text():
+    cli(f"sweep {study(GRACE | {'name': '<b>&'}, REPLICAS)} --out out")
+    page = Path("out/report.html").read_text()
+    assert "★ &lt;b&gt;&amp;=20s, replicas=2" in page
+    assert "<b>" not in page
+
+
+def test_the_manual_shows_the_example_study():
+    assert (DOCS / "example-study" / "study.yaml").read_text() in (DOCS / "sweep.md").read_text()
+    assert len(plan_of([DOCS / "example-study" / "study.yaml"]).design.points) == 12
+
+
+@pytest.mark.parametrize(
+    ("axis", "values"),
+    [
+        ({"field": "scenario:horizon", "from": "10m", "to": "1h", "steps": 3}, ("10m", "35m", "1h")),
+        ({"field": f"{REQUESTS}.cpu", "from": "100m", "to": 1, "steps": 3}, ("100m", "550m", 1)),
+        (
+            {"field": f"{REQUESTS}.memory", "from": "256Mi", "to": "4Gi", "steps": 3, "scale": "log"},
+            ("256Mi", "1Gi", "4Gi"),
+        ),
+        ({"field": "cart:spec.replicas", "from": 1, "to": 3}, (1, 2, 3)),
+        ({"field": "scenario:faults[0].value", "from": "0%", "to": "5%", "steps": 3}, ("0%", "2.5%", "5%")),
+    ],
+)
+def test_a_range_is_written_as_its_field_reads_it(axis, values):
+    assert plan_of([study(axis)]).dimensions[0].values == values
+
+
+@pytest.mark.parametrize(
+    ("axis", "spec", "message"),
+    [
+        ({"field": "model:kubelet.strat", "values": ["1s"]}, {}, r"axes\[1\]: spec.kubelet.strat: .* mean 'start'"),
+        ({"field": "deploy/crat:spec.replicas", "values": [1]}, {}, r"axes\[1\]: .* mean 'shop/deploy/cart'"),
+        ({"field": "deploy/cart:spec.replica", "values": [1]}, {}, r"axes\[1\]: .*replica"),
+        ({"field": "scenario:faults[los].at", "values": ["1s"]}, {}, r"did you mean \[loss\]"),
+        ({"field": "replicas", "values": [1]}, {}, "expected OBJECT:PATH"),
+        ({"field": "scenario:seed", "values": [1]}, {}, "all points have the same seeds"),
+        (GRACE | {"name": "again"}, {}, "it overwrites the axis grace"),
+        (REPLICAS, {"runs": 30_000}, "4 points with 30,000 runs each are more than 100,000 runs"),
+        (REPLICAS, {"precision": 5}, "precision: expected a share such as 5% or an amount such as 10s, got 5"),
+        (REPLICAS, {"measures": ["unavailable(shop/crat)"]}, r"measures\[0\]: .* mean 'shop/cart'"),
+    ],
+)
+def test_a_wrong_study_is_refused_at_its_line(axis, spec, message):
+    with pytest.raises(ScenarioError, match=rf"^study.yaml:\d+: spec.*{message}"):
+        gxsim.sweep(study(GRACE, axis, **spec))
+
+
+@pytest.mark.parametrize("spec", [{"design": "sobol", "samples": 1024}, {"design": "grid"}])
+def test_shares_of_the_variance_are_those_of_a_sum(spec):
+    """Of 3 a + b with equal ranges, a explains 9 tenths."""
+    design = plan_of([study(*({"field": f"model:{name}", "from": 0.0, "to": 1.0} for name in "abc"), **spec)]).design
+    found = influences(design, np.array(design.points) @ [3.0, 1.0, 0.0])
+    assert [one.total_percent for one in found] == pytest.approx([90, 10, 0], abs=0.5)
+
+
+@pytest.mark.parametrize(("unit", "most"), [("duration", 0.97), ("holds", 0.995)])
+def test_about_95_of_100_intervals_contain_the_truth(unit, most):
+    draws = np.random.default_rng(1).random((600, 10))
+    found = [estimate((row.round() if unit == "holds" else row).tolist(), unit) for row in draws]
+    assert 0.93 < np.mean([one.low <= 0.5 <= one.high for one in found]) < most
+
+
+@pytest.fixture
+def one_process(monkeypatch):
+    monkeypatch.setattr("joblib.cpu_count", lambda: 1)
+
+
+@pytest.mark.usefixtures("one_process")
+def test_pairs_show_a_difference_that_is_smaller_than_chance():
+    slower = scenario("slower.yaml", model=write("model.yaml", "Model", kubelet={"start": "3s"}))
+    result = cli(f"diff scenario.yaml {slower} --runs 4 -o rows")
+    total = json.loads(result.stdout)["tables"]["differences"][0]
+    assert (result.exit_code, total["object"], total["verdict"]) == (1, "downtime(*)", "worse")
+    assert (total["low"], total["high"], total["variance_ratio"]) == pytest.approx((1, 1, 0), abs=0.01)
+
+
+@pytest.mark.usefixtures("one_process")
+def test_a_service_that_is_taken_away_is_no_gain():
+    file = scenario("fewer.yaml", manifests=["renamed.yaml"])
+    Path("renamed.yaml").write_text(
+        Path("shop.yaml").read_text().replace("Service\nmetadata: {name: cart", "Service\nmetadata: {name: bag")
+    )
+    answer = gxsim.paired("scenario.yaml", file, runs=2)
+    assert answer.unshared == ("shop/bag", "shop/cart")
+    verdicts = {(row["object"], row["measure"]): row["verdict"] for row in answer.differences.rows()}
+    assert (verdicts["downtime(*)", "downtime"], verdicts["shop/cart", "unavailable"]) == ("same", "unknown")
