@@ -11,6 +11,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import Document
+from gxsim.loader.read_once import results_of
 from gxsim.model.expectation import CitedExpectation, Expectation
 from gxsim.model.fields import file_name, unit_of
 from gxsim.units import (
@@ -83,7 +84,16 @@ def _declaration(cls: type) -> tuple[dict[str, Any], dict[str, dataclasses.Field
 
 
 def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
-    """The dataclass *cls* of a mapping; raises ScenarioError at the field that is wrong."""
+    """The dataclass *cls* of a mapping, which an edited document may share with its original."""
+    if (known := results_of("fields")) is None:
+        return _new_object(cls, value, document, path)
+    if (key := (cls, id(value))) not in known:
+        known[key] = _new_object(cls, value, document, path), value  # which keeps its id
+    return known[key][0]
+
+
+def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
+    """Raises ScenarioError at the field that is wrong."""
     if not isinstance(value, dict):
         raise document.error(path, f"expected fields of {cls.__name__}, got {_quoted(value)}")
     hints, declared = _declaration(cls)

@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from typing import Any
 
 _KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
-_OF_OBJECTS = ("stored", "objects")  # the steps that take one object each; no key of one is a key of the other
+_OF_OBJECTS = ("stored", "objects", "fields")  # the steps that take one object each; they have no key in common
 
 
 @contextmanager

@@ -50,11 +50,13 @@ FAILING = TableSchema(
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
+_NO_CAUSE = {column.name: "" for column in CAUSE}
+_UNEXPLAINED = _NO_CAUSE | {"needs": "", "other_causes": "", "cut": ""}
 FIRST = (PATH, ENTRY, CHANNEL, DNS.kind, SERVICE)  # kinds in the order of the rows; workloads follow
 
 
-def health_table(health: Health, vertices: Iterable[Vertex] | None = None) -> Table:
-    """The table ``health`` of *vertices*, or of all, in the order of time."""
+def health_table(health: Health, vertices: Iterable[Vertex] | None = None, *, explains: bool = True) -> Table:
+    """The table ``health`` of *vertices*, or of all, in the order of time; only one that *explains* has causes."""
     causes = FirstCauses(health)
     rows = [
         {
@@ -63,7 +65,7 @@ def health_table(health: Health, vertices: Iterable[Vertex] | None = None) -> Ta
             "from_s": interval.from_s,
             "to_s": interval.to_s,
             "state": STATES[interval.state],
-            **_cause(causes, vertex, interval.from_s)[1],
+            **(_cause(causes, vertex, interval.from_s)[1] if explains else _NO_CAUSE),
         }
         for vertex in (health.vertices if vertices is None else vertices)
         for interval in health.intervals(vertex)
@@ -71,7 +73,7 @@ def health_table(health: Health, vertices: Iterable[Vertex] | None = None) -> Ta
     return HEALTH.table(sorted(rows, key=lambda row: (row["from_s"], row["kind"], row["object"])))
 
 
-def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = ()) -> Table:
+def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (), *, explains: bool = True) -> Table:
     """The table ``failing`` of what begins to fail at *from_s* or later; *workloads* count also by themselves."""
     causes, rows = FirstCauses(health), list[dict[str, Any]]()
     for vertex in dict.fromkeys((*_of_interest(health), *workloads)):
@@ -81,9 +83,6 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
             continue
         may_fail_s = _total_s(interval for interval in intervals if interval.state == MAY_FAIL)
         intervals = [interval for interval in intervals if interval.state == state]
-        needs, cause = _cause(causes, vertex, intervals[0].from_s)
-        if vertex.kind == PATH:
-            needs, cause = _main_cause(causes, vertex, max(intervals, key=lambda own: own.to_s - own.from_s))
         rows.append(
             {
                 "object": vertex.key,
@@ -94,13 +93,19 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
                 "from_s": intervals[0].from_s,
                 "to_s": intervals[-1].to_s if intervals[-1].to_s < health.timeline.horizon_s else None,
                 "by_itself": bool(health.own(vertex).at(intervals[0].from_s) == FAILS),
-                "needs": needs,
-                **cause,
-                "other_causes": _other_causes(causes, vertex, intervals, cause),
-                "cut": causes.cut_of(causes.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else "",
+                **(_explained(causes, vertex, intervals) if explains else _UNEXPLAINED),
             }
         )
     return FAILING.table(sorted(rows, key=_order))
+
+
+def _explained(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval]) -> dict[str, Any]:
+    """The columns of ``failing`` that say why *vertex* fails in *intervals*."""
+    needs, cause = _cause(causes, vertex, intervals[0].from_s)
+    if vertex.kind == PATH:
+        needs, cause = _main_cause(causes, vertex, max(intervals, key=lambda own: own.to_s - own.from_s))
+    cut = causes.cut_of(causes.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
+    return {"needs": needs, **cause, "other_causes": _other_causes(causes, vertex, intervals, cause), "cut": cut}
 
 
 def chain_of(row: Mapping[str, Any]) -> list[str]:

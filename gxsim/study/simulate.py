@@ -17,6 +17,7 @@ from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
 from gxsim.observe.event_harms import event_harms
 from gxsim.observe.expectations import Verdict, judge
+from gxsim.observe.health import FAILING, HEALTH, failing_table, health_table
 from gxsim.observe.incident_pods import EVICTED
 from gxsim.observe.placement import placement_table
 from gxsim.observe.ranges import EXPECTATION, Figure, Figures, figures_of, range_table, with_ranges
@@ -34,7 +35,7 @@ from gxsim.study.result import Result
 from gxsim.study.seeds import check_runs, further_runs
 from gxsim.study.start import started, tie_breaker
 from gxsim.study.tables import NAMES, RunTables
-from gxsim.timeline import Timeline
+from gxsim.timeline import SOONEST_S, Timeline
 from gxsim.version import VERSION
 
 ASSUMPTIONS = (
@@ -118,7 +119,15 @@ class LeanRun(Mapping[str, Table]):
         self.notes = played.notes
         return by_name(*played.tables)
 
+    @cached_property
+    def _without_causes(self) -> dict[str, Table]:
+        """No figure reads these causes, which take an eighth of a run."""
+        health = self.of_timeline.health
+        return by_name(health_table(health, explains=False), failing_table(health, SOONEST_S, explains=False))
+
     def __getitem__(self, name: str) -> Table:
+        if name in (HEALTH.name, FAILING.name):
+            return self._without_causes[name]
         return self.of_timeline[name] if name in self.of_timeline else self._of_data_plane[name]
 
     def __iter__(self) -> Iterator[str]:
