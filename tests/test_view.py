@@ -15,7 +15,7 @@ from gxsim.cli import COMMANDS, app
 from gxsim.cli.help import GROUPS, example_lines
 from gxsim.errors import ScenarioError
 
-WITHOUT_NAMESPACES = {"audit", "bench", "scenarios", "validate"}
+WITHOUT_NAMESPACES = {"audit", "bench", "sweep", "scenarios", "validate"}
 PARSED = typer.main.get_command(app).commands
 
 
