@@ -22,10 +22,8 @@ def notes_without_effect(document: Document, value: Any, path: Path = ()) -> Ite
         for index, item in enumerate(value):
             yield from notes_without_effect(document, item, (*path, index))
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
-        part, reason = getattr(value, field.name), field.metadata.get("no_effect") or reasons.get(field.name)
-        if not reason and (part is None or isinstance(part, str | int | float)):
-            continue
-        place = (*path, file_name(field.name, field.metadata.get("name")))
+        part, place = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
+        reason = field.metadata.get("no_effect") or reasons.get(field.name)
         if not reason:  # what a text is parsed to is not declared by spec()
             yield from notes_without_effect(document, part, place)
         elif part != field.default:
