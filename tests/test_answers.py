@@ -24,6 +24,8 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     world(path)
     spec = {"input": "cluster.yaml", "claims": [{"id": "nodes", "value": 1, "measure": "nodes"}]}
     (path / "claims.yaml").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Claims", "spec": spec}))
+    study = {"input": "scenario.yaml", "runs": 1, "axes": [{"field": "model:kubelet.start", "values": ["1s", "9s"]}]}
+    (path / "study.yaml").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Study", "spec": study}))
     return path
 
 
@@ -39,17 +41,15 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     examples = {"scenario": scenario, "old": scenario, "new": str(folder / "cluster.yaml"), "paths": str(RECORDING)}
     examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
     examples |= {"nodes": "two", "targets": "two", "pod": "front", "verb": "get", "resource": "secrets"}
-    examples |= {"path": str(folder / "claims.yaml")}
-    needed = [
-        one.name
-        for one in COMMANDS[name].params
-        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path")
-    ]
+    examples |= {"path": str(folder / "claims.yaml"), "study": str(folder / "study.yaml")}
+    main = ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path", "study")
+    needed = [one.name for one in COMMANDS[name].params if one.required or one.name in main]
     return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
 
 
 @pytest.mark.parametrize("name", ANSWERING)
-def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder: Path) -> None:
+def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder: Path, monkeypatch) -> None:
+    monkeypatch.chdir(folder)  # some write to out/
     given: dict[str, Any] = arguments(name, folder)
     answer = getattr(gxsim, name.replace("-", "_"))(*given.values())
     file = ["-f", given.pop("filename")] if "filename" in given else []

@@ -347,7 +347,7 @@ def _replicate(voter: Voter, only: int | None = None) -> Outcome:
 def _acknowledge(voter: Voter, sender: int, index: int) -> Voter:
     progress = voter.progress[sender]
     if index <= progress.match < progress.next and progress.heard and not (progress.probing or progress.paused):
-        return voter  # the answer to an append that only told of a commit
+        return voter  # the answer to an append that only announced a commit
     match = max(progress.match, index)
     return _with_progress(
         voter, sender, Progress(match=match, next=max(progress.next, match + 1), heard=True, probing=False)

@@ -2,9 +2,9 @@
 
 The same rules as ``consensus/voter.py`` for the time between the loss of a leader and the next leader, when there are
 no entries and no heartbeats. Times are integer microseconds, so that ticks fall where they fall. A row of the arrays
-is one group ("lane"); each step handles the earliest event of every lane. A lane knows per voter what the voter knows,
-and per directed link the one message of each kind that may be under way: a campaign lasts at least an election timeout,
-which the link delay must stay below.
+is one group; each step handles the earliest event of every group. A row has per voter what the voter knows, and per
+directed link the one message of each kind that may be under way: a campaign lasts at least an election timeout, which
+the link delay must stay below.
 """
 
 from dataclasses import dataclass, replace
@@ -16,8 +16,8 @@ FOLLOWER, PRE_CANDIDATE, CANDIDATE = 0, 1, 2
 NEVER = np.iinfo(np.int64).max // 4
 NO_MEMBER = -1
 KINDS = 4  # PreVote, Vote, and their responses
-LANES = 8192  # groups in hand at once: the arrays stay in cache, and few calls do much
-Each = NDArray | int  # a value for each lane, or one for all
+GROUPS_AT_ONCE = 8192  # groups in hand at once: the arrays stay in cache, and few calls do much
+Each = NDArray | int  # a value for each group, or one for all
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,10 +60,10 @@ def elections(contest: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.r
     trials = len(heard_us)
     times = np.full((3, trials), NEVER)
     terms = np.zeros(trials, np.int64)
-    for start in range(0, trials, LANES):
-        rows = slice(start, min(start + LANES, trials))
+    for start in range(0, trials, GROUPS_AT_ONCE):
+        rows = slice(start, min(start + GROUPS_AT_ONCE, trials))
         own = contest if contest.delays_us.ndim == 2 else replace(contest, delays_us=contest.delays_us[rows])
-        _Lanes(own, heard_us[rows], phases_us[rows], rng).run(times[:, rows], terms[rows])
+        _Groups(own, heard_us[rows], phases_us[rows], rng).run(times[:, rows], terms[rows])
     leader = np.where(times[1] < NEVER, times[2], NO_MEMBER)
     return Elections(first_campaign_us=times[0], new_leader_us=times[1], leader=leader, terms=terms)
 
@@ -105,23 +105,23 @@ def last_heard(
 
 
 def _positions(chosen: NDArray) -> NDArray:
-    """``np.flatnonzero`` for one axis, without its wrappers, which take most of the time once few lanes are left."""
+    """``np.flatnonzero`` for one axis, without its wrappers, which take most of the time once few groups are left."""
     return chosen.nonzero()[0]
 
 
-class _Lanes:
-    """Groups in hand; arrays are (lanes, survivors) or (lanes, links), flattened where rows are picked."""
+class _Groups:
+    """Groups in hand; arrays are (groups, survivors) or (groups, links), flattened where rows are picked."""
 
     def __init__(self, contest: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator):
         self.contest, self.rng = contest, rng
-        lanes, self.size = heard_us.shape
-        shape = lanes * self.size
+        groups, self.size = heard_us.shape
+        shape = groups * self.size
         self.links = self.size**2
         self.columns = KINDS * self.links + self.size
         self.quorum = contest.voters // 2 + 1
         self.lost_votes = contest.voters - self.quorum  # more refusals than this decide against a campaign
         self.delays = contest.delays_us.astype(np.int64).ravel()
-        self.has_own_links = contest.delays_us.ndim == 3  # each lane
+        self.has_own_links = contest.delays_us.ndim == 3  # each group
         self.phase = phases_us.astype(np.int64).ravel()
         self.reset_tick = (heard_us.ravel() - self.phase) // contest.tick_us
         self.term = np.zeros(shape, np.int64)
@@ -130,76 +130,76 @@ class _Lanes:
         self.leaderless = np.zeros(shape, bool)
         self.timeout = self._drawn(shape)
         self.granted, self.refused = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
-        self.message_terms = np.zeros(lanes * KINDS * self.links, np.int64)  # of the messages under way
-        self.yes = np.zeros(lanes * KINDS * self.links, bool)
-        self.arrived = np.full(lanes * self.links, -NEVER)
+        self.message_terms = np.zeros(groups * KINDS * self.links, np.int64)  # of the messages under way
+        self.yes = np.zeros(groups * KINDS * self.links, bool)
+        self.arrived = np.full(groups * self.links, -NEVER)
         stale = np.zeros((self.size, self.size), bool) if contest.stale is None else contest.stale
-        self.stale = np.tile(stale.ravel(), lanes)
-        self.when = np.full(lanes * self.columns, NEVER)
+        self.stale = np.tile(stale.ravel(), groups)
+        self.when = np.full(groups * self.columns, NEVER)
         self.kind_of, link = np.divmod(np.arange(self.columns), self.links)  # by column; quicker than dividing
         self.sender_of, self.to_of = np.divmod(link, self.size)
         voters = np.arange(shape)
         self._set_due(voters // self.size, voters % self.size)
 
     def run(self, times: NDArray, terms: NDArray) -> None:
-        """Handle events until every lane has a leader or has given up; fill the results of the lanes."""
+        """Handle events until every group has a leader or has given up; fill the results of the groups."""
         give_up = self.contest.give_up_ticks * self.contest.tick_us
         when = self.when.reshape(-1, self.columns)
         times[0] = when.min(axis=1)
-        lanes = np.arange(len(when))
-        while len(lanes):
-            are_most = 2 * len(lanes) > len(when)  # then copying their rows takes longer than searching all
-            column = when.argmin(axis=1)[lanes] if are_most else when.take(lanes, axis=0).argmin(axis=1)
-            event = lanes * self.columns + column
+        groups = np.arange(len(when))
+        while len(groups):
+            are_most = 2 * len(groups) > len(when)  # then copying their rows takes longer than searching all
+            column = when.argmin(axis=1)[groups] if are_most else when.take(groups, axis=0).argmin(axis=1)
+            event = groups * self.columns + column
             now = self.when[event]
             self.when[event] = NEVER
-            won, node = self._handle(lanes, column, now)
+            won, node = self._handle(groups, column, now)
             times[1, won], times[2, won] = self.now_won, node
             terms[won] = self.term[won * self.size + node]
-            lanes = lanes[(now < give_up) & (times[2][lanes] == NEVER)]
+            groups = groups[(now < give_up) & (times[2][groups] == NEVER)]
 
-    def _handle(self, lanes: NDArray, column: NDArray, now: NDArray) -> tuple[NDArray, NDArray]:
-        """One event per lane; returns the lanes that have a leader now, and who it is."""
+    def _handle(self, groups: NDArray, column: NDArray, now: NDArray) -> tuple[NDArray, NDArray]:
+        """One event per group; returns the groups that have a leader now, and who it is."""
         kind, sender, to = self.kind_of[column], self.sender_of[column], self.to_of[column]
         if len(due := _positions(kind == KINDS)):
-            self._campaign(lanes[due], to[due], now[due])
+            self._campaign(groups[due], to[due], now[due])
         if len(asks := _positions(kind < 2)):
-            self._request(lanes[asks], sender[asks], to[asks], kind[asks] == 1, now[asks])
+            self._request(groups[asks], sender[asks], to[asks], kind[asks] == 1, now[asks])
         won = answers = _positions((kind == 2) | (kind == 3))
         if len(answers):
-            won = self._response(lanes[answers], sender[answers], to[answers], kind[answers] == 3, now[answers])
+            won = self._response(groups[answers], sender[answers], to[answers], kind[answers] == 3, now[answers])
         won = answers[won]
         self.now_won = now[won]
-        return lanes[won], to[won]
+        return groups[won], to[won]
 
     # ---- what voters do -----------------------------------------------------------------------------------------
 
-    def _campaign(self, lanes: NDArray, node: NDArray, now: NDArray) -> None:
+    def _campaign(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
         """An election timeout has passed."""
         if not self.contest.pre_vote:
-            self._stand(lanes, node, now)
+            self._stand(groups, node, now)
             return
-        at = lanes * self.size + node
+        at = groups * self.size + node
         self.reset_tick[at] = self._tick(at, now)
         self.role[at] = PRE_CANDIDATE
         self.leaderless[at] = True
         self.granted[at], self.refused[at] = 1 << node, 0
-        self._set_due(lanes, node)
-        self._ask(lanes, node, 0, self.term[at] + 1, now)
+        self._set_due(groups, node)
+        self._ask(groups, node, 0, self.term[at] + 1, now)
 
-    def _stand(self, lanes: NDArray, node: NDArray, now: NDArray) -> None:
+    def _stand(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
         """Enter the next term as a candidate and ask for votes."""
-        at = lanes * self.size + node
+        at = groups * self.size + node
         self.term[at] += 1
-        self._reset(lanes, node, now)
+        self._reset(groups, node, now)
         self.role[at], self.vote[at] = CANDIDATE, node
         self.granted[at] = 1 << node
-        self._ask(lanes, node, 1, self.term[at], now + self.contest.persist_us)
+        self._ask(groups, node, 1, self.term[at], now + self.contest.persist_us)
 
-    def _request(self, lanes: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> None:
+    def _request(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> None:
         """A candidate asks for votes; a voter within its lease ignores it."""
-        at = lanes * self.size + to
-        message_term = self.message_terms[(lanes * KINDS + real) * self.links + sender * self.size + to]
+        at = groups * self.size + to
+        message_term = self.message_terms[(groups * KINDS + real) * self.links + sender * self.size + to]
         ahead = message_term > self.term[at]
         if self.contest.check_quorum:
             elapsed = self._tick(at, now) - self.reset_tick[at]
@@ -207,60 +207,60 @@ class _Lanes:
             heard = _positions(~(ahead & leased) & ((message_term >= self.term[at]) | ~real))
         else:
             heard = _positions((message_term >= self.term[at]) | ~real)
-        if len(heard) < len(lanes):
-            lanes, sender, to, real, now = (a[heard] for a in (lanes, sender, to, real, now))
+        if len(heard) < len(groups):
+            groups, sender, to, real, now = (a[heard] for a in (groups, sender, to, real, now))
             at, message_term, ahead = at[heard], message_term[heard], ahead[heard]
         newer = _positions(ahead & real)
         self.term[at[newer]] = message_term[newer]
         self.vote[at[newer]] = NO_MEMBER
-        self._reset(lanes[newer], to[newer], now[newer])
+        self._reset(groups[newer], to[newer], now[newer])
         term, vote = self.term[at], self.vote[at]
         free = (vote == sender) | ((vote == NO_MEMBER) & self.leaderless[at])
         granted = (free & (message_term == term)) | (~real & ahead)
         cast = _positions(granted & real)
         self.vote[at[cast]] = sender[cast]
         self.reset_tick[at[cast]] = self._tick(at[cast], now[cast])
-        self._set_due(lanes[cast], to[cast])
+        self._set_due(groups[cast], to[cast])
         leaves = now + np.where(granted & real, self.contest.persist_us, 0)
-        self._send(lanes, to, sender, 2 + real, np.where(granted, message_term, term), granted, leaves)
+        self._send(groups, to, sender, 2 + real, np.where(granted, message_term, term), granted, leaves)
 
-    def _response(self, lanes: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> NDArray:
+    def _response(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> NDArray:
         """Count an answer; returns the positions of those that make a leader."""
-        at = lanes * self.size + to
-        slot = (lanes * KINDS + 2 + real) * self.links + sender * self.size + to
+        at = groups * self.size + to
+        slot = (groups * KINDS + 2 + real) * self.links + sender * self.size + to
         message_term, yes = self.message_terms[slot], self.yes[slot]
         newer = _positions((message_term > self.term[at]) & (real | ~yes))
         self.term[at[newer]], self.vote[at[newer]] = message_term[newer], NO_MEMBER
-        self._reset(lanes[newer], to[newer], now[newer])
+        self._reset(groups[newer], to[newer], now[newer])
         counts = (message_term >= self.term[at]) & (self.role[at] == np.where(real, CANDIDATE, PRE_CANDIDATE))
         bit = np.where(counts & ((self.granted[at] | self.refused[at]) >> sender & 1 == 0), 1 << sender, 0)
         self.granted[at] |= np.where(yes, bit, 0)
         self.refused[at] |= np.where(yes, 0, bit)
         majority = counts & (np.bitwise_count(self.granted[at]) >= self.quorum)
         if len(stand := _positions(majority & ~real)):
-            self._stand(lanes[stand], to[stand], now[stand])
+            self._stand(groups[stand], to[stand], now[stand])
         beaten = _positions(counts & (np.bitwise_count(self.refused[at]) > self.lost_votes))
-        self._reset(lanes[beaten], to[beaten], now[beaten])
+        self._reset(groups[beaten], to[beaten], now[beaten])
         return _positions(majority & real)
 
     # ---- bookkeeping --------------------------------------------------------------------------------------------
 
-    def _reset(self, lanes: NDArray, node: NDArray, now: NDArray) -> None:
+    def _reset(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
         """A follower without a leader, with a fresh election timeout."""
-        if not len(lanes):
+        if not len(groups):
             return
-        at = lanes * self.size + node
+        at = groups * self.size + node
         self.role[at] = FOLLOWER
         self.leaderless[at] = True
         self.granted[at] = self.refused[at] = 0
         self.reset_tick[at] = self._tick(at, now)
         self.timeout[at] = self._drawn(len(at))
-        self._set_due(lanes, node)
+        self._set_due(groups, node)
 
-    def _set_due(self, lanes: NDArray, node: NDArray) -> None:
-        at = lanes * self.size + node
+    def _set_due(self, groups: NDArray, node: NDArray) -> None:
+        at = groups * self.size + node
         due = self.phase[at] + (self.reset_tick[at] + self.timeout[at]) * self.contest.tick_us
-        self.when[lanes * self.columns + KINDS * self.links + node] = due
+        self.when[groups * self.columns + KINDS * self.links + node] = due
 
     def _tick(self, at: NDArray, now: NDArray) -> NDArray:
         """Number of the voter's latest tick."""
@@ -269,22 +269,22 @@ class _Lanes:
     def _drawn(self, count: int) -> NDArray:
         return self.rng.integers(self.contest.election_ticks, 2 * self.contest.election_ticks, count)
 
-    def _ask(self, lanes: NDArray, node: NDArray, kind: int, term: NDArray, leaves: NDArray) -> None:
+    def _ask(self, groups: NDArray, node: NDArray, kind: int, term: NDArray, leaves: NDArray) -> None:
         """Send a request to every other survivor."""
         if not (self.contest.jitter_us and self.contest.loss):  # or draws of both kinds take turns
             tos, others = np.nonzero(node != np.arange(self.size)[:, None])
-            self._send(lanes[others], node[others], tos, kind, term[others], False, leaves[others])
+            self._send(groups[others], node[others], tos, kind, term[others], False, leaves[others])
             return
         for to in range(self.size):
             others = _positions(node != to)
-            self._send(lanes[others], node[others], to, kind, term[others], False, leaves[others])
+            self._send(groups[others], node[others], to, kind, term[others], False, leaves[others])
 
     def _send(
-        self, lanes: NDArray, sender: NDArray, to: Each, kind: Each, term: NDArray, yes: Each, leaves: NDArray
+        self, groups: NDArray, sender: NDArray, to: Each, kind: Each, term: NDArray, yes: Each, leaves: NDArray
     ) -> None:
         """Put messages on their links; a link keeps the order of its messages."""
         link = sender * self.size + to
-        at = lanes * self.links + link
+        at = groups * self.links + link
         arrives = leaves + self.delays[at if self.has_own_links else link]
         if self.contest.jitter_us:
             arrives += self.rng.integers(0, self.contest.jitter_us + 1, len(arrives))
@@ -296,6 +296,6 @@ class _Lanes:
         if self.contest.stale is not None:
             arrives = np.where(self.stale[at], NEVER, arrives)
             self.stale[at] = False
-        slot = (lanes * KINDS + kind) * self.links + link
+        slot = (groups * KINDS + kind) * self.links + link
         self.message_terms[slot], self.yes[slot] = term, yes
-        self.when[lanes * self.columns + kind * self.links + link] = arrives
+        self.when[groups * self.columns + kind * self.links + link] = arrives

@@ -12,6 +12,7 @@ from gxsim.downtime.structure import SUBJECT_KINDS, Structure, structure_of
 from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
+from gxsim.reliability.cut_sets import rounded
 from gxsim.statements.measure import Measured, not_measured
 from gxsim.statements.measures.runs import open_placement
 from gxsim.statements.measures.start_ups import with_start_ups
@@ -39,10 +40,10 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
     results = exact_results(system)
     if len(results) < len(own):
         return not_measured("It is too large to solve exactly.", lacking="a sampled figure", command=command)
-    name = max(results, key=lambda name: results[name].unavailability)
+    name = max(sorted(results), key=lambda name: rounded(results[name].unavailability))
     worst = results[name]
     evidence = f"{name} is down {minutes_text(worst.unavailability * YEAR_MINUTES)} a year"
-    for part, importance in sorted(worst.importance.items(), key=lambda item: -item[1].gain)[:1]:
+    for part, importance in sorted(worst.importance.items(), key=lambda item: -rounded(item[1].gain))[:1]:
         evidence += f", {importance.fussell_vesely:.0%} of it by {structure.failures[part].title}"
     kinds = (system.parts[part].kind for part in parts_below(system, system.subjects.values()))
     chosen = chosen_kinds(rates_of(subject.case), kinds)
