@@ -42,7 +42,7 @@ class Serial:
     def play(self, tasks, keep):
         for task in tasks:
             Serial.played += 1
-            keep(task, play(code_digest(), self.parcel, task.point, task.seed))
+            keep(task, play(code_digest(), self.parcel, task.point, task.seed, task.start))
 
     def close(self):
         pass

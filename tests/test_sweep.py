@@ -12,6 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.study import play
 from gxsim.sweeps import sweep as module
 from gxsim.sweeps.designs import influences
 from gxsim.sweeps.intervals import estimate
@@ -45,6 +46,18 @@ def test_a_point_is_the_run_of_files_that_have_its_values():
     file = scenario(faults=[LOSS | {"at": "93s"}], model=model, expect=["without(shop/cart) > 0s"])
     Path("shop.yaml").write_text(Path("shop.yaml").read_text().replace("replicas: 1", "replicas: 4", 1))
     assert means(answer)[2] == gxsim.simulate(file, seed=7).verdicts[0].observed > 0
+
+
+def test_points_that_share_their_start_have_the_figures_of_runs_alone(monkeypatch):
+    nodes = {"field": "scenario:faults[loss].selector.nodes", "values": [["worker-1"], ["worker-2"]]}
+    horizon = {"field": "scenario:horizon", "values": ["5m", "15m"]}
+    scenario(ties="random")
+    file, starts, started = study(nodes, horizon, GRACE, runs=2, measures=[]), [], play.started
+    monkeypatch.setattr(play, "started", lambda *args, **kwargs: starts.append(1) or started(*args, **kwargs))
+    shared, with_sharing = gxsim.sweep(file).table("runs"), len(starts)
+    monkeypatch.setattr(play.Start, "with_faults_of", lambda _, case: play.Start(case))
+    assert shared.equals(gxsim.sweep(file).table("runs"))
+    assert len(starts) - 2 * with_sharing == 12  # three of four runs of the eight points
 
 
 def test_all_points_meet_the_same_chance():

@@ -87,6 +87,16 @@ class Start:
         twin._ties = tie_breaker(twin.case, Streams(seed))
         return twin
 
+    def with_faults_of(self, case: Case) -> "Start":
+        """The start of *case*, whose files differ only in faults and horizon: this one, unless these bear on it."""
+        cluster, model = self.case.cluster, self.case.model
+        applies = cluster.later_manifests or case.cluster.later_manifests
+        if applies or (model, cluster.unmodelled) != (case.model, case.cluster.unmodelled):
+            return Start(case)
+        twin = copy(self)
+        twin.case = replace(case, cluster=cluster, model=model)
+        return twin
+
     def _twin(self) -> "Start":
         twin = copy(self)
         vars(twin).pop("settled", None)

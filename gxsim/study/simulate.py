@@ -103,12 +103,16 @@ class _Measured(NamedTuple):
 
 
 class LeanRun(Mapping[str, Table]):
-    """The run of a case, of whose tables only those are made that are read: by figures, or by its expectations."""
+    """The run of a case, of whose tables only those are made that are read: by figures, or by its expectations.
 
-    def __init__(self, case: Case):
-        self.case, self.start = case, Start(case)
+    It may share the start of an *earlier* run with the same seed, whose case differs only in faults and horizon.
+    """
+
+    def __init__(self, case: Case, earlier: Start | None = None):
+        self.start = earlier.with_faults_of(case) if earlier else Start(case)
+        self.case = self.start.case
         self.future = _future(self.start, None)
-        self.of_timeline = RunTables(case, self.future.timeline)
+        self.of_timeline = RunTables(self.case, self.future.timeline)
         self.notes: tuple[Note, ...] = ()  # of the data plane, once it is played
 
     @cached_property

@@ -115,7 +115,7 @@ class DaskCluster:
         def gxsim_run(*arguments: Any) -> str:  # it travels by value, so that the scheduler needs no gxsim
             return resolve_name(name)(*arguments)
 
-        return self._client.submit(gxsim_run, code_digest(), self._sent, task.point, task.seed, pure=False)
+        return self._client.submit(gxsim_run, code_digest(), self._sent, task.point, task.seed, task.start, pure=False)
 
     def _count_workers(self) -> int:
         """Raises ScenarioError where there have been none for long."""

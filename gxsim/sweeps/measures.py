@@ -117,8 +117,11 @@ def main_measures(scenario: Scenario, *, has_services: bool) -> list[Measure]:
     return [*map(Measure.parse, dict.fromkeys(texts))]
 
 
-def measured(case: Case, measures: Sequence[Measure], left_out: Collection[str]) -> tuple[LeanRun, list[Observation]]:
+def measured(
+    case: Case, measures: Sequence[Measure], left_out: Collection[str], *, earlier: Start | None = None
+) -> tuple[LeanRun, list[Observation]]:
     """The run of *case*, in which *measures* stand for its expectations, and their values. Raises ScenarioError."""
+    scenario = replace(case.scenario, expect=tuple(measure.expectation for measure in measures))
     with case.located():
-        run = LeanRun(replace(case, scenario=replace(case.scenario, expect=tuple(one.expectation for one in measures))))
+        run = LeanRun(replace(case, scenario=scenario), earlier)
         return run, [measure.of_run(run, left_out) for measure in measures]

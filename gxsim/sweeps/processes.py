@@ -61,7 +61,7 @@ class Processes:
                 self._idle.pop() if self._idle else ProcessPoolExecutor(1, initializer=_begin, initargs=[os.getpid()])
             )
             try:
-                future = pool.submit(play, code_digest(), self._parcel, task.point, task.seed)
+                future = pool.submit(play, code_digest(), self._parcel, task.point, task.seed, task.start)
             except (BrokenExecutor, BrokenPipeError):  # it was killed between two runs, or as it began
                 future = Future()
                 future.set_exception(BrokenExecutor())

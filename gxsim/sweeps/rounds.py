@@ -57,8 +57,8 @@ class Rounds:
         return [self._outcomes[key] for key in self._keys[point]]
 
     def _open_tasks(self, wanted: dict[int, int]) -> list[Task]:
-        """Those that bring each point to its *wanted* runs."""
-        tasks, stored = [], 0
+        """Those that bring each point to its *wanted* runs; those that can share their start follow each other."""
+        by_start, stored = dict[str, list[Task]](), 0
         for point, runs in wanted.items():
             for run in range(len(self._keys[point]), runs):
                 task = self._tasks.task(point, run)
@@ -69,7 +69,7 @@ class Rounds:
                     if self._resume:
                         self._outcomes[task.key] = outcome
                         continue
-                tasks.append(task)
+                by_start.setdefault(task.start, []).append(task)
         if self._resume:
             self.resumed += stored
         if self._resume and not self._outcomes:
@@ -77,7 +77,7 @@ class Rounds:
         elif stored and not self._outcomes:
             _LOG.warning("%s has %s of this study; --resume would keep them", self._store.file, counted(stored, "run"))
         self._show_progress()
-        return tasks
+        return [task for tasks in by_start.values() for task in tasks]
 
     def _next_round(self) -> dict[int, int]:
         plan, wanted, room = self._plan, {}, MOST_RUNS - len(self._runs)

@@ -58,6 +58,11 @@ class Field(NamedTuple):
         """Whether it decides which files describe the cluster."""
         return self.target == SCENARIO and self.words[2] in OF_CLUSTER
 
+    @property
+    def is_after_start(self) -> bool:
+        """Whether it acts only once the clock runs."""
+        return self.target == SCENARIO and self.words[2] in ("faults", "horizon")
+
 
 class Setting(NamedTuple):
     """A field with its value; None removes it."""

@@ -57,7 +57,8 @@ class Tasks:
         plan, (reading, digest) = self._plan, self._sources[point]
         settings, seed = plan.settings(point), None if plan.first_seed is None else plan.seed(run)
         key = _sha256([self._sources[0][1], digest, _text(plan.given.settings), _text(settings), seed])
-        return Task(key, pickle.dumps((reading, settings)), seed)
+        at_start = [setting for setting in settings if not setting.field.is_after_start]
+        return Task(key, pickle.dumps((reading, settings)), seed, _sha256([reading, _text(at_start), seed]))
 
     def _case(self, reading: Reading, settings: Sequence[Setting]) -> Case:
         case = self._plan.given.loader.case(reading, settings)

@@ -19,12 +19,14 @@ from gxsim.loader.reading import Reading
 from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import completed
+from gxsim.study.play import Start
 from gxsim.sweeps.measures import Measure, Observation, measured
 from gxsim.sweeps.settings import Setting, node_shapes_of, with_settings
 from gxsim.units import listed
 from gxsim.version import VERSION
 
 _ONE_AT_A_TIME = threading.Lock()  # threads of a Dask worker share caches, and would gain nothing under the GIL
+_LAST_START: dict[tuple[bytes, str], Start] = {}  # by parcel and Task.start; it is a quarter of a run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,11 +64,15 @@ class Parcel:
 
 
 class Task(NamedTuple):
-    """One run: the *key* of its row, its *point* as a pickle of the index of a reading and settings, and its seed."""
+    """One run: the *key* of its row, its *point* as a pickle of the index of a reading and settings, and its seed.
+
+    Runs with an equal *start* differ only in faults and horizon.
+    """
 
     key: str
     point: bytes
     seed: int | None
+    start: str
 
 
 class Outcome(NamedTuple):
@@ -86,7 +92,7 @@ class Outcome(NamedTuple):
 KILLED = json.dumps(Outcome(error="it ends each worker that takes it; it may need more memory than a worker has"))
 
 
-def play(code: str, parcel: bytes, point: bytes, seed: int | None) -> str:
+def play(code: str, parcel: bytes, point: bytes, seed: int | None, start: str) -> str:
     """The Outcome of a run as JSON; raises ImportError in a worker with another *code* than the study's."""
     if code != code_digest():
         raise ImportError(f"it has another build of gxsim ({VERSION})")
@@ -94,7 +100,7 @@ def play(code: str, parcel: bytes, point: bytes, seed: int | None) -> str:
         unpacked, _ = _unpacked(parcel)
         try:
             with carrying(unpacked.loader.files, has_disk=False):
-                outcome = _played(unpacked, _case(parcel, point).with_seed(seed))
+                outcome = _played(unpacked, _case(parcel, point).with_seed(seed), (parcel, start))
         except ScenarioError as error:
             outcome = Outcome(error=str(error))
         except MemoryError:
@@ -104,10 +110,12 @@ def play(code: str, parcel: bytes, point: bytes, seed: int | None) -> str:
     return json.dumps(outcome)
 
 
-def _played(parcel: Parcel, case: Case) -> Outcome:
+def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
     refuse_new_gaps(case, parcel.known)
-    run, observations = measured(case, parcel.measures, parcel.left_out)
-    notes = remarks_on(beginning(case, run.start.state).with_notes(run.notes))
+    run, observations = measured(case, parcel.measures, parcel.left_out, earlier=_LAST_START.get(start))
+    _LAST_START.clear()
+    _LAST_START[start] = run.start
+    notes = remarks_on(beginning(run.case, run.start.state).with_notes(run.notes))
     return Outcome(observations, [note for note in notes if note not in parcel.known])
 
 
