@@ -8,15 +8,18 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
-from gxsim.downtime.rates import DEFAULTS, rates_of
+from gxsim.downtime.rates import DEFAULTS, TARGETS, rates_of
 from gxsim.downtime.replay import named_scenario
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import case_of
 from gxsim.reliability.exact import solve_each
+from gxsim.reliability.sampled import estimate
+from gxsim.reliability.system import Effect, Formula, Part, System
 from gxsim.report.availability_page import write_availability
 from gxsim.statements.measures.long_run import recovery_time
 from gxsim.statements.subject import Subject
+from tests import test_survive_answer as small
 
 NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
 
@@ -188,3 +191,50 @@ def test_parts_that_gain_alike_are_named_together(tmp_path):
     objects[2]["kind"], objects[2]["spec"]["template"]["spec"]["nodeSelector"] = "DaemonSet", {}
     (file := tmp_path / "cluster.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
     assert "Fix first: any of node a and node b," in CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout
+
+
+def model(**spec):
+    return {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": spec}
+
+
+def test_a_product_of_which_a_part_never_works_is_not_called_available(tmp_path):
+    path = small.written(tmp_path, [*small.served("db", cpu="64"), *small.served("web")], nodes="a")
+    first, second, *_ = CliRunner().invoke(app, ["availability", "-f", path, "-q"]).stdout.splitlines()
+    assert first == "Part of the product is down without any failure: Service default/db."
+    assert second.startswith("The rest (Service default/web) is available")
+
+
+def test_a_second_rate_of_one_target_is_said_to_have_no_effect(tmp_path):
+    rates = [{"target": "node", "mtbf": mtbf, "mttr": ["1h", "1h"], "source": "log"} for mtbf in ("900d", "7d")]
+    notes = {note.subject: note.reason for note in case_of([written(tmp_path, *rates)]).notes if note.first}
+    assert notes == {"failureRates[1]": "failureRates[0] is about the same, and holds"}
+
+
+def test_parts_with_one_name_fail_independently():
+    formula = Formula()
+    both = {"both": formula.all_of([formula.event(0), formula.event(1)])}
+    system = System([Part("a", "zone", 9000.0, (1000.0, 1000.0))] * 2, [Effect(0), Effect(1)], formula, both)
+    assert estimate(system, seed=0, years=10)["both"].unavailability == pytest.approx(0.01, rel=0.1)
+
+
+@pytest.mark.parametrize(
+    ("needs", "nodes"), [([], 1), ([{"from": "shop/Deployment/web", "to": "default/Service/db"}], 2)]
+)
+def test_the_product_of_a_namespace_is_down_with_what_it_needs_and_nothing_else(tmp_path, needs, nodes):
+    objects = [*list(documents([]))[2:], *small.served("db", on="b"), model(needs=needs)]
+    words = ["availability", "-f", small.written(tmp_path, objects, nodes="ab"), "-n", "shop", "-o", "rows"]
+    rows = json.loads(CliRunner().invoke(app, words).stdout)["tables"]["availability"]
+    minutes = pytest.approx(nodes * 365 / 180 * 6 * 60, rel=0.02)
+    assert {row["subject"]: row["down_minutes"] for row in rows} == {"product": minutes, "shop/web": minutes}
+
+
+def test_inferred_needs_leave_a_promise_open_only_between_the_two_figures(tmp_path):
+    web = small.served("web", on="a")
+    web[0]["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "DB_HOST", "value": "db"}]
+    rates = [{"target": name, "mtbf": "999h", "mttr": ["1h", "1h"], "source": "log"} for name in TARGETS.values()]
+    path = small.written(tmp_path, [*web, *small.served("db", on="b"), model(failureRates=rates)], nodes="ab")
+    measure = "availability(default/web) in %, at least"  # its node and its pod take 0.2 %, those of db as much
+    claims = [{"id": str(value), "value": value, "measure": measure} for value in (99.5, 99.7, 99.9)]
+    (file := tmp_path / "claims.json").write_text(json.dumps(model(input=[path], claims=claims) | {"kind": "Claims"}))
+    verdicts = {row["id"]: row["verdict"] for row in gxsim.audit(claims=file).tables["claims"].rows()}
+    assert verdicts == {"99.5": "holds", "99.7": "depends", "99.9": "contradicted"}

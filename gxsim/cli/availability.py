@@ -56,6 +56,7 @@ def availability(
         filename,
         seed=seed,
         all_cut_sets=all_cut_sets,
+        namespace=view.namespace,
         node_shapes=node_shape or (),
         scheduler=scheduler_config,
         variables=variables_of(set_var),

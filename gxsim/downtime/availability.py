@@ -71,6 +71,7 @@ def availability(
     *,
     seed: int | None = None,
     all_cut_sets: bool = False,
+    namespace: str = "",
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -80,11 +81,12 @@ def availability(
 
     Parts fail at the ``failureRates`` of the Model, else at default rates. *seed* is that of the sampled figures;
     without one the scenario's. Of each subject the likeliest 1000 cut sets are listed, or *all_cut_sets*.
+    With *namespace* the product consists of its paths or Services; what these need elsewhere still fails.
     The other arguments are as for ``place``. Raises ScenarioError.
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
-    structure = structure_of(case, rates)
+    structure = structure_of(case, rates, namespace)
     options = _options(paths, node_shapes, scheduler, variables or {})
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     start = beginning(case, structure.start.state).with_needs(graph_of(structure.start.state, case.model))
@@ -183,7 +185,7 @@ class _Solved:
 
     def figures(self, key: str) -> Row:
         sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.if_inferred.get(key)
-        unavailability = self._best(key)
+        unavailability, members = self._best(key), self.structure.product if key == PRODUCT else ()
         bounds = [share * YEAR_MINUTES for share in self.causes[key].bounds] if key in self.causes else None
         return {
             **self._subject(key),
@@ -199,6 +201,7 @@ class _Solved:
             "least_minutes": bounds and bounds[0],
             "most_minutes": bounds and bounds[1],
             "chosen_rates": self._chosen_of(key),
+            "left_out": tuple(one.key for one in members if one in self.structure.failing),
         }
 
     def cut_sets(self, key: str) -> Iterator[Row]:

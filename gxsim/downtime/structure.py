@@ -24,6 +24,7 @@ from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.observe.scope import Scope, scope_of
 from gxsim.reliability.histories import YEAR_S
 from gxsim.reliability.part_states import making_up_for_aftermath
 from gxsim.reliability.system import FALSE, TRUE, Effect, System
@@ -84,10 +85,10 @@ class Structure:
     start: Start
 
 
-def structure_of(case: Case, rates: Mapping[str, Rate]) -> Structure:
+def structure_of(case: Case, rates: Mapping[str, Rate], namespace: str = "") -> Structure:
     """The structure of *case*, whose parts fail at *rates*, by kind; faults of its own scenario do not happen.
 
-    Kinds without a rate never fail.
+    Kinds without a rate never fail. With a *namespace* only its subjects count, and those of none.
     Raises ScenarioError for more than ``MOST_NODES`` nodes or ``MOST_PODS`` pods, and where nothing could be down.
     """
     if not case.cluster.nodes:
@@ -95,7 +96,7 @@ def structure_of(case: Case, rates: Mapping[str, Rate]) -> Structure:
     _check_size(len(case.cluster.nodes), MOST_NODES, "nodes")
     start = Start(case)
     _check_size(int(start.state.pod_active.sum()), MOST_PODS, "pods")
-    played = _Played(start, rates)
+    played = _Played(start, rates, scope_of(case, namespace))
     certain, uncertain = played.gates(counts_uncertain=False), played.gates(counts_uncertain=True)
     gates = {subject.key: gate for subject, gate in certain.items() if gate != TRUE}
     return Structure(
@@ -122,7 +123,7 @@ def _check_size(count: int, most: int, noun: str) -> None:
 class _Played:
     """The failures of all parts of the cluster at *start*, each played alone, as ``events``."""
 
-    def __init__(self, start: Start, rates: Mapping[str, Rate]):
+    def __init__(self, start: Start, rates: Mapping[str, Rate], scope: Scope):
         self.start, self.state, self.model = start, start.state, start.case.model
         self.points = SinglePoints(self.state, self.model)
         self.graph = self.points.graph
@@ -130,10 +131,11 @@ class _Played:
             vertex: Subject(kind, vertex.key)
             for vertex_kind, kind in SUBJECT_KINDS.items()
             for vertex in sorted(self.graph.of_kind(vertex_kind))
-            if self._has_availability(vertex)
+            if self._has_availability(vertex) and scope.has(vertex.key, vertex_kind)
         }
         if not self.subjects:
-            raise ScenarioError("", "the input has no Service with pods, no request path and no consensus group")
+            where = scope.namespace or "the input"
+            raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
         vertices = needed(self.graph, [*self.subjects, CONTROL_PLANE])
         self.places = self._places_of(vertices)
         pods = sorted({place.pod for places in self.places.values() for place in places})

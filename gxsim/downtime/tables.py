@@ -30,6 +30,7 @@ AVAILABILITY = TableSchema(
         _CHOSEN,
         Column("least_minutes", float, "Lower bound of the minutes a year, without sampling; empty: unknown"),
         Column("most_minutes", float, "Upper bound; both are equal where the figure is exact"),
+        Column("left_out", tuple, "What of the product is down without any failure; its figures are of the rest"),
     ),
     given_by=_BY,
 )

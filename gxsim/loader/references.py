@@ -223,6 +223,8 @@ def notes_on_repeated_entries(value: Model | Placement, document: Document) -> I
         usage = [(index, f"{entry.namespace}/{entry.workload}", entry) for index, entry in enumerate(value.usage)]
         yield from _repeated("usage", usage, document)
         yield from _repeated("stations", [(i, entry.step, entry) for i, entry in enumerate(value.stations)], document)
+        rates = [(index, entry.target, entry) for index, entry in enumerate(value.failure_rates)]
+        yield from _repeated("failureRates", rates, document)
 
 
 def _repeated(part: str, entries: Iterable[tuple[int, str, Any]], document: Document) -> Iterator[Note]:

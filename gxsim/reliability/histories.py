@@ -1,6 +1,6 @@
 """From the failures of parts to the outages of one subject: what both Monte Carlo estimators have in common."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -99,7 +99,19 @@ def subjects_of(system: System) -> dict[int, Subject]:
     for effect in system.effects:
         effects_of[effect.part][effect] = None
     all_effects = [list(effects) for effects in effects_of]
+    system = replace(system, parts=list(_named_apart(system.parts)))
     return {gate: _subject(system, gate, all_effects) for gate in system.subjects.values()}
+
+
+def _named_apart(parts: Iterable[Part]) -> Iterator[Part]:
+    """A part's draws follow from its kind and name, so two that share both would always fail together."""
+    taken = set[tuple[str, str]]()
+    for part in parts:
+        name = part.name
+        while (part.kind, name) in taken:
+            name += "'"
+        taken.add((part.kind, name))
+        yield replace(part, name=name)
 
 
 def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subject:

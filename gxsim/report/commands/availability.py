@@ -37,7 +37,10 @@ def availability_answer(answer: Availability) -> Answer:
             _cut_sets_of_each(answer),
             _importance(answer),
         ],
-        document=lambda: tables_document("AvailabilityResult", answer.tables.values(), seed=answer.seed),
+        document=lambda: tables_document(
+            "AvailabilityResult", answer.tables.values(), seed=answer.seed, failing=list(answer.failing)
+        ),
+        is_of_namespace=True,
         main_table=AVAILABILITY.name,
         beginning=answer.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
@@ -50,23 +53,26 @@ def _product(answer: Availability) -> Row | None:
 
 def _verdict(answer: Availability) -> Iterator[str]:
     product = _product(answer)
+    left_out = product["left_out"] if product else ()
+    if left_out:
+        yield f"Part of the product is down without any failure: {listed(left_out)}."
     if product is None:
         yield "The product is down without any failure."
     elif not product["down_minutes"]:
         how = "of the parts that fail here" if product["method"] == EXACT else "in the sample"
-        yield f"No failure {how} takes the product down."
+        yield f"No failure {how} takes the {'rest' if left_out else 'product'} down."
     else:
         bad_year = product["year_p90_minutes"]
         spread = f", in one year of ten more than {minutes_text(bad_year)}" if bad_year else ""
         how = _precision(product)
         yield (
-            f"The product ({_members(answer)}) is available "
+            f"The {'rest' if left_out else 'product'} ({_members(answer)}) is available "
             f"{percent_text(product['available_percent'])} of the time: down "
             f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
         )
     yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
-    if answer.failing:
-        yield f"Left out, as down without any failure: {listed(answer.failing)}."
+    if others := [key for key in answer.failing if key not in left_out]:
+        yield f"Left out, as down without any failure: {listed(others)}."
 
 
 def _members(answer: Availability) -> str:

@@ -45,16 +45,21 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
     evidence = f"{name} is down {minutes_text(worst.unavailability * YEAR_MINUTES)} a year"
     for part, importance in sorted(worst.importance.items(), key=lambda item: -rounded(item[1].gain))[:1]:
         evidence += f", {importance.fussell_vesely:.0%} of it by {structure.failures[part].title}"
-    kinds = (system.parts[part].kind for part in parts_below(system, system.subjects.values()))
+    longer = {one.name: structure.may_fail[one.key] for one in own if one.key in structure.may_fail}
+    kinds = (system.parts[part].kind for part in parts_below(system, [*system.subjects.values(), *longer.values()]))
     chosen = chosen_kinds(rates_of(subject.case), kinds)
-    inferred = "inferred needs, by which it may fail longer" * any(one.key in structure.may_fail for one in own)
+    solved = exact_results(replace(system, subjects=longer))
+    most = max([worst.unavailability, *(solved[key].unavailability if key in solved else 1.0 for key in longer)])
+    inferred = "inferred needs, by which it may fail longer" * (rounded(most) > rounded(worst.unavailability))
+    rates = f"failure rates that are chosen: {', '.join(chosen)}" if chosen else ""
     from_start = f"{listed(failing, 2)}, down without any failure" if failing else ""
     doubts = (f"further time down ({doubt})" for doubt in structure.doubts)
     return Measured(
         value=1 - worst.unavailability,
         evidence=f"{evidence}{f'; {len(failing)} more never work' * bool(failing)}.",
-        depends_on=f"failure rates that are chosen: {', '.join(chosen)}" if chosen else "",
-        holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), inferred, *doubts))),
+        depends_on=" and ".join(filter(None, (rates, inferred))),
+        bounds=None if chosen else (1 - most, 1 - worst.unavailability),
+        holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), *doubts))),
         command=command,
     )
 
