@@ -36,7 +36,8 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "p99": (
         True,
         "duration",
-        "within which 99 % of the answers to a path came (all: to every path), or to path/users, in the worst phase",
+        "within which 99 % of the answers to a path came (all: to every path), or to path/users, in the worst phase, "
+        "however short",
     ),
     "detected": (True, "duration", "time from a matching node's loss until it was no longer believed Ready"),
     "without": (True, "duration", "longest time that a matching workload (namespace/name) missed a desired pod"),

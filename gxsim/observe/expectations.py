@@ -432,7 +432,7 @@ def _p99(tables: Tables, expectation: Expectation) -> float:
         raise LookupError(f"no path/users matches; {unknown_name(expectation.argument, names)}")
     if any(r["answered"] and is_endless(r, "p99") for r in rows):
         return float("inf")
-    p99_s = max((float(r["p99_s"]) for r in rows if r["p99_s"] is not None), default=None)
+    p99_s = max((r["observed_p99_s"] for r in rows if r["observed_p99_s"] is not None), default=None)
     return _known(p99_s, "no request was answered; it takes answers to give it")
 
 

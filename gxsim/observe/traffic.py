@@ -93,6 +93,7 @@ PATHS = TableSchema(
             float,
             "Share of requests whose latency grows with the horizon, as they wait in a queue that grows without end",
         ),
+        Column("observed_p99_s", float, "p99 of the answers of this run, also where they are too few for an estimate"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -222,7 +223,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
         attempts, waiting = _attempts(traffic, population), _of_group(traffic, queued, path, population)
         for phase, slots in _slots_by_phase(_phases_of_users(traffic, outcomes)):
             lasts_s = float(traffic.slots.lengths_s[slots].sum())
-            counts = outcomes[:, slots].sum(axis=1)
+            counts, pooled = outcomes[:, slots].sum(axis=1), histogram[slots].sum(axis=0)
             sent, splits = int(counts.sum()), _splits(traffic, slots)
             share, low, high = _share(outcomes[:, slots], splits)
             row = {
@@ -239,6 +240,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "answered_high_percent": high,
                 "mean_s": float(latency_s[slots].sum() / counts[ANSWERED]) if counts[ANSWERED] else None,
                 "endless_queue_percent": min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
+                "observed_p99_s": float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
             }
             for name, probability in QUANTILES.items():
                 interval = _interval(histogram[slots], probability, splits)
