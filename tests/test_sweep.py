@@ -82,12 +82,55 @@ def test_runs_double_only_where_the_precision_is_missed():
 def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
     answer = gxsim.sweep(study({"field": f"{REQUESTS}.cpu", "values": [64, "500m"]}, measures=[measure]))
     assert [row["rank"] for row in answer.of_measure()[1:]] == [rank, 1]
-    assert [*answer.point_notes.rows()] == [{"point": 1, "note": "pods of shop/cart are Pending at the start"}]
+    assert {"point": 1, "note": "pods of shop/cart are Pending at the start"} in answer.point_notes.rows()
 
 
 def test_an_outage_that_the_horizon_cuts_short_is_marked():
     answer = gxsim.sweep(study({"field": "scenario:horizon", "values": ["3m", "15m"]}))
     assert ["still down" in row["remark"] for row in answer.of_measure()] == [False, True, False]
+
+
+def test_runs_that_lack_a_random_fault_do_not_reach_a_precision():
+    scenario(faults=[LOSS | {"mtbf": "1000d", "mttr": "1h"}])
+    _, point = gxsim.sweep(study({**REPLICAS, "values": [1]}, precision="10%", maxRuns=11)).of_measure()
+    assert (point["mean"], point["precise"], point["remark"]) == (0, False, "the fault loss came in 0 of 11 runs")
+
+
+def test_a_point_that_is_best_by_where_its_pods_run_says_so():
+    nodes = {"field": "cart:spec.template.spec.nodeName", "values": ["worker-1", "worker-3"]}
+    assert "At the best point no pod of shop/cart runs on a node that fails" in cli(f"sweep {study(nodes)}").stdout
+
+
+def test_the_p99_of_a_short_fault_counts():
+    delay = LOSS | {"kind": "NetworkChaos", "action": "delay", "at": "4m", "duration": "10s"}
+    model = str(DOCS / "example" / "model.yaml")
+    scenario(faults=[delay | {"parameters": {"latency": "1ms"}}], model=model, dataPlane=["traffic"], horizon="5m")
+    latency = {"field": "scenario:faults[loss].parameters.latency", "values": ["300ms"]}
+    servers = {"field": "model:stations[shop/web].servers", "values": [8]}
+    calm_s, delayed_s = means(gxsim.sweep(study(latency, servers, measures=["p99(all)"])))
+    assert calm_s < 0.3 < delayed_s
+
+
+@pytest.mark.parametrize("count", [2, 3, 7, 25])
+def test_morris_sees_the_effect_of_any_one_listed_value(count):
+    names = [f"node-{number}" for number in range(count)]
+    design = plan_of([study({"field": "model:a", "values": names}, GRACE, design="morris")]).design
+    for name in names:
+        node, grace = influences(design, np.array([float(point[0] == name) for point in design.points]))
+        assert node.effect > grace.effect == 0
+
+
+@pytest.mark.parametrize("design", ["grid", "morris", "sobol"])
+def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
+    design = plan_of([study(REPLICAS, GRACE, design=design)]).design
+    for value, effect in ((math.inf, math.inf), (math.nan, None)):
+        values = np.array([value if replicas == 1 else float(grace[:-1]) for replicas, grace in design.points])
+        assert (influences(design, values) or [[None]])[0][0] == effect
+
+
+def test_two_names_of_one_object_are_one_axis_too_many():
+    with pytest.raises(ScenarioError, match="it overwrites the axis"):
+        plan_of([study(REPLICAS, {"field": "shop/deploy/cart:spec.replicas", "values": [3]})])
 
 
 def test_a_failing_point_stops_nothing_and_its_command_fails_alike():
@@ -155,7 +198,8 @@ def test_without_a_study_only_what_is_assumed_varies(monkeypatch):
 def test_the_page_marks_the_best_point_and_keeps_names_as_text():
     cli(f"sweep {study(GRACE | {'name': '<b>&'}, REPLICAS)} --out out")
     page = Path("out/report.html").read_text()
-    assert "★ &lt;b&gt;&amp;=20s, replicas=2" in page
+    assert "Point: replicas · &lt;b&gt;&amp;" in page
+    assert "★ 2: 2 · 20s" in page
     assert "<b>" not in page
 
 
@@ -172,6 +216,10 @@ def test_the_manual_shows_the_example_study():
         (
             {"field": f"{REQUESTS}.memory", "from": "256Mi", "to": "4Gi", "steps": 3, "scale": "log"},
             ("256Mi", "1Gi", "4Gi"),
+        ),
+        (
+            {"field": "cart:spec.strategy.rollingUpdate.maxSurge", "from": "10%", "to": "20%", "steps": 4},
+            ("10%", "13%", "17%", "20%"),
         ),
         ({"field": "cart:spec.replicas", "from": 1, "to": 3}, (1, 2, 3)),
         ({"field": "scenario:faults[0].value", "from": "0%", "to": "5%", "steps": 3}, ("0%", "2.5%", "5%")),
@@ -240,3 +288,30 @@ def test_a_service_that_is_taken_away_is_no_gain():
     assert answer.unshared == ("shop/bag", "shop/cart")
     verdicts = {(row["object"], row["measure"]): row["verdict"] for row in answer.differences.rows()}
     assert (verdicts["downtime(*)", "downtime"], verdicts["shop/cart", "unavailable"]) == ("same", "unknown")
+
+
+def edited(old, new):
+    text = Path("shop.yaml").read_text()
+    assert old in text
+    Path("edited.yaml").write_text(text.replace(old, new))
+    return scenario("new.yaml", manifests=["edited.yaml"])
+
+
+@pytest.mark.usefixtures("one_process")
+@pytest.mark.parametrize("edit", [("selector: {app: cart}", "selector: {app: crat}"), ("cpu: 500m", "cpu: 500")])
+def test_what_never_works_is_in_no_figure_better(edit):
+    rows = gxsim.paired("scenario.yaml", edited(*edit), runs=2).differences.rows()
+    verdicts = {row["measure"]: row["verdict"] for row in rows if row["object"] == "shop/cart"}
+    assert (verdicts["unavailable"], verdicts["no_endpoint"]) == ("worse", "worse")
+    assert "better" not in verdicts.values()
+
+
+def test_an_object_that_is_refused_on_one_side_ends_the_comparison():
+    with pytest.raises(ScenarioError, match=r"edited.yaml:\d+: Service shop/cart is left out of the new side only"):
+        gxsim.paired("scenario.yaml", edited("selector: {app: cart}", "selector: {app: -}"), runs=2)
+
+
+@pytest.mark.usefixtures("one_process")
+def test_a_shorter_horizon_is_no_gain():
+    answer = gxsim.paired("scenario.yaml", scenario("short.yaml", horizon="3m"), runs=2)
+    assert set(answer.differences.columns["verdict"]) == {"same"}

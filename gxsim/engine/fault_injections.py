@@ -181,7 +181,7 @@ def _step(state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[Fai
             raise ScenarioError(
                 f"{here}.{name.removesuffix('_s')}", "a step happens once; write it as a fault of its own"
             )
-    step = replace(step, name=step.name or f"{workflow.name}/{i}")
+    step = replace(step, name=step_name(workflow.name, step, i))
     parts = _of_causes(state, step, domains, here)
     if len(parts) == 1:
         return parts[0]
@@ -249,6 +249,11 @@ def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
         for row, owner in enumerate(state.owners)
         if owner.parent == NO_OWNER and any(names_workload(name, owner) for name in workloads)
     ]
+
+
+def step_name(workflow: str, step: Fault, position: int) -> str:
+    """The name of the *step* at this *position* of the Workflow named *workflow*."""
+    return step.name or f"{workflow}/{position}"
 
 
 def fault_name(fault: Fault, position: int) -> str:

@@ -305,13 +305,13 @@ def _with_change(documents: Documents, index: int, changed: Document) -> Documen
 
 
 def _key(document: Document, holder: Any, field: str | None, item: str | None, path: list[Any]) -> Any:
-    """A mapping's key, or the place of a list's item that is named by number or by its ``name``."""
+    """A mapping's key, or the place of a list's item that is named by number, or by its ``name`` or ``step``."""
     if field is not None and isinstance(holder, dict):
         return field
     if item is not None and isinstance(holder, dict) and (item in holder or "." in item):
         return item
     if item is not None and isinstance(holder, list):
-        names = [entry.get("name") if isinstance(entry, dict) else None for entry in holder]
+        names = [entry.get("name", entry.get("step")) if isinstance(entry, dict) else None for entry in holder]
         if item in names:
             return names.index(item)
         if item.isdecimal() and int(item) < len(holder):

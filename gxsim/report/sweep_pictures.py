@@ -34,7 +34,7 @@ def sweep_pictures(answer: Sweep, paper: Paper) -> dict[str, Picture]:
     if plan.not_varied is None:
         if plan.design.name == GRID and len(axes) > 1 and all(len(axis.values) <= MOST_CELLS for axis in axes[:2]):
             _draw_map(sheet(f"{measure} by {axes[0].name} and {axes[1].name}"), answer, *axes[:2])
-        _draw_ranking(sheet(f"The best points by {measure}"), answer, points)
+        _draw_ranking(sheet(f"The best points by {measure}"), answer, points, axes)
     if moving and len(axes) > 1:
         _draw_effects(sheet(f"How far each axis moves {measure}"), moving)
     _draw_panels(sheet(f"{measure} along each axis"), answer, points, axes)
@@ -104,12 +104,19 @@ def _labelled_rows(sheet: Sheet, labels: Sequence[str], figures: Sequence[str]) 
     return Box(free.left + middle + 16, free.top, free.width - middle - 46, len(labels) * ROW)
 
 
-def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row]) -> None:
+def _label(answer: Sweep, point: Row, axes: Sequence[Dimension]) -> str:
+    """Its number and its values without their names, which would leave no room for them."""
+    values = " · ".join(value_text(_value(answer, point, axis)) for axis in axes if point["point"])
+    return f"{'★ ' * (point['rank'] == 1)}{point['point']}: {values or answer.plan.label(0)}"
+
+
+def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[Dimension]) -> None:
     given, unit = answer.of_measure()[0], points[0]["unit"]
     sheet.legend([*KEYS, Key("worse", OTHER), Key("the input as it is", GIVEN)])
+    sheet.write(f"Point: {' · '.join(axis.name for axis in axes)}")
     shown = [*points[: min(MOST_BARS, int((sheet.free.height - AXIS_HEIGHT) / ROW) - 1)]]
     shown += [given] * (given["mean"] is not None and math.isfinite(given["mean"]))
-    labels = ["★ " * (one["rank"] == 1) + answer.plan.label(one["point"]) for one in shown]
+    labels = [_label(answer, one, axes) for one in shown]
     box = _labelled_rows(sheet, labels, [amount(one["mean"], unit) for one in shown])
     ends = [one[end] for one in shown for end in ("low", "mean", "high") if one[end] is not None]
     x = _scale(min(ends), max(ends), box.left, box.right)
@@ -125,11 +132,11 @@ def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row]) -> None:
 def _draw_effects(sheet: Sheet, influences: Sequence[Row]) -> None:
     shown = influences[: min(MOST_BARS, int(sheet.free.height / ROW))]
     box = _labelled_rows(sheet, [one["axis"] for one in shown], [amount(one["effect"], one["unit"]) for one in shown])
-    largest = max(one["effect"] for one in shown)
+    finite = [one["effect"] for one in shown if math.isfinite(one["effect"])]
+    longest = max(finite, default=1.0) * (1 if len(finite) == len(shown) else 2)
     for i, one in enumerate(shown):
-        sheet.fill(
-            Box(box.left, box.top + i * ROW + 4, max(1, box.width * one["effect"] / largest), ROW - 8), "answering"
-        )
+        width = max(1, box.width * min(one["effect"] / longest, 1))
+        sheet.fill(Box(box.left, box.top + i * ROW + 4, width, ROW - 8), "answering", hatched=math.isinf(one["effect"]))
 
 
 def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[Dimension]) -> None:

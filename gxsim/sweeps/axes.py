@@ -3,19 +3,23 @@
 import json
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any
 
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.documents import Document
 from gxsim.loader.inputs import items_of
 from gxsim.model.study import GRID, Axis, Study
+from gxsim.plan.edits import index_of
 from gxsim.sweeps.amounts import WHOLE, Notation, notation_of
 from gxsim.sweeps.settings import NODE_SHAPE, OWN, Field
 from gxsim.sweeps.tables import NUMBER, OWN_COLUMNS
 
 STEPS, MOST_WHOLE_STEPS = 5, 10  # of a range in a grid that does not say how many
 QUANTITIES = {"resources", "allocatable", "capacity", "hard", "limits", "overhead", "sizeLimit"}  # and what is in them
+WHOLE_PERCENT = {"maxSurge", "maxUnavailable", "minAvailable"}  # IsValidPercent in apimachinery/pkg/util/validation
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,8 +52,8 @@ def value_text(value: Any) -> str:
     return value if isinstance(value, str) and value else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def dimensions_of(study: Study, document: Document) -> list[Dimension]:
-    """The axes of the *study* in *document*; raises ScenarioError."""
+def dimensions_of(study: Study, document: Document, objects: Sequence[Document]) -> list[Dimension]:
+    """The axes of the *study* in *document*, whose input has *objects*; raises ScenarioError."""
     dimensions = []
     for index, axis in enumerate(study.axes):
         try:
@@ -59,7 +63,7 @@ def dimensions_of(study: Study, document: Document) -> list[Dimension]:
     dimensions = _named(dimensions)
     taken = {*OWN_COLUMNS, *(one.name + NUMBER for one in dimensions)}
     for (_, earlier), (index, later) in combinations(enumerate(dimensions), 2):
-        if any(_replaces(new, old) for old in earlier.fields for new in later.fields):
+        if any(_replaces(new, old, objects) for old in earlier.fields for new in later.fields):
             raise document.error(("spec", "axes", index, "field"), f"it overwrites the axis {earlier.name}")
     for index, dimension in enumerate(dimensions):
         if dimension.name in taken:
@@ -69,8 +73,12 @@ def dimensions_of(study: Study, document: Document) -> list[Dimension]:
     return dimensions
 
 
-def _replaces(new: Field, old: Field) -> bool:
-    return new.target != NODE_SHAPE and old.words[: len(new.words)] == new.words
+def _replaces(new: Field, old: Field, objects: Sequence[Document]) -> bool:
+    if new.target == NODE_SHAPE or old.words[1 : len(new.words)] != new.words[1:]:
+        return False
+    with suppress(ScenarioError):  # they name no objects, or such as only some points have
+        return len({index_of([*objects], field.target, Argument(field.text)) for field in (new, old)}) == 1
+    return new.target == old.target
 
 
 def _dimension(axis: Axis, *, is_grid: bool) -> Dimension:
@@ -79,6 +87,8 @@ def _dimension(axis: Axis, *, is_grid: bool) -> Dimension:
     values, words = axis.values or (axis.first, axis.last), fields[0].words
     is_quantity = words[0] not in OWN and not QUANTITIES.isdisjoint(words)
     notation = notation_of(values, is_quantity=is_quantity, is_cpu=words[-1].lower().endswith("cpu"))
+    if notation and words[-1] in WHOLE_PERCENT and str(values[-1]).endswith("%"):
+        notation = notation._replace(write="{:.0f}%".format)
     if twice := [text for text, count in Counter(map(value_text, values)).items() if count > 1]:
         raise ValueError(f"the value {twice[0]} is given twice")
     listed = Dimension(name=axis.name, fields=fields, values=values, notation=notation, is_log=axis.scale == "log")

@@ -21,6 +21,7 @@ CONNECT_S = 10.0
 LOOK_S = 1.0  # between two counts of the workers
 SILENT_S, WITHOUT_WORKERS_S = 15.0, 300.0  # until that is said, and until the study ends; a cluster may scale from 0
 QUEUED = 2  # runs for each worker, so that none waits for its next
+LOGGERS = ("distributed", "distributed.client", "tornado.application")  # tracebacks of what becomes one line here
 INSTALL = "each worker needs the Python and the gxsim of this machine"
 
 _LOG = logging.getLogger("gxsim")
@@ -31,9 +32,9 @@ class DaskCluster:
 
     def __init__(self, parcel: bytes, address: str):
         self._where, self._parcel, self._stack = Argument("dask", address), parcel, ExitStack()
-        logger = logging.getLogger("distributed")  # it prints tracebacks of what becomes one line here
-        self._stack.callback(logger.setLevel, logger.level)
-        logger.setLevel(logging.CRITICAL + 1)
+        for logger in map(logging.getLogger, LOGGERS):
+            self._stack.callback(logger.setLevel, logger.level)
+            logger.setLevel(logging.CRITICAL + 1)
         try:
             self._client = Client(address, timeout=CONNECT_S, set_as_default=False, name="gxsim")
         except (OSError, ValueError, TypeError, RuntimeError) as error:

@@ -3,9 +3,9 @@
 import json
 import math
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import product
+from itertools import combinations, cycle, islice, product
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -19,7 +19,7 @@ from gxsim.sweeps.axes import Dimension
 
 SAMPLES = {MORRIS: 10, SOBOL: 64}
 GRID_SAMPLES = 8192  # they are looked up in the grid, and cost no run
-LEVELS = 4  # of Morris, as in SALib; more where an axis lists more values
+LEVELS = 4  # of Morris, as in SALib
 SEED = 1  # of the design, so that a point has its number with any seed of the runs
 NOISE = 1e-9  # relative differences of sums in another order
 
@@ -27,11 +27,15 @@ NOISE = 1e-9  # relative differences of sums in another order
 class Influence(NamedTuple):
     """What one axis does to a measure: the columns of the table ``sensitivity``."""
 
-    effect: float
+    effect: float | None
     effect_error: float | None = None
     alone_percent: float | None = None
     total_percent: float | None = None
     total_error_percent: float | None = None
+
+    @property
+    def strength(self) -> tuple[bool, float, float]:
+        return self.effect == math.inf, self.total_percent or 0.0, self.effect or 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,22 +57,23 @@ def most_points(study: Study, dimensions: Sequence[Dimension]) -> int:
     """How many points the design of *study* has if no two are equal."""
     if study.design == GRID:
         return math.prod(len(one.values) for one in dimensions)
-    return (study.samples or SAMPLES[study.design]) * (len(dimensions) + (1 if study.design == MORRIS else 2))
+    return _blocks(study, dimensions) * (len(dimensions) + (1 if study.design == MORRIS else 2))
 
 
 def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
     """The points of *study*; in a grid the last axis changes fastest."""
     shape, problem = tuple(len(one.values) for one in dimensions), _problem(len(dimensions))
-    blocks = study.samples or SAMPLES.get(study.design, GRID_SAMPLES)
+    blocks = _blocks(study, dimensions)
     if study.design == MORRIS:
-        shares = morris_sample.sample(problem, blocks, num_levels=_levels(shape), seed=SEED).round(12)
+        shares = morris_sample.sample(problem, blocks, num_levels=LEVELS, seed=SEED).round(12)
     else:
         shares = sobol_sample.sample(problem, blocks, calc_second_order=False, seed=SEED)
     if study.design == GRID:
         points = list(product(*(one.values for one in dimensions)))
         sampled = np.ravel_multi_index(tuple((shares * shape).astype(np.intp).T), shape)
     else:
-        rows = [tuple(map(Dimension.at, dimensions, row)) for row in shares.tolist()]
+        drawn = (tuple(map(Dimension.at, dimensions, row)) for row in shares.tolist())
+        rows = [*(_trajectories(dimensions, shares) if study.design == MORRIS else drawn)]
         numbers = dict[str, int]()
         sampled = np.array([numbers.setdefault(json.dumps(row, default=str), len(numbers)) for row in rows])
         points = [*dict(zip(sampled.tolist(), rows, strict=True)).values()]
@@ -76,8 +81,53 @@ def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
     return Design(name=study.design, points=points, shares=shares, sampled=sampled, shape=shape)
 
 
+def _blocks(study: Study, dimensions: Sequence[Dimension]) -> int:
+    """Unless the study says, Morris has enough trajectories for every listed value."""
+    for_values = max(math.ceil(len(axis.values) / 2) for axis in dimensions) if study.design == MORRIS else 0
+    return study.samples or max(SAMPLES.get(study.design, GRID_SAMPLES), for_values)
+
+
+def _trajectories(dimensions: Sequence[Dimension], shares: NDArray[np.float64]) -> Iterator[tuple[Any, ...]]:
+    """The values at the *shares* of Morris, which say when each axis steps, and whether up or down.
+
+    Its steps are dealt out evenly: drawn ones would leave values unplayed.
+    """
+    blocks, rng = shares.reshape(-1, len(dimensions) + 1, len(dimensions)), np.random.default_rng(SEED)
+    steps = [[*islice(cycle(_steps(axis)), len(blocks))] for axis in dimensions]
+    orders = [rng.permutation(len(blocks)) for _ in dimensions]
+    for number, block in enumerate(blocks):
+        for are_up in (block > block.min(axis=0)).tolist():
+            yield tuple(own[order[number]][is_up] for own, order, is_up in zip(steps, orders, are_up, strict=True))
+
+
+def _steps(axis: Dimension) -> Iterator[tuple[Any, ...]]:
+    """Pairs of values: those half of all apart, which leave none out; then any other two, unless they are amounts."""
+    values = [axis.at(level / (LEVELS - 1)) for level in range(LEVELS)] if axis.is_range else [*axis.values]
+    values, half = sorted(values, key=axis.notation.read) if axis.notation else values, len(values) // 2
+    yield from zip(values, values[half:], strict=False)
+    if axis.notation is None:
+        yield from ((values[i], values[j]) for i, j in combinations(range(len(values)), 2) if j - i != half)
+
+
 def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
-    """What each axis does to the *means* (points,); None where too few are finite, as only those count."""
+    """What each axis does to the *means* (points,); None where too few are finite.
+
+    The effect of one that makes them infinite is infinite; that of one which only makes them NaN is unknown.
+    """
+    of_finite = _of_finite(design, means)
+    if np.isfinite(means).all():
+        return of_finite
+    unknown = [Influence(None)] * len(design.shape)
+    to_endless = _of_finite(design, np.where(np.isnan(means), np.nan, np.isinf(means))) or unknown
+    to_unknown = _of_finite(design, np.isnan(means).astype(float)) or unknown
+    by_axis = [
+        Influence(math.inf) if endless.effect else Influence(None) if lacking.effect and not own.effect else own
+        for own, endless, lacking in zip(of_finite or unknown, to_endless, to_unknown, strict=True)
+    ]
+    return None if by_axis == unknown else by_axis
+
+
+def _of_finite(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
     is_whole = np.isfinite(means[design.sampled]).all(axis=1)
     if is_whole.sum() < 2:
         return None
@@ -88,23 +138,23 @@ def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | 
         return [Influence(0.0)] * len(design.shape) if np.ptp(finite) <= noise else None
     with warnings.catch_warnings(action="ignore"):  # of resamples and lines of a grid without two different values
         if design.name == MORRIS:
-            found = _by_morris(problem, design.shares[is_whole], values, _levels(design.shape))
+            by_axis = _by_morris(problem, design.shares[is_whole], values)
         else:
-            found = _by_sobol(problem, design, values, np.where(np.isfinite(means), means, np.nan))
-    return [one if one.effect > noise else one._replace(effect=0.0) for one in found]
+            by_axis = _by_sobol(problem, design, values, np.where(np.isfinite(means), means, np.nan))
+    return [one if (one.effect or 0.0) > noise else one._replace(effect=0.0) for one in by_axis]
 
 
-def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray, levels: int) -> list[Influence]:
+def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray) -> list[Influence]:
     """SALib's mu* is per whole range; times the step it is the mean of the changes that were played."""
-    indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=levels, seed=SEED)
-    step = levels / (2 * (levels - 1))
+    indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=LEVELS, seed=SEED)
+    step = LEVELS / (2 * (LEVELS - 1))
     pairs = zip(indices["mu_star"], indices["mu_star_conf"], strict=True)
     return [Influence(float(mean * step), float(error * step)) for mean, error in pairs]
 
 
 def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: NDArray) -> list[Influence]:
     """A block of *values* is a base point, the same with each axis drawn anew in turn, and with all drawn anew."""
-    is_grid, found = design.name == GRID, []
+    is_grid, by_axis = design.name == GRID, []
     indices = sobol.analyze(
         problem, values.ravel(), calc_second_order=False, num_resamples=2 if is_grid else 100, seed=SEED
     )
@@ -117,12 +167,8 @@ def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: N
             effect = np.nanmean(np.nanmax(grid, axis) - np.nanmin(grid, axis))
         else:
             effect = np.abs(values[:, 1 + axis] - values[:, 0]).mean()
-        found.append(Influence(float(effect), None, min(alone, total), total, None if is_grid else error))
-    return found
-
-
-def _levels(shape: Sequence[int]) -> int:
-    return max(LEVELS, *(count + count % 2 for count in shape))
+        by_axis.append(Influence(float(effect), None, min(alone, total), total, None if is_grid else error))
+    return by_axis
 
 
 def _problem(axes: int) -> dict[str, Any]:

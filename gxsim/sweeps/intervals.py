@@ -79,9 +79,9 @@ class Precision(NamedTuple):
             raise ValueError(f"expected a share such as 5% or an amount such as {amount}, got {value!r}")
         return cls(text, half, text.endswith("%") and unit not in (PERCENT, HOLDS))
 
-    def is_missed_by(self, found: Estimate) -> bool:
+    def is_missed_by(self, figure: Estimate) -> bool:
         """Whether more runs are needed; none help a mean without an interval."""
-        if found.mean is None or found.low is None or found.high is None:
+        if figure.mean is None or figure.low is None or figure.high is None:
             return False
-        allowed = abs(found.mean) * self.half / (1 + self.half) if self.is_relative else self.half  # of the true mean
-        return max(found.high - found.mean, found.mean - found.low) > allowed
+        allowed = abs(figure.mean) * self.half / (1 + self.half) if self.is_relative else self.half  # of the true mean
+        return max(figure.high - figure.mean, figure.mean - figure.low) > allowed

@@ -73,7 +73,8 @@ class Measure:
                 total_s, remark = _downtime_s(tables, argument, left_out)
                 return Observation(float(self.expectation.holds(total_s)) if self.unit == HOLDS else total_s, remark)
             if self.unit != HOLDS:
-                return Observation(*observe(tables, name, argument))
+                value, remark = observe(tables, name, argument)
+                return Observation(value, remark or (_unanswered(tables, argument) if name == "p99" else ""))
             (verdict,) = judge((self.expectation,), tables)
         except LookupError as error:
             return Observation(None, str(error.args[0]), is_named=False)
@@ -83,6 +84,14 @@ class Measure:
             return Observation(None, error.problem.removeprefix(f"{self.text}: "), is_named=False)
         remark = may_fail_remark([*verdict.may_fail_s]) if verdict.may_fail_s else verdict.why_unknown
         return Observation(float(verdict.holds), remark)
+
+
+def _unanswered(tables: Mapping[str, Table], path: str) -> str:
+    """What to say of the p99 of *path*, or of path/users, where requests that fail would decide it."""
+    percent, _ = observe(
+        tables, "answered", path if path in tables["paths"].columns["path"] else path.rpartition("/")[0]
+    )
+    return f"only {percent:.3g} % of the requests are answered" if percent is not None and percent < 99 else ""
 
 
 def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[str]) -> tuple[float, str]:
@@ -103,11 +112,16 @@ def down_at_start(start: Beginning) -> frozenset[str]:
     return frozenset((*start.unready_services, *start.failing_services, *start.refused_services))
 
 
-def beginning_of(case: Case) -> Beginning:
-    """What there is to say of *case* when its clock starts; raises ScenarioError."""
+def start_of(case: Case) -> Start:
+    """*case* when its clock starts; raises ScenarioError with file and line."""
     with case.located():
-        state = Start(case).state
-        return beginning(case, state).with_needs(graph_of(state, case.model))
+        return Start(case)
+
+
+def beginning_of(start: Start) -> Beginning:
+    """What there is to say of *start*; raises ScenarioError."""
+    with start.case.located():
+        return beginning(start.case, start.state).with_needs(graph_of(start.state, start.case.model))
 
 
 def main_measures(scenario: Scenario, *, has_services: bool) -> list[Measure]:

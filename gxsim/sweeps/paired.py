@@ -2,26 +2,55 @@
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from statistics import variance
 from typing import Any, NamedTuple
 
+from gxsim.dependencies.graph import SERVICE
 from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.bounds import check_schedules
 from gxsim.loader.case import Case
 from gxsim.loader.read_once import equal_parts_read_once
+from gxsim.model.notes import LEFT_OUT
 from gxsim.observe.answer import Answer
 from gxsim.observe.event_harms import event_harms
-from gxsim.observe.ranges import EXPECTATION, HARMS, WORKLOAD, ZERO_IF_ABSENT, Figure, Figures, figures_of
+from gxsim.observe.expectations import LASTING, observe
+from gxsim.observe.ranges import (
+    EXPECTATION,
+    HARMS,
+    MAY_FAIL_FOR,
+    NO_ENDPOINT,
+    NOT_BACK,
+    UNAVAILABLE,
+    WITHOUT,
+    WORKLOAD,
+    ZERO_IF_ABSENT,
+    Figure,
+    Figures,
+    figures_of,
+    harm,
+)
 from gxsim.observe.request_ranges import channel_figures, path_figures
 from gxsim.observe.table import Table
+from gxsim.observe.uptime import without_pods
 from gxsim.progress import SIMULATE, step
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
 from gxsim.study.seeds import check_runs, further_runs
+from gxsim.study.simulate import LeanRun
 from gxsim.sweeps.intervals import difference, difference_of_shares, student
-from gxsim.sweeps.measures import HIGHER_IS_BETTER, HOLDS, Measure, beginning_of, down_at_start, main_measures, measured
+from gxsim.sweeps.measures import (
+    HIGHER_IS_BETTER,
+    HOLDS,
+    Measure,
+    beginning_of,
+    down_at_start,
+    main_measures,
+    measured,
+    start_of,
+)
 from gxsim.sweeps.tables import DIFFERENCES
 
 TOTAL = "Total"
@@ -72,15 +101,18 @@ def paired(
 ) -> Paired:
     """By how much each figure of the scenario *new* differs from that of *old*, with its 95 % interval.
 
-    Both are played with the same *runs* seeds, from *seed* or that of *old* on. The other arguments are those of
-    ``load``, and hold for both. Raises ScenarioError.
+    Both are played with the same *runs* seeds, from *seed* or that of *old* on, up to the longer horizon. The other
+    arguments are those of ``load``, and hold for both. Raises ScenarioError.
     """
     check_runs(runs)
     if runs < 2:
         raise ScenarioError(Argument("runs"), "an interval needs at least 2 runs; 24 are usual")
     with equal_parts_read_once():
         cases = [_checked(case_of(side, node_shapes, variables, scheduler, strict=strict)) for side in (old, new)]
-    before, after = map(beginning_of, cases)
+    _refuse_new_gaps(*cases)
+    horizons_s = cases[0].scenario.horizon_s, cases[1].scenario.horizon_s
+    cases = [_until(case, max(horizons_s)) for case in cases]
+    before, after = (beginning_of(start_of(case)) for case in cases)
     had, has = ({service.key for service in case.cluster.services} for case in cases)
     down = down_at_start(before) & down_at_start(after)
     of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
@@ -93,12 +125,15 @@ def paired(
         for _, pair in others:
             pairs.append(pair)
             progress.advance(len(pairs), runs)
+    differences = DIFFERENCES.table(_rows(pairs, measures))
+    if down_at_start(before) != down_at_start(after):  # an inferred need of what never works does not count
+        differences = differences.where(lambda row: row["measure"] != MAY_FAIL_FOR)
     return Paired(
-        differences=DIFFERENCES.table(_rows(pairs, measures)),
+        differences=differences,
         beginning=after.with_notes(before.notes),
         seed=seed,
         runs=runs,
-        horizons_s=(cases[0].scenario.horizon_s, cases[1].scenario.horizon_s),
+        horizons_s=horizons_s,
         down=tuple(sorted(down)),
         one_sided=tuple(one_sided),
         unshared=tuple(sorted(had ^ has)),
@@ -113,6 +148,21 @@ def _checked(case: Case) -> Case:
     return case
 
 
+def _refuse_new_gaps(old: Case, new: Case) -> None:
+    """Raise ScenarioError for an object that only *new* leaves out: it would look the better for it."""
+    known = {note.subject for note in old.notes if note.category == LEFT_OUT}
+    for note in new.notes:
+        if note.category == LEFT_OUT and note.first and note.subject not in known:
+            raise ScenarioError(note.source, f"{note.subject} is left out of the new side only: {note.reason}")
+
+
+def _until(case: Case, horizon_s: float) -> Case:
+    scenario = replace(case.scenario, horizon_s=horizon_s)
+    with case.located():
+        check_schedules(scenario)
+    return replace(case, scenario=scenario)
+
+
 def _pair(cases: Sequence[Case], measures: Sequence[Measure], left_out: Collection[str], seed: int) -> list[_Run]:
     return [_played(case.with_seed(seed), measures, left_out) for case in cases]
 
@@ -123,11 +173,31 @@ def _played(case: Case, measures: Sequence[Measure], left_out: Collection[str]) 
         figures = figures_of(run) | event_harms(run.future.timeline)
         figures |= path_figures(run) if "paths" in run else {}
         figures |= channel_figures(run) if "ledger_pauses" in run else {}
+        figures |= _from_the_start(run)
     observed = dict(zip(map(_figure, measures), observations, strict=True))
     figures |= {figure: one.value for figure, one in observed.items() if one.value is not None}
     objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
     objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
     return _Run(figures, {figure: one.remark for figure, one in observed.items() if one.remark}, objects)
+
+
+def _from_the_start(run: LeanRun) -> Figures:
+    """Figures that count what never works, too: it has no outage, and is no better for that.
+
+    The time for which an object may fail includes that in which it does.
+    """
+    figures: Figures = {}
+    for row in run["uptime"].rows():
+        figures[Figure(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
+        figures[Figure(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
+        if not row["available_percent"]:
+            figures[harm(row["kind"], row["object"], NOT_BACK)] = 1
+    never_ready = (row["service"] for row in run["services"].rows() if math.isnan(row["availability_percent"]))
+    for service in (*without_pods(run), *never_ready):
+        figures[Figure(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
+    for workload in set(LASTING[WITHOUT](run)):
+        figures[Figure(WORKLOAD, workload, WITHOUT)] = observe(run, WITHOUT, workload)[0] or 0.0
+    return figures
 
 
 def _figure(measure: Measure) -> Figure:
@@ -148,7 +218,9 @@ def _rows(pairs: Sequence[Sequence[_Run]], measures: Sequence[Measure]) -> Itera
 
     for figure in (*own, *sorted({figure for run in runs for figure in run.figures}.difference(own))):
         values = [(value(old, figure), value(new, figure)) for old, new in pairs]
-        if figure in own or any(map(any, values)):
+        certain = figure._replace(measure=UNAVAILABLE)
+        repeats = figure.measure == MAY_FAIL_FOR and all(value(run, figure) == value(run, certain) for run in runs)
+        if figure in own or (any(map(any, values)) and not repeats):
             sides = ((side, run) for pair in pairs for side, run in zip(("new", "old"), pair[::-1], strict=True))
             remark = next((f"{side}: {run.remarks[figure]}" for side, run in sides if figure in run.remarks), "")
             yield figure._asdict() | _compared(figure, values) | {"remark": remark}

@@ -22,8 +22,9 @@ from gxsim.sweeps import study_file
 from gxsim.sweeps.assumptions import assumed_study
 from gxsim.sweeps.axes import Dimension, dimensions_of, value_text
 from gxsim.sweeps.designs import Design, design_of, most_points
+from gxsim.sweeps.exposure import WorkloadsByNode, workloads_by_node
 from gxsim.sweeps.intervals import FEWEST_RUNS, Precision
-from gxsim.sweeps.measures import Measure, Observation, beginning_of, down_at_start, main_measures, measured
+from gxsim.sweeps.measures import Measure, Observation, beginning_of, down_at_start, main_measures, measured, start_of
 from gxsim.sweeps.settings import MODEL, Setting, with_settings
 from gxsim.sweeps.worker import Loader, refuse_new_gaps, remarks_on
 
@@ -41,6 +42,7 @@ class Given:
     case: Case
     beginning: Beginning
     remarks: frozenset[str]
+    workloads: WorkloadsByNode
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -139,7 +141,8 @@ def plan_of(
     study, scenario = study_file.study_of(document), given.case.scenario
     services = {service.key for service in given.case.cluster.services if service.selector}
     usual = main_measures(scenario, has_services=bool(services - down_at_start(given.beginning)))
-    dimensions, measures = dimensions_of(study, document), study_file.measures_of(study, document, usual)
+    dimensions = dimensions_of(study, document, given.case.objects)
+    measures = study_file.measures_of(study, document, usual)
     given = replace(given, beginning=_beside_axes(given.beginning, dimensions))
     with study_file.at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
@@ -188,9 +191,16 @@ def _given(loader: Loader, paths: Reading, settings: Sequence[Setting]) -> Given
     reading = reading_with(paths, settings)
     case = loader.case(reading, settings)
     named = with_file_names(case, reading)
-    remarks = frozenset(remarks_on(beginning_of(case)))  # as workers word them, which know no names of files
+    start = start_of(case)
+    remarks = frozenset(remarks_on(beginning_of(start)))  # as workers word them, which know no names of files
     return Given(
-        loader=loader, paths=paths, settings=settings, case=named, beginning=beginning_of(named), remarks=remarks
+        loader=loader,
+        paths=paths,
+        settings=settings,
+        case=named,
+        beginning=beginning_of(start_of(named)),
+        remarks=remarks,
+        workloads=workloads_by_node(start.state),
     )
 
 

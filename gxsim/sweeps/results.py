@@ -13,9 +13,10 @@ from gxsim.observe.table import Table, TableSchema
 from gxsim.study.beginning import Beginning
 from gxsim.sweeps.axes import value_text
 from gxsim.sweeps.designs import influences
-from gxsim.sweeps.intervals import difference, estimate
+from gxsim.sweeps.exposure import notes_on_places, rare_fault
+from gxsim.sweeps.intervals import difference, estimate, student
 from gxsim.sweeps.plan import Plan
-from gxsim.sweeps.rounds import values_of
+from gxsim.sweeps.rounds import exposures_of, lacks_precision, values_of
 from gxsim.sweeps.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
 from gxsim.sweeps.worker import Outcome
 
@@ -60,7 +61,7 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
         names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
         return with_axes(schema, *names).table(row | axes[row["point"]] for row in rows)
 
-    notes = dict.fromkeys((point, note) for point, own in enumerate(outcomes) for run in own for note in run.notes)
+    notes = dict.fromkeys((point, note) for point, own in enumerate(outcomes) for note in _notes(own, outcomes[0]))
     failed = (
         {"point": point, "seed": plan.seed(run), "error": one.error, "command": plan.replay(point, run)}
         for point, own in enumerate(outcomes)
@@ -80,6 +81,11 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
         played=sum(map(len, outcomes)),
         resumed=resumed,
     )
+
+
+def _notes(runs: Sequence[Outcome], as_given: Sequence[Outcome]) -> Iterator[str]:
+    yield from (note for run in runs for note in run.notes)
+    yield from notes_on_places(exposures_of(runs), exposures_of(as_given))
 
 
 def _axes_at(plan: Plan, point: int) -> Row:
@@ -104,14 +110,17 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
     best = values_of(outcomes[next(iter(ranks))], 0) if ranks else []
     for point, own in enumerate(outcomes):
         first = values_of(own, 0)
-        found, (gap, low, high) = estimate(first, plan.measures[0].unit), difference(best, first)
-        is_like_best = gap == 0 if low is None or high is None else low <= 0 <= high
-        precise = plan.precision and found.low is not None and not plan.precision.is_missed_by(found)
+        gap, low, high = difference(best, first)
+        is_like_best = all(map(math.isfinite, first)) and (
+            gap == 0 if low is None or high is None else low <= 0 <= high
+        )
+        precise = plan.precision and student(first).low is not None and not lacks_precision(plan, own)
+        rarity = rare_fault(exposures_of(own))
         of_point = {"rank": ranks.get(point), "like_best": is_like_best if point in ranks else None, "precise": precise}
         for index, measure in enumerate(plan.measures):
             values = values_of(own, index)
             observations = sorted((one.observations[index] for one in own if not one.error), key=_is_known)
-            remarks = (*(one.error for one in own), *(one.remark for one in observations))
+            remarks = (*(one.error for one in own), *(one.remark for one in observations), rarity)
             yield {
                 "point": point,
                 "measure": measure.text,
@@ -152,8 +161,8 @@ def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
     """Over the seeds that all points have, so that no axis gains from the chance of the others."""
     runs = min(map(len, outcomes[1:]))
     for index, measure in enumerate(plan.measures):
-        found = influences(plan.design, np.array([_mean(own[:runs], index) for own in outcomes[1:]])) or ()
-        pairs = zip(plan.dimensions, found, strict=False)
-        for axis, influence in sorted(pairs, key=lambda pair: (-(pair[1].total_percent or 0.0), -pair[1].effect)):
+        by_axis = influences(plan.design, np.array([_mean(own[:runs], index) for own in outcomes[1:]])) or ()
+        pairs = zip(plan.dimensions, by_axis, strict=False)
+        for axis, influence in sorted(pairs, key=lambda pair: pair[1].strength, reverse=True):
             named = {"measure": measure.text, "unit": measure.unit, "axis": axis.name}
             yield named | {"field": ", ".join(field.text for field in axis.fields)} | influence._asdict()

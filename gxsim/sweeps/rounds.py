@@ -1,12 +1,14 @@
 """Playing a plan in rounds: all points alike, then twice the runs for those that lack the wanted precision."""
 
 import logging
+import math
 import time
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from gxsim.model.study import MOST_RUNS
 from gxsim.progress import SIMULATE, Step, step
+from gxsim.sweeps.exposure import Exposure, rare_fault
 from gxsim.sweeps.intervals import estimate
 from gxsim.sweeps.plan import Plan
 from gxsim.sweeps.store import Store
@@ -29,6 +31,21 @@ def values_of(outcomes: Sequence[Outcome], measure: int) -> list[float]:
     return [value for one in outcomes if not one.error and (value := one.observations[measure].value) is not None]
 
 
+def exposures_of(outcomes: Sequence[Outcome]) -> list[Exposure]:
+    """Those of the runs that gave a result."""
+    return [outcome.exposure for outcome in outcomes if not outcome.error]
+
+
+def lacks_precision(plan: Plan, outcomes: Sequence[Outcome]) -> bool:
+    """Whether a point needs more runs. Equal values show nothing while random faults may yet do harm."""
+    values, exposures = values_of(outcomes, 0), exposures_of(outcomes)
+    if plan.precision is None or not values:
+        return False
+    is_untried = math.isclose(min(values), max(values)) and exposures[0].has_random_faults
+    is_wide = plan.precision.is_missed_by(estimate(values, plan.measures[0].unit))
+    return is_wide or bool(rare_fault(exposures)) or (is_untried and len(outcomes) < plan.max_runs)
+
+
 class Rounds:
     """The runs of *plan*. Which are played depends on results alone, never on the order in which these arrive.
 
@@ -45,21 +62,21 @@ class Rounds:
     def play(self, engine: Engine) -> list[list[Outcome]]:
         """The outcomes of each point by their seeds; raises ScenarioError for a measure that names nothing."""
         plan = self._plan
-        wanted = dict.fromkeys(plan.points, plan.runs)
+        run_counts = dict.fromkeys(plan.points, plan.runs)
         with step(SIMULATE) as self._progress:
-            while wanted:
-                engine.play(self._open_tasks(wanted), self._keep)
-                wanted = self._next_round()
+            while run_counts:
+                engine.play(self._open_tasks(run_counts), self._keep)
+                run_counts = self._next_round()
         self._check_measures([outcome for point in plan.points for outcome in self._of_point(point)])
         return [*map(self._of_point, plan.points)]
 
     def _of_point(self, point: int) -> list[Outcome]:
         return [self._outcomes[key] for key in self._keys[point]]
 
-    def _open_tasks(self, wanted: dict[int, int]) -> list[Task]:
-        """Those that bring each point to its *wanted* runs; those that can share their start follow each other."""
+    def _open_tasks(self, run_counts: dict[int, int]) -> list[Task]:
+        """Those that bring each point to its *run_counts*; those that can share their start follow each other."""
         by_start, stored = dict[str, list[Task]](), 0
-        for point, runs in wanted.items():
+        for point, runs in run_counts.items():
             for run in range(len(self._keys[point]), runs):
                 task = self._tasks.task(point, run)
                 self._keys[point].append(task.key)
@@ -80,13 +97,13 @@ class Rounds:
         return [task for tasks in by_start.values() for task in tasks]
 
     def _next_round(self) -> dict[int, int]:
-        plan, wanted, room = self._plan, {}, MOST_RUNS - len(self._runs)
+        plan, run_counts, room = self._plan, {}, MOST_RUNS - len(self._runs)
         for point in plan.points if plan.precision else ():
-            runs, found = len(self._keys[point]), estimate(values_of(self._of_point(point), 0), plan.measures[0].unit)
+            runs = len(self._keys[point])
             more = min(runs, plan.max_runs - runs, room)
-            if more > 0 and plan.precision and plan.precision.is_missed_by(found):
-                wanted[point], room = runs + more, room - more
-        return wanted
+            if more > 0 and lacks_precision(plan, self._of_point(point)):
+                run_counts[point], room = runs + more, room - more
+        return run_counts
 
     def _keep(self, task: Task, text: str) -> None:
         point, run = self._runs[task.key]

@@ -66,7 +66,7 @@ SENSITIVITY = TableSchema(
             "effect",
             float,
             "Mean change of the measure while only this axis changes: from its best to its worst value (grid), by "
-            "one step (morris), between two values drawn at random (sobol)",
+            "one step (morris), between two values drawn at random (sobol); infinite where it makes the measure so",
             "Effect",
         ),
         Column("effect_error", float, "Half of its 95 % interval over the trajectories of morris"),

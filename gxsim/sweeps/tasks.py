@@ -50,6 +50,7 @@ class Tasks:
             measures=plan.measures,
             left_out=down_at_start(given.beginning),
             known=given.remarks,
+            workloads=given.workloads,
         ).packed()
 
     def task(self, point: int, run: int) -> Task:

@@ -20,6 +20,7 @@ from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import completed
 from gxsim.study.play import Start
+from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of
 from gxsim.sweeps.measures import Measure, Observation, measured
 from gxsim.sweeps.settings import Setting, node_shapes_of, with_settings
 from gxsim.units import listed
@@ -57,6 +58,7 @@ class Parcel:
     measures: Sequence[Measure]
     left_out: frozenset[str]
     known: frozenset[str]
+    workloads: WorkloadsByNode
 
     def packed(self) -> bytes:
         """As ``play`` takes it."""
@@ -76,17 +78,18 @@ class Task(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What a run gave: an observation for each measure and notes on its start, or an *error*."""
+    """What a run gave: an observation for each measure, notes on its start and its exposure; or an *error*."""
 
     observations: Sequence[Observation] = ()
     notes: Sequence[str] = ()
     error: str = ""
+    exposure: Exposure = Exposure()
 
     @classmethod
     def parse(cls, text: str) -> "Outcome":
         """The outcome that ``play`` wrote as *text*."""
-        observations, notes, error = json.loads(text)
-        return cls([Observation(*one) for one in observations], notes, error)
+        observations, notes, error, exposure = json.loads(text)
+        return cls([Observation(*one) for one in observations], notes, error, Exposure(*exposure))
 
 
 KILLED = json.dumps(Outcome(error="it ends each worker that takes it; it may need more memory than a worker has"))
@@ -116,7 +119,8 @@ def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
     _LAST_START.clear()
     _LAST_START[start] = run.start
     notes = remarks_on(beginning(run.case, run.start.state).with_notes(run.notes))
-    return Outcome(observations, [note for note in notes if note not in parcel.known])
+    new_notes = [note for note in notes if note not in parcel.known]
+    return Outcome(observations, new_notes, exposure=exposure_of(run, parcel.workloads))
 
 
 def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:

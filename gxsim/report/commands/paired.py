@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
-from gxsim.observe.ranges import EXPECTATION, NO_ENDPOINT, UNAVAILABLE, WITHOUT
+from gxsim.observe.ranges import EXPECTATION, MAY_FAIL_FOR, NO_ENDPOINT, UNAVAILABLE, WITHOUT
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
@@ -55,12 +55,14 @@ def _verdict(answer: Paired, rows: Sequence[Row]) -> str:
     main = [one for one in rows if one["kind"] in (TOTAL, EXPECTATION)]
     names = {verdict: [one["object"] for one in main if one["verdict"] == verdict] for verdict in (WORSE, BETTER)}
     pairs = f"{answer.runs} pairs of runs, {seeds(answer.seed, answer.runs)}"
-    if found := [f"{verdict} in {listed(own, 2)}" for verdict, own in names.items() if own]:
-        return f"The new scenario is {', and '.join(found)} ({pairs})."
+    if changes := [f"{verdict} in {listed(own, 2)}" for verdict, own in names.items() if own]:
+        return f"The new scenario is {', and '.join(changes)} ({pairs})."
     if all(one["verdict"] == SAME for one in rows):
         return f"Both scenarios give the same figures ({pairs})."
     single = "; single objects do" * any(one["verdict"] in names for one in rows)
-    return f"No total differs beyond chance{single} ({pairs})."
+    unknown = [one["object"] for one in main if one["verdict"] == UNKNOWN]
+    doubt = f"; unknown: {listed(unknown, 2)}" if unknown else ""
+    return f"No total differs beyond chance{single}{doubt} ({pairs})."
 
 
 def _total(total: Row) -> str:
@@ -79,7 +81,7 @@ def _interval(figure: Row, unit: str) -> str:
 
 def _doubts(answer: Paired, totals: Iterable[Row]) -> Iterator[str]:
     if len(set(answer.horizons_s)) > 1:
-        yield f"The clock runs for {' and for '.join(map(human_duration, answer.horizons_s))}."
+        yield f"The horizons are {' and '.join(map(human_duration, answer.horizons_s))}; both runs last for the longer."
     for total in totals:
         if 0 < total["pairs"] < answer.runs:
             yield f"{total['object']} is known in {total['pairs']} pairs only."
@@ -96,7 +98,11 @@ def _one_of_each(figures: Iterable[Row]) -> list[Row]:
     """For how long an object fails says what its other outages would repeat."""
     figures = [*figures]
     failing = {one["object"] for one in figures if one["measure"] == UNAVAILABLE}
-    return [one for one in figures if one["object"] not in failing or one["measure"] not in (NO_ENDPOINT, WITHOUT)]
+    return [
+        one
+        for one in figures
+        if one["object"] not in failing or one["measure"] not in (NO_ENDPOINT, WITHOUT, MAY_FAIL_FOR)
+    ]
 
 
 def _order(figure: Row) -> tuple[int, bool, float]:

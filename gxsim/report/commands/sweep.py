@@ -4,7 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES, ASSUMED
 from gxsim.model.study import GRID, MORRIS, SOBOL
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
@@ -88,15 +88,19 @@ def _spread(answer: Sweep) -> Iterator[str]:
 def _strongest(answer: Sweep) -> Iterator[str]:
     influences, plan = answer.influences(), answer.plan
     if not (moving := [one for one in influences if one["effect"]]):
-        yield (
-            "No axis moves it." if influences else "Which axis moves it is unknown: too few points have a finite value."
-        )
+        is_known = influences and all(one["effect"] == 0 for one in influences)
+        yield "No axis moves it." if is_known else "Which axis moves it is unknown: too few points have a finite value."
         return
     first, *others = moving
     most = " most" * (len(influences) > 1)
-    then = f"; then {others[0]['axis']}, by {amount(others[0]['effect'], first['unit'])}" if others else ""
-    by = f"{amount(first['effect'], first['unit'])} {EFFECTS[plan.design.name]}"
-    yield f"{first['axis']} moves it{most}: by {by}{then}."
+    then = f"; then {others[0]['axis']}, {_how_far(others[0])}" if others else ""
+    yield f"{first['axis']} moves it{most}: {_how_far(first)} {EFFECTS[plan.design.name]}{then}."
+
+
+def _how_far(influence: Row) -> str:
+    return (
+        "without bound" if math.isinf(influence["effect"]) else f"by {amount(influence['effect'], influence['unit'])}"
+    )
 
 
 def _failed(answer: Sweep) -> Iterator[str]:
@@ -145,9 +149,12 @@ def _doubts(answer: Sweep) -> Iterator[str]:
     if unsure := [one for one in answer.ranking if one["remark"]]:
         first = "the best" if unsure[0]["rank"] == 1 and plan.not_varied is None else f"point {unsure[0]['point']}"
         yield f"It may be worse at {counted(len(unsure), 'point')}; at {first} {unsure[0]['remark']}."
-    for best in answer.ranking[:1]:
-        if notes := [one["note"] for one in answer.point_notes.rows() if one["point"] == best["point"]]:
-            yield f"At the best point {notes[0]}."
+    for best in answer.ranking[:1] if plan.not_varied is None else ():
+        notes = (one["note"] for one in answer.point_notes.rows() if one["point"] == best["point"])
+        yield from [f"At the best point {note}." for note in notes if not note.startswith(ASSUMED)][:3]
+    for axis, played in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
+        if not axis.is_range and (values := [value_text(value) for value in axis.values if value not in played]):
+            yield f"No point has {axis.name}={listed(values, 3)}; more samples would."
 
 
 def _runs(answer: Sweep) -> str:
@@ -171,7 +178,7 @@ def _closing(answer: Sweep) -> Iterator[str]:
     if plan.not_varied is not None:
         yield "The ranges of the assumed values are chosen; the Study assumptions.yaml among the results has them."
         yield from [f"Assumed and not varied: {listed(plan.not_varied)}."] * bool(plan.not_varied)
-    if ranking := answer.ranking:
+    if (ranking := answer.ranking) and math.isfinite(ranking[0]["mean"]):
         which, point = ("best", ranking[0]) if plan.not_varied is None else ("worst", ranking[-1])
         yield f"A run of the {which} point: {plan.replay(point['point'])}"
 
@@ -221,15 +228,20 @@ def _values(axis: Dimension) -> str:
 
 def _influences(answer: Sweep, index: int) -> Grid:
     plan, influences = answer.plan, answer.influences(index)
-    axes, idle = {axis.name: axis for axis in plan.dimensions}, [one["axis"] for one in influences if not one["effect"]]
-    lacking = sum(not one["rank"] or math.isinf(one["mean"] or 0) for one in answer.of_measure(index)[1:])
+    axes, idle = (
+        {axis.name: axis for axis in plan.dimensions},
+        [one["axis"] for one in influences if one["effect"] == 0],
+    )
+    lacking = sum(one["runs"] < plan.runs or math.isinf(one["mean"]) for one in answer.of_measure(index)[1:])
     notes = [f"No effect: {listed(idle, len(idle))}."] * bool(idle)
-    notes += [f"Without {counted(lacking, 'point')} of no finite value."] * bool(lacking)
+    notes += [f"Finite effects are without {counted(lacking, 'point')} of no finite value."] * bool(lacking)
 
     def cells(one: Row) -> Iterator[str]:
         error = f" ± {amount(one['effect_error'], one['unit'])}" if one["effect_error"] else ""
         yield from (one["axis"], _values(axes[one["axis"]]), amount(one["effect"], one["unit"]) + error)
-        if plan.design.name != MORRIS:
+        if one["total_percent"] is None:
+            yield from ("–" for _ in shares)
+        else:
             error = f" ± {one['total_error_percent']:.0f}" if one["total_error_percent"] else ""
             yield from (f"{one['alone_percent']:.0f} %", f"{one['total_percent']:.0f}{error} %")
 
@@ -240,7 +252,7 @@ def _influences(answer: Sweep, index: int) -> Grid:
         note=" ".join(notes),
         legend=f"Effect: mean change {EFFECTS[plan.design.name]}." + " Shares are of the variance." * bool(shares),
         columns=(heading(SENSITIVITY["axis"]), Heading("Values"), *headings(SENSITIVITY, "effect", *shares)),
-        rows=tuple(row(*cells(one)) for one in influences if one["effect"]),
+        rows=tuple(row(*cells(one)) for one in influences if one["effect"] != 0),
     )
 
 

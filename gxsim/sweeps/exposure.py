@@ -1,0 +1,81 @@
+"""What the faults of a run met: a point can look good only because none came, or because its pods ran elsewhere."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.engine.fault_injections import fault_name, step_name
+from gxsim.model.fault import Fault
+from gxsim.state import ClusterState, workload_of
+from gxsim.study.simulate import LeanRun
+from gxsim.sweeps.intervals import FEWEST_RUNS
+from gxsim.units import counted, listed
+
+WorkloadsByNode = Mapping[str, set[str]]
+
+
+class Exposure(NamedTuple):
+    """Whether a run *has random faults*, by their times or targets, and those that were *absent* from it.
+
+    The workloads that are *spared* had no pod on a node that failed, unlike in the input as it is given; those that
+    are *exposed* had one, unlike there.
+    """
+
+    has_random_faults: bool = False
+    absent: Sequence[str] = ()
+    spared: Sequence[str] = ()
+    exposed: Sequence[str] = ()
+
+
+def workloads_by_node(state: ClusterState) -> WorkloadsByNode:
+    """The workloads with a pod on each node that has any."""
+    workloads = defaultdict[str, set[str]](set)
+    for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
+        workloads[state.nodes[state.pod_node[pod]].name].add(workload_of(state, pod))
+    return dict(workloads)
+
+
+def exposure_of(run: LeanRun, as_given: WorkloadsByNode) -> Exposure:
+    """That of *run*, whose input runs *as given* before any axis changes it."""
+    faults, events = run.case.scenario.faults, run.future.timeline.fault_events
+    begun = {event.fault for event in events}
+    timed = {fault_name(fault, index): fault for index, fault in enumerate(faults) if fault.mtbf_s}
+    absent = [name for name, fault in timed.items() if not _has_begun(name, fault, begun)]
+    targets, at_point = {target for event in events for target in event.targets}, workloads_by_node(run.start.state)
+    before, now = ({name for node in targets for name in side.get(node, ())} for side in (as_given, at_point))
+    running = set().union(*as_given.values()) & set().union(*at_point.values())
+    return Exposure(
+        any(map(_is_random, faults)), absent, sorted(running & before - now), sorted(running & now - before)
+    )
+
+
+def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:
+    """Whether *fault* has, by any of its causes or steps."""
+    steps = (_has_begun(step_name(name, step, index), step, begun) for index, step in enumerate(fault.steps))
+    return name in begun or any(other.startswith(f"{name} (") for other in begun) or any(steps)
+
+
+def _is_random(fault: Fault) -> bool:
+    return bool(fault.mtbf_s) or fault.mode != "all" or any(map(_is_random, fault.steps))
+
+
+def rare_fault(runs: Sequence[Exposure]) -> str:
+    """What to say of a fault that most *runs* lack and too few have for an interval; empty without one."""
+    for name, without in Counter(name for run in runs for name in run.absent).most_common(1):
+        if (having := len(runs) - without) < min(without, FEWEST_RUNS):
+            return f"the fault {name} came in {having} of {counted(len(runs), 'run')}"
+    return ""
+
+
+def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure]) -> Iterator[str]:
+    """The workloads that all *runs* of a point spare or expose, unless all do so *as given*, with the same seeds."""
+    for field, pod in (("spared", "no pod"), ("exposed", "a pod")):
+        own, usual = (_in_all([getattr(run, field) for run in side]) for side in (runs, as_given))
+        if names := sorted(own - usual):
+            yield f"{pod} of {listed(names, 3)} runs on a node that fails, unlike in the input as it is"
+
+
+def _in_all(lists: Sequence[Sequence[str]]) -> set[str]:
+    return set(lists[0]).intersection(*lists) if lists else set()
