@@ -10,10 +10,19 @@ from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
 from gxsim.downtime.parts import BEGIN_S
 from gxsim.downtime.structure import SUBJECT_KINDS, Structure, Subject
+from gxsim.plan.damage import without_some_data
 from gxsim.plan.loss import horizon_s
 from gxsim.study.play import Loss, play
 
 Begins = Mapping[int, float]  # when each part fails, for as long as it was played
+
+
+def repaired_after(structure: Structure, repair_s: float) -> Structure:
+    """The same formula, to be judged by failures of another length than were played for it."""
+    failures = (
+        replace(one, duration_s=repair_s, fault=replace(one.fault, duration_s=repair_s)) for one in structure.failures
+    )
+    return replace(structure, failures=tuple(failures))
 
 
 def by_formula(structure: Structure, begins_s: Begins) -> dict[str, float]:
@@ -32,7 +41,7 @@ def by_formula(structure: Structure, begins_s: Begins) -> dict[str, float]:
 
 def by_simulation(structure: Structure, begins_s: Begins) -> dict[str, float]:
     faults = [replace(structure.failures[part].fault, at_s=BEGIN_S + at_s) for part, at_s in begins_s.items()]
-    end_s = max(horizon_s(fault.at_s, fault.duration_s) for fault in faults)
+    end_s = max(horizon_s(fault.at_s, fault.duration_s) for fault in faults) + structure.failures[0].starts_s
     future = next(play(structure.start, (), [Loss(faults=tuple(faults), horizon_s=end_s)]))
     health, lengths_s = Health(future.timeline, structure.start.case.model), {}
     for vertex in (vertex for vertex in health.graph.vertices if vertex.kind in SUBJECT_KINDS):
@@ -40,6 +49,9 @@ def by_simulation(structure: Structure, begins_s: Begins) -> dict[str, float]:
         if FAILS in steps.states:
             key = Subject(SUBJECT_KINDS[vertex.kind], vertex.key).key
             lengths_s[key] = float(np.diff(steps.times_s, append=end_s) @ (steps.states == FAILS))
+    for outage in without_some_data(health, structure.start.state, BEGIN_S, beside=()):
+        key = Subject("Service", outage.name).key
+        lengths_s[key] = max(lengths_s.get(key, 0.0), outage.failing_s)
     return lengths_s
 
 

@@ -1,20 +1,25 @@
-"""Which replicas find room after each of two losses of nodes, but not after both: asked of the scheduler."""
+"""Which replicas find room after each of several losses of nodes, but not after all: asked of the scheduler."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import combinations, groupby, product
 from operator import itemgetter
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.downtime.refuges import Refuges
 from gxsim.model.pod import PodTemplate
+from gxsim.nodes.memory import MemoryUse
 from gxsim.reliability.system import Part
+from gxsim.state import MEMORY, PENDING, ClusterState
+from gxsim.state.usage import has_pod_usage, pod_usage
 from gxsim.study.each_loss import Nodes
-from gxsim.study.node_loss_headroom import lose, may_move, pods_on
+from gxsim.study.node_loss_headroom import Loss, lose, may_move, pods_on
 from gxsim.study.play import Start
 
 MOST_PLACED = 10_000  # pods, over all pairs; chosen
+MOST_FOR_THREE = 12  # nodes and areas, of which every three are tried; chosen
 PODS_FOR_A_LOSS = 10  # to prepare one takes about as long as to place so many
 
 
@@ -22,7 +27,8 @@ class Crowding:
     """``pending`` has for a pod the pairs of *parts* after whose failures, in that order, no node takes it.
 
     *staying* are pods that are known to wait for their node. ``untried`` is the share of the time in which two parts
-    are down that may leave too little room, and were too many to try.
+    are down that may leave too little room, and were too many to try. After the loss of the parts ``overfilling``,
+    the pods of a node use more memory than it has.
     """
 
     def __init__(self, start: Start, parts: Sequence[Part], refuges: Refuges, *, staying: Collection[int]):
@@ -37,8 +43,32 @@ class Crowding:
         }
         self._rows = {self._state.pod_key(pod): pod for pod in np.flatnonzero(self._state.pod_active).tolist()}
         self.pending, self.untried = defaultdict[int, list[tuple[int, int]]](list), 0.0
+        self.pending_after_three = defaultdict[int, list[tuple[int, ...]]](list)
+        self.overfilling, self._memory = tuple[int, ...](), _Memory(start, self._rows)
         for first, pairs in groupby(sorted(self._pairs_to_try()), key=itemgetter(0)):
             self._try(first, [second for _, second in pairs])
+
+    def try_three(self, stops_control_plane: Callable[[Nodes], object]) -> None:
+        """Fill ``pending_after_three`` with the parts that leave a pod no room at once, while no two of them do."""
+        tries = dict[tuple[Nodes, Nodes, Nodes], tuple[Nodes, list[int]]]()
+        for three in combinations(self._parts, 3) if len(self._parts) <= MOST_FOR_THREE else ():
+            nodes = tuple(sorted(set().union(*three)))
+            is_new = len(nodes) == sum(map(len, three)) < len(self._state.nodes)
+            if is_new and not stops_control_plane(nodes) and not self._has_ample_room(*three):
+                tries[three] = nodes, [pod for one in three for pod in self._leaving[one]]
+        if sum(len(moving) + PODS_FOR_A_LOSS for _, moving in tries.values()) > MOST_PLACED / 2:
+            return
+        for three, (nodes, moving) in tries.items():
+            sets = list(product(*(self._parts[one] for one in three)))
+            for pod in self._left_out(lose(self._state, nodes, self._profile, moving=moving), sets[0]):
+                if not any({*pair} < {*sets[0]} for pair in self.pending.get(pod, ())):
+                    self.pending_after_three[pod] += sets
+
+    def _left_out(self, loss: Loss, parts: tuple[int, ...]) -> list[int]:
+        """The pods that are Pending after the *loss* of *parts*, which are noted if they overfill a node."""
+        if not self.overfilling and self._memory.is_short(loss.state):
+            self.overfilling = parts
+        return [self._rows[loss.state.pod_key(refusal.pod)] for refusal in loss.pending]
 
     def _moves(self, pod: int, nodes: Nodes) -> bool:
         """A StatefulSet makes no pod anew while the old one is on a node that does not answer."""
@@ -60,9 +90,9 @@ class Crowding:
             else:
                 self.untried += shares[one, other]
 
-    def _has_ample_room(self, one: Nodes, other: Nodes) -> bool:
+    def _has_ample_room(self, *losses: Nodes) -> bool:
         """Whether the nodes that are left for each pod would hold all that leave, were each as large as the largest."""
-        state, pods = self._state, [*self._leaving[one], *self._leaving[other]]
+        state, pods = self._state, [pod for nodes in losses for pod in self._leaving[nodes]]
         if not pods:
             return True
         templates = state.pod_template[pods]
@@ -70,7 +100,9 @@ class Crowding:
         free = (state.allocatable - state.requested)[:, largest > 0]
         slots = (free // largest[largest > 0]).min(axis=1, initial=len(pods)).clip(min=1)
         fitting = np.array([self._refuges.fitting(pod) for pod in pods])
-        fitting[:, [*one, *other]] = False
+        fitting[:, [node for nodes in losses for node in nodes]] = False
+        if self._memory.may_be_short(pods, fitting):
+            return False
         is_apart = [_keeps_apart(state.templates[template]) for template in templates.tolist()]
         return bool((np.where(is_apart, fitting.sum(axis=1), fitting @ slots) >= len(pods)).all())
 
@@ -80,9 +112,42 @@ class Crowding:
             leaving = {*self._leaving[first], *self._leaving[second]}
             moving = [pod for pod in pods_on(before, second) if self._rows[before.pod_key(pod)] in leaving]
             after = lose(before, sorted({*first, *second}), self._profile, moving=moving)
-            for refusal in after.pending:
-                pod = self._rows[after.state.pod_key(refusal.pod)]
+            for pod in self._left_out(after, (self._parts[first][0], self._parts[second][0])):
                 self.pending[pod] += product(self._parts[first], self._parts[second])
+
+
+class _Memory:
+    """What the pods at *start* use, which the scheduler does not look at: as stated or measured, else as requested."""
+
+    def __init__(self, start: Start, rows: Mapping[str, int]):
+        state, model = start.state, start.case.model
+        hosts, is_known = MemoryUse.of_hosts(state, model.host_usage), has_pod_usage(state, model.usage)
+        self._room_bytes = hosts.capacity_bytes - hosts.still_bytes - model.kubelet.memory_available_bytes
+        self._is_known = bool(is_known.any() or hosts.still_bytes.any())
+        requested_bytes = state.template_requests[state.pod_template, MEMORY]
+        self._used_bytes = np.where(is_known, pod_usage(state, model.usage)[:, 1], requested_bytes)
+        self._excess_bytes = (self._used_bytes - requested_bytes).clip(min=0)
+        self._rows = rows
+        self._free_bytes = self._left_bytes(state)
+        self._unrequested_bytes = (state.allocatable - state.requested)[:, MEMORY]
+
+    def may_be_short(self, pods: list[int], fitting: NDArray[np.bool_]) -> bool:
+        """Whether *pods* could overfill a node on which they are *fitting*, (pods, nodes)."""
+        if not self._is_known:
+            return False
+        admitted_bytes = self._unrequested_bytes + self._excess_bytes[pods] @ fitting
+        return bool((np.minimum(self._used_bytes[pods] @ fitting, admitted_bytes) > self._free_bytes).any())
+
+    def is_short(self, state: ClusterState) -> bool:
+        """Whether a node is overfilled in *state* that was not at the start."""
+        return self._is_known and bool(((self._left_bytes(state) < 0) & (self._free_bytes >= 0)).any())
+
+    def _left_bytes(self, state: ClusterState) -> NDArray[np.float64]:
+        known = len(self._used_bytes)
+        made_anew = [self._rows[state.pod_key(pod)] for pod in range(known, len(state.pod_names))]
+        used_bytes = np.append(self._used_bytes, self._used_bytes[made_anew])
+        bound = state.pod_active & (state.pod_node != PENDING)
+        return self._room_bytes - np.bincount(state.pod_node[bound], used_bytes[bound], len(state.nodes))
 
 
 def _keeps_apart(template: PodTemplate) -> bool:

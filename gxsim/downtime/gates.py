@@ -2,13 +2,22 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Protocol
 
 import networkx as nx
 
 from gxsim.dependencies.graph import INFERRED, Dependency, Graph, Vertex, grouped
 from gxsim.dependencies.states import is_selector
-from gxsim.model.needs import ANSWER, ASYNCHRONOUS, DEGRADES
+from gxsim.model.needs import ALIVE, ANSWER, ASYNCHRONOUS, DEGRADES, READY
 from gxsim.reliability.system import FALSE, TRUE, Formula
+
+
+class ProbeGates(Protocol):
+    """What ``probes.Probes`` makes of the gates of what probes ask for."""
+
+    def delayed(self, need: Dependency, gate: int) -> int: ...
+
+    def confirmed(self, workload: Vertex, gate: int) -> int: ...
 
 
 class Gates:
@@ -16,6 +25,7 @@ class Gates:
 
     *own* gives the gate of what it does by itself, *cut* the one that is true while the source of a dependency lacks
     a target that works. Only certain needs count, unless *counts_uncertain*. A cycle does not fail by itself.
+    The Services in *unready_too* also lead to pods that are not Ready.
     """
 
     def __init__(
@@ -25,11 +35,13 @@ class Gates:
         own: Callable[[Vertex], int],
         *,
         cut: Callable[[Dependency], int],
+        probes: ProbeGates,
+        unready_too: Collection[Vertex],
         counts_uncertain: bool = False,
     ):
         self.formula, self.graph, self.own, self.cut = formula, graph, own, cut
-        self.counts_uncertain = counts_uncertain
-        self._by_needs = dict[Vertex, int]()
+        self.probes, self.unready_too, self.counts_uncertain = probes, unready_too, counts_uncertain
+        self._by_needs, self._beside_readiness = dict[Vertex, int](), dict[Vertex, int]()
         self._lasting = dict[Vertex, dict[Dependency, Dependency]]()
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
@@ -37,8 +49,7 @@ class Gates:
         for component in strong_components(self._unsolved(vertices), lambda one: self._unsolved(self._targets(one))):
             for _ in component:
                 for vertex in component:
-                    groups = grouped(self._needs(vertex))
-                    self._by_needs[vertex] = self.formula.any_of(self._of_group(group) for group in groups)
+                    self._follow_needs(vertex)
         return {vertex: self._of(vertex) for vertex in vertices}
 
     def of_start(self, needs: Iterable[Dependency]) -> int:
@@ -49,6 +60,15 @@ class Gates:
             enough = min(group[0].enough if group[0].group else 1, len(targets))
             gates.append(self.formula.at_least(len(targets) - enough + 1, targets))
         return self.formula.any_of(gate for gate in gates if gate != TRUE)
+
+    def _follow_needs(self, vertex: Vertex) -> None:
+        needs, unready, others = self._needs(vertex), list[int](), list[int]()
+        for group in grouped(needs):
+            gate, kind = self._of_group(group), needs[group[0]].kind
+            is_played = kind in (READY, ALIVE) and group[0].is_certain
+            (unready if kind == READY else others).append(self.probes.confirmed(vertex, gate) if is_played else gate)
+        self._beside_readiness[vertex] = self.formula.any_of(others)
+        self._by_needs[vertex] = self.formula.any_of([*others, *unready])
 
     def _unsolved(self, vertices: Iterable[Vertex]) -> Iterator[Vertex]:
         return (vertex for vertex in vertices if vertex not in self._by_needs)
@@ -83,7 +103,7 @@ class Gates:
     def _of_group(self, group: Sequence[Dependency]) -> int:
         first = group[0]
         if is_selector(first):
-            return self._of_backends([need.target for need in group])
+            return self._of_backends(first.source, [need.target for need in group])
         if first.kind == ASYNCHRONOUS:
             return FALSE
         enough = min(first.enough if first.group else 1, len(group))
@@ -96,26 +116,31 @@ class Gates:
         gates = [self._of(need.target), self.cut(original)]
         if reached := self._reached(original):
             gates.append(self.formula.all_of(map(self._of, reached)))
-        gate = self.formula.any_of(gates)
+        gate = self.probes.delayed(original, self.formula.any_of(gates))
         return FALSE if gate == TRUE and need.origin == INFERRED else gate  # it runs without its target
 
-    def _of_backends(self, workloads: Sequence[Vertex]) -> int:
-        """What the needs of its *workloads* make of a Service; its own gate says whether it has endpoints."""
-        by_needs = self.formula.any_of(self._by_needs.get(workload, FALSE) for workload in workloads)
+    def _of_backends(self, service: Vertex, workloads: Sequence[Vertex]) -> int:
+        """What the needs of its *workloads* make of *service*; its own gate says whether it has endpoints."""
+        lacking = self._beside_readiness if service in self.unready_too else self._by_needs
+        by_needs = self.formula.any_of(lacking.get(workload, FALSE) for workload in workloads)
         return by_needs if len(workloads) == 1 else self.formula.all_of([by_needs, *map(self._of, workloads)])
 
 
 def _lasting(need: Dependency) -> Dependency:
     """*need* once probes have had their time, and containers that end without its target have ended."""
-    return need.as_need_to_answer() if need.ends_after_s is None else replace(need, kind=ANSWER)
+    if need.kind in (READY, ALIVE) or need.ends_after_s is not None:
+        return replace(need, kind=ANSWER, why=f"{need.kind}: {need.why}")  # apart from other needs for that target
+    return need
 
 
-def waiting_in_cycles(graph: Graph) -> list[Vertex]:
-    """The workloads whose start or probe waits for something that needs them in turn: they may not come back."""
+def waiting_in_cycles(graph: Graph, further: Iterable[Dependency]) -> list[Vertex]:
+    """The workloads whose start or probe waits for something that needs them in turn, also by *further* needs."""
     holding = {
         vertex: [need for need in graph.needs(vertex) if need.is_certain and (need.kind == ANSWER or need.acts_on_pods)]
         for vertex in graph.vertices
     }
+    for need in further:
+        holding[need.source].append(need)
     components = map(set, strong_components(holding, lambda vertex: (need.target for need in holding[vertex])))
     return sorted(
         vertex

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.downtime.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, Rate
+from gxsim.downtime.timers import Timers
 from gxsim.engine.components import COMPONENTS, ETCD, REGISTRY
 from gxsim.engine.partition import sides
 from gxsim.loader.targets import Target, targets
@@ -17,7 +18,7 @@ from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.play import Start, node_stop
 
 BEGIN_S = 60.0  # of every failure that is played
-MOVES_WITHIN_S = 1800.0  # a failure that can last so long is played so long, to see which pods are moved
+MOVES_WITHIN_S = 1800.0  # beyond all timers; a failure that can last so long is played so long, to see what follows
 Described = tuple[str, str, str, Fault]  # kind, name and title of a part, and its fault
 
 
@@ -25,26 +26,29 @@ Described = tuple[str, str, str, Fault]  # kind, name and title of a part, and i
 class Failure:
     """How *part* fails: by *fault*, which lasts *duration_s*. *pod* is the row of a part that is one.
 
-    *title* names it in a sentence: ``node worker-2``, ``region east``, ``link of zone a``.
+    *title* names it in a sentence: ``node worker-2``, ``region east``, ``link of zone a``. After the repair, pods
+    may take *starts_s* to start.
     """
 
     part: Part
     title: str
     fault: Fault
     duration_s: float
+    starts_s: float
     pod: int | None = None
 
 
-def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int]) -> list[Failure]:
+def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int], *, timers: Timers) -> list[Failure]:
     """Those of the nodes, disks, areas, links and control plane at *start*, and of *pods*, if their kind has a rate."""
     state, model = start.state, start.case.model
-    longest_s = 2 * HOUR_S + _longest_toleration_s(state)
+    longest_s = 2 * HOUR_S + timers.toleration_s
+    settled_s = MOVES_WITHIN_S + timers.toleration_s + timers.probes_s + timers.starts_s
 
     def failure(kind: str, name: str, title: str, fault: Fault, pod: int | None = None) -> Failure:
         part = Part(name, kind, rates[kind].mtbf_s, rates[kind].repair_s)
-        duration_s = round(min(max(part.mean_repair_s, min(part.repair_s[1], MOVES_WITHIN_S), 1.0), longest_s))
+        duration_s = round(max(min(part.mean_repair_s, longest_s), min(part.repair_s[1], settled_s), 1.0))
         timed = replace(fault, name=title, at_s=BEGIN_S, duration_s=float(duration_s))
-        return Failure(part=part, title=title, fault=timed, duration_s=duration_s, pod=pod)
+        return Failure(part=part, title=title, fault=timed, duration_s=duration_s, starts_s=timers.starts_s, pod=pod)
 
     parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(start), *_of_components())
     failures = [failure(*described) for described in parts if described[0] in rates]
@@ -118,9 +122,3 @@ def _stop(names: Sequence[str]) -> Fault:
 
 def _names_up(state: ClusterState, nodes: Iterable[int]) -> tuple[str, ...]:
     return tuple(state.nodes[node].name for node in nodes if state.node_exists[node] and not state.node_down[node])
-
-
-def _longest_toleration_s(state: ClusterState) -> float:
-    """After so long every pod that is ever evicted from a lost node has been."""
-    tolerations = (toleration for template in state.templates for toleration in template.tolerations)
-    return max((float(toleration.toleration_s or 0) for toleration in tolerations), default=0.0)

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.dependencies.graph import Graph, Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, WORKING, Steps
@@ -42,12 +43,14 @@ class Recovery:
 
     *start_s* is the median time that a replica took to answer after the repair, else after it had another node.
     *moved* are the pods whose place another has taken, each with the node of the first that did.
+    *shrunk* are the consensus groups of which a member has come back without its log.
     """
 
     places: Mapping[Place, Sequence[Gap]] = field(default_factory=dict)
     vertices: Mapping[Vertex, Sequence[Gap]] = field(default_factory=dict)
     start_s: float = 0.0
     moved: Mapping[int, int] = field(default_factory=dict)
+    shrunk: frozenset[str] = frozenset()
 
 
 class Recoveries:
@@ -64,7 +67,9 @@ class Recoveries:
     def of(self, failures: Sequence[Failure]) -> Recovery:
         """What follows from *failures* at once, which last equally long."""
         duration_s = failures[0].duration_s
-        return self.read(self.health([failure.fault for failure in failures], duration_s), duration_s)
+        return self.read(
+            self.health([failure.fault for failure in failures], duration_s + failures[0].starts_s), duration_s
+        )
 
     def read(self, health: Health, duration_s: float) -> Recovery:
         """The gaps of a run whose faults lasted *duration_s*."""
@@ -83,7 +88,8 @@ class Recoveries:
         ]
         moved = {pod: _first_node(health, line[1]) for pod, line in lines.items() if len(line) > 1}
         starts_s = returns_s or list(_start_times_s(health, [lines[pod][-1] for pod in moved])) or [0.0]
-        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=moved)
+        shrunk = frozenset(event.related for event in health.timeline.events if event.reason == VOTER_LOST)
+        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=moved, shrunk=shrunk)
 
 
 def _first_node(health: Health, pod: int) -> int:
@@ -95,7 +101,7 @@ def of_one_pod(recovery: Recovery, played: int, pod: int) -> Recovery:
     """What the failure of the pod *played* did to its own place in *recovery*, for *pod* of the same workload."""
     places = [Place(played, True), Place(played, False)]
     gaps = {place._replace(pod=pod): recovery.places[place] for place in places if place in recovery.places}
-    return Recovery(places=gaps, start_s=recovery.start_s)
+    return Recovery(places=gaps, start_s=recovery.start_s, shrunk=recovery.shrunk)
 
 
 def independent_sets(graph: Graph, workloads: Iterable[Vertex]) -> list[list[Vertex]]:

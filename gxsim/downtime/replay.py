@@ -8,6 +8,7 @@ import numpy as np
 
 from gxsim.downtime.parts import BEGIN_S, Failure, failures_of
 from gxsim.downtime.rates import rates_of
+from gxsim.downtime.timers import Timers
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
@@ -25,7 +26,7 @@ def named_scenario(case: Case, parts: str) -> dict[str, Any]:
     """The Scenario of *parts* of *case*, written as in the table ``cut_sets``; raises ScenarioError."""
     start = Start(case)
     pods = np.flatnonzero(start.state.pod_active).tolist()
-    failures = {failure.title: failure for failure in failures_of(start, rates_of(case), pods)}
+    failures = {failure.title: failure for failure in failures_of(start, rates_of(case), pods, timers=Timers(start))}
     titles = dict.fromkeys(title.strip() for title in parts.split(AND))
     for title in (title for title in titles if title not in failures):
         raise ScenarioError("--scenario-of", f"no part is named {title!r}; {unknown_name(title, list(failures))}")
@@ -34,12 +35,14 @@ def named_scenario(case: Case, parts: str) -> dict[str, Any]:
 
 def scenario_of(start: Start, failures: Iterable[Failure]) -> dict[str, Any]:
     """A Scenario in which *failures* begin at once, which ``gxsim run`` reads beside the files of the cluster."""
+    failures = list(failures)
     faults, scenario = [failure.fault for failure in failures], start.case.scenario
+    longest_s = max((failure.duration_s + failure.starts_s for failure in failures), default=0.0)
     spec = {
         "question": f"What does the failure of {listed([fault.name for fault in faults])} do?",
         "seed": start.seed,
         "ties": scenario.ties,
-        "horizon": f"{horizon_s(BEGIN_S, max((fault.duration_s or 0.0 for fault in faults), default=0.0)):.0f}s",
+        "horizon": f"{horizon_s(BEGIN_S, longest_s):.0f}s",
         "faults": [_written_fault(fault) for fault in faults],
     }
     return {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": {"name": "cut-set"}, "spec": spec}

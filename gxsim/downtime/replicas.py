@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
@@ -9,7 +10,7 @@ from gxsim.downtime.crowding import Crowding
 from gxsim.downtime.effects import Events
 from gxsim.downtime.parts import Failure
 from gxsim.downtime.precedence import Precedence
-from gxsim.downtime.rates import LINK
+from gxsim.downtime.rates import LINK, POD
 from gxsim.downtime.recoveries import Place, Recovery
 from gxsim.downtime.refuges import Refuges
 from gxsim.reliability.system import FALSE
@@ -37,8 +38,9 @@ class Replicas:
         self.refuges = Refuges(start, events, failures, recoveries)
         self.precedence = Precedence(events, self.parts)
         staying = {place.pod for place in events.waiting} - {place.pod for place in events.moving}
-        self.crowding = Crowding(start, self.parts, self.refuges, staying=staying)
         self._stops_control_plane = cache(ControlPlaneLosses(start.state, start.case.model).cause)
+        self.crowding = Crowding(start, self.parts, self.refuges, staying=staying)
+        self.crowding.try_three(self._stops_control_plane)
         self._of_owner = defaultdict[int, list[Place]](list)
         for place in (place for place in events.waiting if place.needs_readiness):
             self._of_owner[int(self.state.pod_owner[place.pod])].append(place)
@@ -50,14 +52,22 @@ class Replicas:
         by_node, gates = dict(zip(nodes, places, strict=True)), []
         for place in places:
             own = obstacles(place.pod)
-            causes = [*self.events.down(place), *self._not_back(place, own)]
+            causes = [*self._seen_down(place), *self._not_back(place, own)]
             causes += self._not_moved(place, own, in_any_order=is_wide)
             if not is_wide:
                 causes += self._moved_again(place, by_node)
                 causes += (self.precedence.in_turn(*pair) for pair in self.crowding.pending.get(place.pod, ()))
+                causes += map(self._all_moved, self.crowding.pending_after_three.get(place.pod, ()))
             gates.append(formula.any_of(causes))
         crowded_out = self._crowded_out(places, spare) if is_wide else ()
         return formula.any_of([formula.at_least(spare + 1, gates), *crowded_out])
+
+    def _seen_down(self, place: Place) -> Iterator[int]:
+        """As in single failures. What begins after the repair counts only for the vertices that it was seen to stop."""
+        for effect in self.events.on.get(place, ()):
+            part = self.parts[effect.part]
+            if part.kind == POD or effect.from_s < max(part.repair_s[1], 1.0):
+                yield self.events.event(effect)
 
     def _crowded_out(self, places: Sequence[Place], spare: int) -> Iterator[int]:
         """Two failures alone leave more than *spare* of *places* Pending or waiting."""
@@ -117,6 +127,11 @@ class Replicas:
             for effect in self.events.on[place]:
                 if not self._stops_control_plane(tuple(sorted({*lost[part], *lost.get(effect.part, ())}))):
                     yield self.events.event(effect)
+
+    def _all_moved(self, parts: Iterable[int]) -> int:
+        """All of *parts* are down, and have been for long enough that their pods are moved."""
+        events = self.events
+        return events.formula.all_of(events.event(replace(events.away[p], from_s=events.moved_s[p])) for p in parts)
 
     def _away(self, parts: Iterable[int]) -> int:
         return self.events.formula.any_of(self.events.event(self.events.away[part]) for part in parts)

@@ -11,24 +11,29 @@ from functools import cache
 from typing import NamedTuple
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex, service_vertex
+from gxsim.dependencies.separate_databases import separate_databases
 from gxsim.dependencies.single_points import SinglePoints
 from gxsim.dependencies.states import FAILS
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.effects import Events
 from gxsim.downtime.gates import Gates, waiting_in_cycles
 from gxsim.downtime.parts import Failure, failures_of, local_claims
+from gxsim.downtime.probes import Probes
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
 from gxsim.downtime.replicas import Obstacles, Replicas
+from gxsim.downtime.timers import Timers
 from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.model.needs import ALIVE, READY
+from gxsim.model.storage import store_in_force
 from gxsim.observe.scope import Scope, scope_of
 from gxsim.reliability.histories import YEAR_S
 from gxsim.reliability.part_states import making_up_for_aftermath
 from gxsim.reliability.system import FALSE, TRUE, Effect, System
-from gxsim.state import workload_of
+from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.storage.places import places as claim_places
 from gxsim.study.each_loss import for_each_loss
@@ -41,11 +46,12 @@ SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHA
 ASSUMED = (
     "Parts fail independently, apart from the nodes of a zone or failure domain. A region with zones fails only zone "
     "by zone. Of the two sides of a link that fails, the one that loses the control plane is down.",
-    "Pods return to today's nodes after each failure. Room is tried after each two losses of nodes, not after three.",
+    "Pods return to today's nodes after each failure. Room is tried after each two losses of nodes, and after three "
+    "in small clusters only.",
     "A replica that a second failure keeps from moving or from coming back is down for the mean over all ways in "
     "which the two can overlap.",
-    "Down means that nothing answers: overload, errors of single requests, rollouts and mistakes are not counted. A "
-    "workload whose probe asks for a need is down with it at once, even while no control plane withdraws its pods.",
+    "Down means that nothing answers, or that a pod is down whose data no other has: overload, errors of single "
+    "requests, elections, rollouts and mistakes are not counted.",
 )
 
 
@@ -136,19 +142,25 @@ class _Played:
         if not self.subjects:
             where = scope.namespace or "the input"
             raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
-        vertices = needed(self.graph, [*self.subjects, CONTROL_PLANE])
+        admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
+        vertices = needed(self.graph, [*self.subjects, CONTROL_PLANE, *admitting])
+        services = self.state.cluster.services
+        self.unready_too = {service_vertex(one.key) for one in services if one.publish_not_ready_addresses}
+        self.probing = [need for vertex in vertices for need in self.graph.needs(vertex) if need.kind in (READY, ALIVE)]
         self.places = self._places_of(vertices)
         pods = sorted({place.pod for places in self.places.values() for place in places})
-        self.failures = failures_of(start, rates, pods)
-        self.recoveries = Recoveries(start, (Place(pod, flag) for pod in pods for flag in (True, False)), vertices)
+        timers, both = Timers(start), (Place(pod, flag) for pod in pods for flag in (True, False))
+        self.failures = failures_of(start, rates, pods, timers=timers)
+        self.recoveries = Recoveries(start, both, vertices)
         self.quiet_health = self.recoveries.health((), 0.0)
         self.quiet = self.recoveries.read(self.quiet_health, 0.0)
-        self.events, self.never_back = Events(), list[Failure]()
+        self.events, self.never_back = Events(timers.least_start_s), list[Failure]()
         self.restores_s = self._restores_s(pods)
         self.seen = [self._beyond_quiet(recovery) for recovery in self._play()]
         for part, (failure, recovery) in enumerate(zip(self.failures, self.seen, strict=True)):
             self._add(part, failure, recovery)
         self.replicas = Replicas(start, self.events, self.failures, self.seen)
+        self.probes = Probes(self.events, timers, self.failures, self.seen)
 
     def _has_availability(self, vertex: Vertex) -> bool:
         """Not a Service that is only a name for something outside, or whose pods run to an end."""
@@ -156,25 +168,34 @@ class _Played:
 
     def _places_of(self, vertices: Sequence[Vertex]) -> dict[Vertex | Dependency, list[Place]]:
         """The replicas of each of *vertices* that has pods, and of each of their needs for named pods."""
-        unready_too = {s.key for s in self.state.cluster.services if s.publish_not_ready_addresses}
         voting = {group.name for group in self.model.consensus_groups}
         needing, places = set(vertices), dict[Vertex | Dependency, list[Place]]()
         for owner, members in self.points.members.items():
             if isinstance(owner, Dependency):
                 places |= {owner: [Place(pod, True) for pod in members.pods]} if owner.source in needing else {}
             elif owner in needing:
-                counts_unready = owner.key in {SERVICE: unready_too, GROUP: voting}.get(owner.kind, ())
+                counts_unready = owner in self.unready_too or (owner.kind == GROUP and owner.key in voting)
                 places[owner] = [Place(pod, not counts_unready) for pod in members.pods]
         return places
 
     # ---- single failures ----------------------------------------------------------------------------------------
 
+    def _probed_pods(self) -> set[int]:
+        """Those whose failure alone can fail the probes of others."""
+        asked = set(needed(self.graph, (need.target for need in self.probing)))
+        return {
+            pod
+            for owner, (pods, spare) in self.points.members.items()
+            if spare == 0 and (owner.target if isinstance(owner, Dependency) else owner) in asked
+            for pod in pods
+        }
+
     def _play(self) -> Iterator[Recovery]:
-        """The recovery from each failure. One pod stands for its workload, and equal faults are played once."""
+        """Equal faults are played once, and one pod stands for its workload unless probes of others depend on it."""
         workloads, first = self.points.workloads, dict[Vertex, Failure]()
-        alone = dict[str, Failure]()
+        alone, probed = dict[str, Failure](), self._probed_pods()
         for failure in self.failures:
-            if failure.pod is None:
+            if failure.pod is None or failure.pod in probed:
                 alone.setdefault(_likeness(failure), failure)
             elif Place(failure.pod, True) not in self.quiet.places:
                 first.setdefault(workloads[failure.pod], failure)
@@ -184,7 +205,7 @@ class _Played:
         of_fault = dict(zip(alone, recoveries, strict=False))
         of_workload = {w: recovery for own, recovery in zip(sets, recoveries[len(alone) :], strict=True) for w in own}
         for failure in self.failures:
-            if failure.pod is None:
+            if failure.pod is None or failure.pod in probed:
                 yield of_fault[_likeness(failure)]
             elif (played := first.get(workloads[failure.pod])) and played.pod is not None:
                 yield of_one_pod(of_workload[workloads[failure.pod]], played.pod, failure.pod)
@@ -255,10 +276,19 @@ class _Played:
             return Obstacles(of_all.to_move, first.of_start(self._webhooks(pod)), to_start)
 
         gates = self._gates(obstacles, counts_uncertain=counts_uncertain).solve(list(self.subjects))
+        for service, places in self._with_own_data():  # as in the score; callers have needs for these pods themselves
+            gates[service] = self.events.formula.any_of([gates[service], self.replicas.too_few(places, 0, obstacles)])
         of_product = [gates[vertex] for vertex in self.of_product() if vertex not in self.quiet.vertices]
         working = [gate for gate in of_product if gate != TRUE]
         product = self.events.formula.any_of(working) if working else TRUE
         return {Subject(PRODUCT, PRODUCT): product} | {self.subjects[vertex]: gate for vertex, gate in gates.items()}
+
+    def _with_own_data(self) -> Iterator[tuple[Vertex, list[Place]]]:
+        """Each Service with those of its replicas whose data the Model states to be on no other."""
+        for databases in separate_databases(self.state, self.model, lambda: self.graph):
+            if databases.is_stated and (service := service_vertex(databases.service)) in self.subjects:
+                pods = (pod for pod, _ in self.places[service] if self.state.pod_names[pod] in databases.needed)
+                yield service, [Place(pod, True) for pod in pods if Place(pod, True) not in self.quiet.places]
 
     def of_product(self) -> list[Vertex]:
         """The request paths that users take, else the Services outside kube-system, else all subjects."""
@@ -283,7 +313,7 @@ class _Played:
         template = self.state.templates[self.state.pod_template[pod]]
         for webhook in cluster.webhooks:
             if webhook.matches(template.namespace, template.labels, cluster.namespaces):
-                yield Dependency(source=workload, target=service_vertex(webhook.service))
+                yield Dependency(source=workload, target=service_vertex(webhook.service), start=True)
 
     def _gates(self, obstacles: Callable[[int], Obstacles], *, counts_uncertain: bool = False) -> Gates:
         """Those of the vertices, given the *obstacles* of each pod."""
@@ -305,7 +335,15 @@ class _Played:
         def cut(need: Dependency) -> int:
             return TRUE if need in refused and refused[need].states[-1] == FAILS else of_replicas(need)
 
-        return Gates(formula, self.graph, own, cut=cut, counts_uncertain=counts_uncertain)
+        return Gates(
+            formula,
+            self.graph,
+            own,
+            cut=cut,
+            probes=self.probes,
+            unready_too=self.unready_too,
+            counts_uncertain=counts_uncertain,
+        )
 
     # ---- what is assumed ----------------------------------------------------------------------------------------
 
@@ -319,6 +357,8 @@ class _Played:
                 f"Not everything comes back by itself after the failure of {listed(disks)}; it counts "
                 "as down until the repair, and a restore where a backup says how long that takes."
             )
+        if groups := sorted({group for recovery in self.seen for group in recovery.shrunk}):
+            yield f"A member of {listed(groups)} that has lost its log is added again with the repair."
         pods = (pod for of_pod in self.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
         if unrestored := sorted({workload_of(self.state, pod) for pod in pods}):
             yield f"A failed disk erases the data of {listed(unrestored)}; their restore is unknown, and left out."
@@ -327,15 +367,61 @@ class _Played:
 
     def doubts(self) -> Iterator[str]:
         """Why this cluster may be down for longer than is counted."""
+        for doubts in (self._doubts_of_return, self._doubts_of_runs, self._doubts_of_needs, self._doubts_of_room):
+            yield from doubts()
+
+    def _doubts_of_return(self) -> Iterator[str]:
         if titles := [failure.title for failure in self.never_back if failure.part.kind != kinds.DISK]:
             yield (
                 f"not everything comes back by itself after the failure of {listed(titles, 2)}, and only the time "
                 "until the repair is counted"
             )
-        if waiting := [workload.key for workload in waiting_in_cycles(self.graph)]:
+        with_disks = (seen for one, seen in zip(self.failures, self.seen, strict=True) if one.part.kind != kinds.DISK)
+        if groups := sorted({group for recovery in with_disks for group in recovery.shrunk}):
+            yield (
+                f"members of the consensus group {listed(groups)} come back without their log and cannot vote, so that "
+                "failures at different times add up to a lost majority unless an operator adds each member again"
+            )
+        pods = (places[0].pod for owner, places in self.places.items() if owner in self.graph.workloads and places)
+        admitted = (need for pod in pods for need in self._webhooks(pod))
+        if waiting := [workload.key for workload in waiting_in_cycles(self.graph, admitted)]:
             yield (
                 f"the starts or probes of {listed(waiting)} wait for what needs them in turn, so that an outage may "
                 "last until an operator ends it"
+            )
+
+    def _doubts_of_runs(self) -> Iterator[str]:
+        longest_s = max((failure.duration_s + failure.starts_s for failure in self.failures), default=0.0)
+        later = self._beyond_quiet(self.recoveries.read(self.recoveries.health((), longest_s), 0.0))
+        if names := [vertex.key for vertex in self.subjects if vertex in later.vertices]:
+            yield f"outages of {listed(names)} also come without any failure, and are counted only after one"
+
+    def _doubts_of_needs(self) -> Iterator[str]:
+        servers = (self.state.node_index.get(name, PENDING) for name in (*self.start.servers, *self.start.etcd))
+        of_servers = {part for node in servers for part in self.replicas.refuges.parts_of(node)}
+        causes = ((need, self.probes.parts[need.source]) for need in self.probing)
+        if names := sorted({n.source.key for n, parts in causes if (parts if n.kind == ALIVE else parts & of_servers)}):
+            yield (
+                f"what failing probes do to {listed(names)} is played for single failures only; after several it "
+                "depends on restarts and the control plane, and may also be better"
+            )
+        voters = {place.pod for group in self.graph.of_kind(GROUP) for place in self.places.get(group, ())}
+        if names := sorted(
+            workload.key
+            for workload in self.graph.workloads
+            if len(places := self.places.get(workload, [])) > 1
+            and (store := store_in_force(self.model.stores, workload.namespace, workload.name))
+            and store.replicas
+            and (store.failover_s[1] if store.failover_s else places[0].pod not in voters)
+        ):
+            yield f"any replica of {listed(names)} counts as enough; the time until one is promoted is not counted"
+
+    def _doubts_of_room(self) -> Iterator[str]:
+        if overfilling := self.replicas.crowding.overfilling:
+            titles = [self.failures[part].title for part in overfilling]
+            yield (
+                f"pods use more memory than their node has after failures such as that of {listed(titles)}, and what "
+                "is killed then is not counted"
             )
         if untried := self.replicas.crowding.untried:
             yield (

@@ -1,0 +1,116 @@
+"""Timers, probes, data and room in the structure function, judged by full simulations; and what it doubts."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.overlaps import by_formula, by_simulation, repaired_after
+from tests.small_runs import Object, app, node
+from tests.test_downtime_structure import HOST, LOCAL, built, need, parts_of, stateful
+
+HOUR_S, WEB, DB = 3600.0, "Service default/web", "Service default/db"
+NODES = [node(f"n{i}") for i in range(3)]
+ONE_DB, TWO_DBS = ([*NODES, LOCAL, *stateful("db", replicas)] for replicas in (1, 2))
+STORE = {"name": "own", "namespace": "default", "workload": "db", "source": "chosen"}
+VOTERS = {"name": "votes", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
+
+
+def with_container(objects: list[Object], **fields: object) -> list[Object]:
+    objects[0]["spec"]["template"]["spec"]["containers"][0].update(fields)
+    return objects
+
+
+def probing(kind: str = "ready", **fields: object) -> Object:
+    return {"needs": [need("Deployment/web", "Service/db", kind=kind, **fields)]}
+
+
+def restarted(**probe: object) -> list[Object]:
+    return with_container(app("web", 1, nodeSelector={HOST: "n2"}), livenessProbe={"httpGet": {"port": 80}, **probe})
+
+
+def published() -> list[Object]:
+    workload, service = app("web", 3)
+    service["spec"]["publishNotReadyAddresses"] = True
+    return [workload, service]
+
+
+ON_SERVER = [node("n0", server=True), *NODES[1:], *app("db", 1, nodeSelector={HOST: "n0"}), *app("web", 3)]
+SLOW_PROBE = [*NODES, *app("db", 1), *restarted(periodSeconds=60, failureThreshold=10)]
+SLOW_START = {"podTimings": [{"ready": "40m"}]}
+N0, BOTH = ["node n0"], ["node n0", "node n1"]
+CASES = {  # objects, Model, what fails and for how many hours, what is down and for how many hours
+    "long lag": ([*ONE_DB, *app("web", 3)], probing(olderThan="3h"), N0, 6, WEB, 3),
+    "lag beyond repairs": ([*ONE_DB, *app("web", 3)], probing(olderThan="24h"), N0, 8, WEB, 0),
+    "lag after two": ([*TWO_DBS, *app("web", 3)], probing(olderThan="1h"), BOTH, 6, WEB, 5),
+    "lag after a pod": ([*ONE_DB, *app("web", 3)], probing(olderThan="1m"), ["pod default/db-0"], 1 / 12, WEB, 0.062),
+    "slow probe": (SLOW_PROBE, probing("alive"), N0, 6, WEB, 0),
+    "crash loop": ([*ONE_DB, *restarted()], probing("alive"), N0, 4, WEB, 3.7),
+    "not ready, yet published": ([*TWO_DBS, *published()], probing(), BOTH, 6, WEB, 0),
+    "no control plane": (ON_SERVER, probing(), N0, 8, WEB, 0),
+    "separate data": (TWO_DBS, {"stores": [STORE]}, ["node n1"], 6, DB, 6),
+    "pod without data": (TWO_DBS, {"stores": [STORE | {"podsWithData": ["db-0"]}]}, ["node n1"], 6, DB, 0),
+    "slow start": (ONE_DB, SLOW_START, N0, 6, DB, 6.67),
+    "slow start elsewhere": ([*NODES, *app("web", 1)], SLOW_START, N0, 0.25, WEB, 0.77),
+    "slow recovery": (ONE_DB, {"stores": [STORE | {"recovery": ["2h", "2h"]}]}, N0, 6, DB, 8),
+    "late notice": ([*NODES, *app("web", 1)], {"controlPlane": {"nodeMonitorGracePeriod": "3h"}}, N0, 6, WEB, 3.1),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_formula_and_simulation_give_the_time_that_follows_from_the_input(tmp_path: Path, name: str):
+    objects, model, titles, repair_hours, subject, down_hours = CASES[name]
+    structure = repaired_after(built(tmp_path, objects, **model), repair_hours * HOUR_S)
+    begins_s = dict.fromkeys(parts_of(structure, *titles), 0.0)
+    hours = [judge(structure, begins_s).get(subject, 0.0) / HOUR_S for judge in (by_formula, by_simulation)]
+    assert hours == pytest.approx([down_hours] * 2, rel=0.04)
+
+
+def test_a_replica_is_down_while_the_pods_of_three_lost_nodes_have_preempted_it(tmp_path: Path):
+    high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
+    large = {"resources": {"requests": {"cpu": "3"}}}
+    objects = [
+        *with_container(app("db", 3, priorityClassName="high"), **large),
+        *with_container(app("web", 1), **large),
+    ]
+    structure = built(tmp_path, [*(node(f"n{i}") for i in range(6)), high, *objects])
+    three = parts_of(structure, *BOTH, "node n2")
+    assert WEB not in by_formula(structure, dict.fromkeys(three[:2], 0.0))
+    begins_s = dict.fromkeys(three, 0.0)
+    assert by_formula(structure, begins_s)[WEB] == pytest.approx(by_simulation(structure, begins_s)[WEB], rel=0.05)
+
+
+def admitting(name: str) -> tuple[list[Object], Object]:
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    hook = {"name": "a.example.com", "clientConfig": {"service": {"name": "hook", "namespace": "default"}}}
+    hook |= {"rules": [rule], "objectSelector": {"matchLabels": {"app": name}}}
+    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    return [*NODES, *app("hook", 2), *app("web", 1), kind | {"metadata": {"name": "policy"}, "webhooks": [hook]}], {}
+
+
+def using(memory: str) -> tuple[list[Object], Object]:
+    usage = {"namespace": "default", "workload": "web", "cpu": "1", "memory": memory, "source": "chosen"}
+    return [*NODES, *app("web", 2)], {"usage": [usage]}
+
+
+def without_volumes(**group: object) -> tuple[list[Object], Object]:
+    return [*NODES, *app("db", 3, kind="StatefulSet")], {"consensusGroups": [VOTERS | group]}
+
+
+def promoted_after(time: str) -> tuple[list[Object], Object]:
+    return TWO_DBS, {"stores": [STORE | {"replicas": 1, "failover": [time, time]}]}
+
+
+DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
+    "wait for what needs them in turn": (admitting("hook"), admitting("web")),
+    "more memory than their node has": (using("5Gi"), using("1Gi")),
+    "come back without their log": (without_volumes(), without_volumes(rejoinsEmpty=True)),
+    "until one is promoted": (promoted_after("2m"), promoted_after("0s")),
+    "played for single failures only": ((ON_SERVER, probing()), ([NODES[0], *ON_SERVER[1:]], probing())),
+}
+
+
+@pytest.mark.parametrize("words", DOUBTS)
+def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory: pytest.TempPathFactory, words: str):
+    concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[words])
+    assert [words in doubt for doubt in concerned.doubts] == [True]
+    assert not other.doubts
