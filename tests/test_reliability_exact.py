@@ -11,7 +11,7 @@ import pytest
 
 from gxsim.reliability import cut_sets
 from gxsim.reliability.binary_diagrams import new_manager
-from gxsim.reliability.bounds import bounds_of_any
+from gxsim.reliability.bounds import AnyOf
 from gxsim.reliability.exact import TooLarge, solve, solve_each
 from gxsim.reliability.rare_events import approximate
 from gxsim.reliability.system import FALSE, TRUE, Effect, Formula, Part, System
@@ -194,9 +194,20 @@ def test_the_approximation_has_the_exact_cut_sets_and_overrates_none(seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_bounds_hold_the_exact_unavailability(seed):
     system = random_system(seed)
-    least, most = bounds_of_any([result.diagram for result in solve(system).values()])
+    least, most = AnyOf([result.diagram for result in solve(system).values()]).bounds
     exact = solve(replace(system, subjects={"any": system.formula.any_of(system.subjects.values())}))["any"]
     assert least - 1e-12 <= exact.unavailability <= most + 1e-12
+
+
+def test_about_95_of_100_intervals_between_the_bounds_hold_the_exact_figure():
+    system = replicas(6, 2, mtbf_s=1e7)
+    formula, events = system.formula, [system.formula.event(index) for index in range(len(system.effects))]
+    gates = {str(first): formula.at_least(2, events[first : first + 4]) for first in range(3)}
+    exact = solve(replace(system, subjects={"any": formula.any_of(gates.values())}))["any"].unavailability
+    any_of = AnyOf([result.diagram for result in solve(replace(system, subjects=gates)).values()])
+    samples = [any_of.sample(np.random.default_rng(seed), 2000) for seed in range(200)]
+    assert 184 <= sum(one.low <= exact <= one.high for one in samples) < 200
+    assert max(one.high / one.low for one in samples) < 1.05 < 2 < any_of.bounds[1] / any_of.bounds[0]
 
 
 def test_the_approximate_importance_is_close_where_failures_are_rare():

@@ -21,12 +21,14 @@ from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
+from gxsim.reliability.bounds import Sample
 from gxsim.reliability.cut_sets import rounded
 from gxsim.reliability.exact import Exact, solve_each
 from gxsim.reliability.histories import YEAR_S
 from gxsim.reliability.rare_events import Approximation, approximate
 from gxsim.reliability.sampled import estimate
 from gxsim.reliability.system import System
+from gxsim.rng import Streams
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import Input, case_of
 from gxsim.units import human_duration, listed
@@ -123,10 +125,10 @@ def _causes_of(system: System) -> dict[str, Exact | Approximation]:
     return {key: result for key, result in causes.items() if result}
 
 
-def _is_narrow(causes: Exact | Approximation) -> bool:
-    """Whether the middle of its bounds is as precise as a sample would be."""
-    least, most = causes.bounds
-    return most - least <= PRECISION * (most + least)
+def _between_bounds(causes: Exact | Approximation, seed: int) -> Sample:
+    if isinstance(causes, Exact):
+        return Sample(causes.unavailability, *causes.bounds)
+    return causes.any_of.sample(Streams(seed).generator("availability/overlaps"))
 
 
 def _options(
@@ -173,11 +175,12 @@ class _Solved:
         self.causes = _causes_of(self.system)
         self.exact = {key: causes for key, causes in self.causes.items() if isinstance(causes, Exact)}
         inferred = _causes_of(replace(self.system, subjects=structure.may_fail))
-        self.if_inferred = {key: sum(causes.bounds) / 2 for key, causes in inferred.items() if _is_narrow(causes)}
-        self.narrow = {key for key, causes in self.causes.items() if _is_narrow(causes)}
-        only_checks = len(self.narrow) == len(structure.subjects)
+        self.if_inferred = {key: _between_bounds(causes, seed).unavailability for key, causes in inferred.items()}
+        only_checks = len(self.causes) == len(structure.subjects)
         precision, events = (PRECISION_TO_CHECK, EVENTS_TO_CHECK) if only_checks else (PRECISION, EVENTS)
         self.sampled = estimate(self.system, seed=seed, precision=precision, events=events)
+        for key in self.causes.keys() - self.exact.keys():
+            self.sampled[key] = replace(self.sampled[key], **_between_bounds(self.causes[key], seed)._asdict())
         self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -rounded(self._best(key)), key))
         likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
         self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}
@@ -191,13 +194,13 @@ class _Solved:
             **self._subject(key),
             "available_percent": 100 * (1 - unavailability),
             "down_minutes": unavailability * YEAR_MINUTES,
-            "method": EXACT if exact else BOUNDS if key in self.narrow else sampled.method,
+            "method": EXACT if exact else BOUNDS if bounds else sampled.method,
             "sampled_low_minutes": sampled.low * YEAR_MINUTES,
             "sampled_high_minutes": sampled.high * YEAR_MINUTES,
             **{f"year_p{round(100 * share)}_minutes": minutes for share, minutes in sampled.year_minutes.items()},
             "outages_per_year": exact.outages_per_s * YEAR_S if exact else sampled.outages_per_year,
             **{f"outage_p{round(100 * share)}_s": length_s for share, length_s in sampled.outage_s.items()},
-            "may_be_down_minutes": None if inferred is None else inferred * YEAR_MINUTES,
+            "may_be_down_minutes": None if inferred is None else max(inferred, unavailability) * YEAR_MINUTES,
             "least_minutes": bounds and bounds[0],
             "most_minutes": bounds and bounds[1],
             "chosen_rates": self._chosen_of(key),
@@ -274,8 +277,7 @@ class _Solved:
             yield Note(category=UNKNOWN, subject=subject, reason="too large to solve exactly")
 
     def _best(self, key: str) -> float:
-        least, most = self.causes[key].bounds if key in self.causes else (0.0, 1.0)
-        return (least + most) / 2 if key in self.narrow else min(max(self.sampled[key].unavailability, least), most)
+        return (self.exact.get(key) or self.sampled[key]).unavailability
 
     def _subject(self, key: str) -> Row:
         return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}

@@ -16,7 +16,7 @@ AVAILABILITY = TableSchema(
         *_SUBJECT,
         Column("available_percent", float, "Share of the time in which it works", "Available"),
         Column("down_minutes", float, "Minutes a year in which it is down, on average", "Down a year"),
-        Column("method", str, "exact; bounds, the middle of certain ones; or the name of the estimator", "Method"),
+        Column("method", str, "exact; bounds, sampled within certain ones; or the name of the estimator", "Method"),
         Column("sampled_low_minutes", float, "Where the 95 % interval of the sampled minutes a year begins"),
         Column("sampled_high_minutes", float, "Where it ends"),
         Column("year_p50_minutes", float, "Half of the years have no more minutes; sampled", "Median year"),

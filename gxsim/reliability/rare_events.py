@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from itertools import combinations
 
-from gxsim.reliability.bounds import bounds_of_any
+from gxsim.reliability.bounds import AnyOf
 from gxsim.reliability.cut_sets import CutSets, Members
 from gxsim.reliability.exact import Exact, Importance, solve_each
 from gxsim.reliability.system import System
@@ -17,13 +17,17 @@ class Approximation:
 
     The sets are exact. The unavailability of each is the highest that it has for one of the smaller gates, which is
     too low where these are down at different times after the failure. *unavailability* is their sum. The true one lies
-    within the *bounds* for certain.
+    within the ``bounds`` for certain, and *any_of* samples where.
     """
 
     unavailability: float
     cut_sets: CutSets
     importance: Mapping[int, Importance]
-    bounds: tuple[float, float]
+    any_of: AnyOf
+
+    @property
+    def bounds(self) -> tuple[float, float]:
+        return self.any_of.bounds
 
 
 def approximate(
@@ -51,7 +55,7 @@ def approximate(
         part: Importance(min(gain / out[part], 1.0), gain / total, gain, faster[part])
         for part, gain in sorted(gains.items())
     }
-    return Approximation(total, CutSets(shares, order), importance, bounds_of_any([term.diagram for term in terms]))
+    return Approximation(total, CutSets(shares, order), importance, AnyOf([term.diagram for term in terms]))
 
 
 def _terms(system: System, top: int, *, order: int, solved: dict[int, Exact | None]) -> list[Exact]:

@@ -115,12 +115,8 @@ def _doubts(answer: Availability) -> Iterator[str]:
         yield f"If the inferred needs hold too, it is down {minutes_text(product['may_be_down_minutes'])} a year."
     if names := [_name(one) for one in answer.availability.rows() if one["method"] == BOUNDS]:
         yield f"Too large to solve exactly, so bounded, with approximate causes and gains: {listed(names)}."
-    if sampled := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:
-        explained = set(map(_name, answer.cut_sets.rows()))
-        if names := [name for name in sampled if name in explained]:
-            yield f"Too large to solve exactly, so sampled, with approximate causes and gains: {listed(names)}."
-        if names := [name for name in sampled if name not in explained]:
-            yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(names)}."
+    if names := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:
+        yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(names)}."
 
 
 def _fixes(answer: Availability) -> Grid:
@@ -311,8 +307,8 @@ def _interval(subject: Row) -> str:
 
 def _precision(subject: Row) -> str:
     if subject["method"] == BOUNDS:
-        share = subject["most_minutes"] / subject["down_minutes"] - 1
-        return f" (bounded within {max(math.ceil(1000 * share), 1) / 10:g} %)"
+        low, high = (subject[f"sampled_{end}_minutes"] / subject["down_minutes"] for end in ("low", "high"))
+        return f" (sampled, 95 % interval ± {max(math.ceil(10_000 * max(1 - low, high - 1)), 1) / 100:g} %)"
     return "" if subject["method"] == EXACT else f" (sampled, 95 % interval {_interval(subject)})"
 
 
