@@ -70,7 +70,7 @@ REALISTIC = {
     "`whatif` without a node": "whatif -f cluster.yaml --remove-node node-00005",
     "`forecast`": "forecast -f cluster.yaml -f model.yaml",
     "`run` of a node loss, with page": "run run.yaml --out out --no-advise",
-    "`survive`, all losses": "survive -f cluster.yaml",
+    "`survive`, all losses": "survive -f cluster.yaml --no-advise",
     "`size --new-nodes`": f"size -f cluster.yaml --new-nodes --shape {SHAPE}",
     "`size`: nodes that can go": "size -f cluster.yaml",
     "`optimise`": "optimise -f cluster.yaml",

@@ -11,6 +11,7 @@ from typer.testing import CliRunner, Result
 
 import gxsim
 from gxsim.cli import app
+from gxsim.plan.advice_changes import changes_of, with_changes
 from gxsim.plan.score import Score, score_of, score_text
 from gxsim.plan.stopped_services import FailureRuns, stopped_by
 from gxsim.study.case import case_of
@@ -121,6 +122,29 @@ def test_the_three_best_changes_are_named_and_each_gives_its_score(tmp_path: Pat
     for row in gains:
         again = json.loads(survive("-f", path, *shlex.split(row["options"]), "--no-advise", "--json").stdout)
         assert again["score_percent"] == row["score_with_change_percent"] > answer["score_percent"]
+
+
+@pytest.mark.parametrize(("workload", "whole_runs"), [("docs", 6), ("web", 8), ("db", 7)])
+def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, workload: str, whole_runs: int) -> None:
+    objects = [*served("web"), *served("db"), *served("docs"), needs("web db", kind="ready")]
+    objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
+    case = case_of(written(tmp_path, objects, nodes="ab"))
+    changed = Start(with_changes(case, changes_of([f"replica={workload}"], case.cluster, "")))
+    runs = FailureRuns(changed, before=score_of(Start(case)).played)
+    assert (runs.stopped(), runs.whole_runs) == (FailureRuns(changed).stopped(), whole_runs)
+
+
+def test_the_best_change_is_found_on_a_node_with_few_services(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gxsim.plan.resilience.MOST_LOSSES", 1)
+    objects = [*served("mail", on="a"), *served("docs", on="a"), *served("db", on="b"), *SHOP[2:4], SHOP[-1]]
+    assert next(gxsim.survive(written(tmp_path, objects), sizes=1).gains.table.rows())["workload"] == "default/db"
+
+
+def test_a_change_that_would_do_harm_is_named_with_that(tmp_path: Path) -> None:
+    usage = [{"namespace": "default", "workload": "db", "cpu": "1", "memory": "5Gi", "source": "test"}]
+    usage.append(usage[0] | {"workload": "web"})
+    path = written(tmp_path, [*served("db"), *SHOP[2:4], needs() | {"spec": {"usage": usage}}], nodes="abcd")
+    assert "Not advised for default/db: a second replica (" in survive("-f", path, "--max-losses", "1").stdout
 
 
 def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -61,10 +61,14 @@ BEYOND_TRIES = "a larger --tries reaches it"
 
 
 class Gain(NamedTuple):
-    """A *row* of ``gains`` without its rank; among those of one goal, a larger *merit* ranks first."""
+    """A *row* of ``gains`` without its rank; among those of one goal, a larger *merit* ranks first.
+
+    *tried* has the other changes that were played, each with what speaks against it.
+    """
 
     row: dict[str, Any]
     merit: tuple[float, ...]
+    tried: str = ""
 
 
 class NoAdvice(NamedTuple):

@@ -155,4 +155,4 @@ def _gain(
         callers=callers,
         command=shlex.join(["lose", lost.target]),
         options=shlex.join(options),
-    )
+    )._replace(tried=row["tried"])

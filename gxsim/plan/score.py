@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from gxsim.model.limits import TIMES
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.standard_failures import KINDS, WORKLOAD, StandardFailure
-from gxsim.plan.stopped_services import FailureRuns, Stopped
+from gxsim.plan.stopped_services import FailureRuns, Played, Stopped
 from gxsim.study.play import Start
 
 MOST_POD_RUNS = 250_000 * TIMES  # pods times the failures that get a run of their own, unless asked for; chosen
@@ -59,8 +59,9 @@ class Score:
     not_judged: tuple[str, ...] = ()
     why_none: str = ""
     is_too_large: bool = False
-    work: int = 0  # that of ``FailureRuns``
+    work: int = 0  # pods times the failures that got a run of their own
     avoidable: Mapping[str, int] = field(default_factory=dict, repr=False)
+    played: Played | None = field(default=None, repr=False)
 
     @property
     def percent(self) -> float | None:
@@ -83,8 +84,13 @@ class Score:
         return sum(self.total.columns["failures"][:1])
 
 
-def score_of(start: Start, namespace: str = "", *, jobs: int = 1, is_limited: bool = False) -> Score:
-    """That of the Services of *namespace* at *start*; none past ``MOST_POD_RUNS`` if the work *is_limited*."""
+def score_of(
+    start: Start, namespace: str = "", *, jobs: int = 1, is_limited: bool = False, before: Played | None = None
+) -> Score:
+    """That of the Services of *namespace* at *start*; none past ``MOST_POD_RUNS`` if the work *is_limited*.
+
+    What was played *before* a change saves runs, and gives the same score.
+    """
     state = start.state
     if not any(namespace in ("", service.namespace) for service in state.cluster.services):
         return Score(why_none=f"{namespace or 'the input'} has no Service")
@@ -93,7 +99,7 @@ def score_of(start: Start, namespace: str = "", *, jobs: int = 1, is_limited: bo
     pods = int(state.pod_active.sum())
     if is_limited and pods * len(state.nodes) > MOST_POD_RUNS:
         return _too_large(len(state.nodes), pods)
-    runs = FailureRuns(start, namespace)
+    runs = FailureRuns(start, namespace, before)
     if not runs.services:
         return Score(why_none="no Service has lasting pods in the input", not_judged=tuple(sorted(runs.not_judged)))
     if is_limited and pods * runs.whole_runs > MOST_POD_RUNS:
@@ -154,7 +160,8 @@ def _scored(runs: FailureRuns, stopped: Sequence[Stopped]) -> Score:
         total=SCORE.table(total),
         services=SERVICE_SCORES.table(services),
         not_judged=tuple(sorted(runs.not_judged)),
-        work=runs.work,
+        work=int(runs.start.state.pod_active.sum()) * runs.whole_runs,
+        played=runs.played(stopped),
         avoidable=_avoidable(runs, stopped),
     )
 

@@ -3,6 +3,7 @@
 Nodes, zones and parts of the control plane are played for their hour. Pods that fail stay where they are, so that
 they harm only what needs them: failures that reach no common Service share a run, which ends after its first seconds.
 Where more can follow later, as by a probe that asks for what has failed, the failure gets its own hour, too.
+After a change, a failure of pods is played again only if it reaches a workload that has changed.
 """
 
 from __future__ import annotations
@@ -29,7 +30,6 @@ from gxsim.state.selection import lasting_services
 from gxsim.study.play import Loss, Start, has_far_links, play
 
 FIRST_S = 2.0  # for so long a shared run follows its failures; a container in a crash loop ends within 1 s
-WHOLE_RUN = 20  # failures in shared runs that take as long as an hour of restarts; measured on gx
 RUNS_PER_WORKER = 16  # below so many runs a further worker takes longer to start than it saves
 Services = frozenset[str]
 
@@ -44,14 +44,31 @@ class Stopped(NamedTuple):
         return Stopped(self.fail & services, self.may_fail & services)
 
 
+class Played(NamedTuple):
+    """What each failure of pods has *stopped* in a cluster, by its name and the key of its first pod.
+
+    *pods* has the workload, key and node of each pod there, *calm* the worst state of each object without a failure.
+    """
+
+    stopped: Mapping[tuple[str, str], Stopped]
+    pods: frozenset[tuple[Vertex, str, str]]
+    calm: Mapping[Vertex, int]
+
+    def without(self, workload: str) -> Played:
+        """The same where *workload* counts as changed even if its pods keep their names and nodes."""
+        return self._replace(pods=frozenset(pod for pod in self.pods if pod[0].key != workload))
+
+
 class FailureRuns:
     """The standard ``failures`` of the whole cluster at *start*, for the Services of *namespace*.
 
     ``calm`` is the run without a failure, ``anyway`` what fails in it; ``working`` are the other ``services``.
     ``not_judged`` are the Services with no lasting pods in the cluster, such as names of hosts outside.
+    What was played *before* a change of advice is kept where that cannot bear on it.
     """
 
-    def __init__(self, start: Start, namespace: str = ""):
+    def __init__(self, start: Start, namespace: str = "", before: Played | None = None):
+        self.before = before
         self.start, self.namespace, self.failures = start, namespace, standard_failures(start.settled)
         self.calm = _health(start, (), HORIZON_S)
         own = {one.key for one in start.state.cluster.services if is_in_namespace(one.key, namespace)}
@@ -69,11 +86,34 @@ class FailureRuns:
         """How many failures are played for their hour."""
         return len(self.failures) - len(self._at_once)
 
-    @property
-    def work(self) -> int:
-        """Pods times failures, of which one of pods counts more where it is played for its hour."""
-        whole = sum(bool(one.pods) and place not in self._at_once for place, one in enumerate(self.failures))
-        return int(self.start.state.pod_active.sum()) * (len(self.failures) + WHOLE_RUN * whole)
+    def played(self, stopped: Sequence[Stopped] = ()) -> Played:
+        """What the runs of a changed cluster can take from these, which have *stopped* so much."""
+        state, states, workloads = self.start.settled, self.calm.states, self.calm.own.pod_workloads
+        nodes = {row: node.name for row, node in enumerate(state.nodes)}
+        pods = np.flatnonzero(state.pod_active).tolist()
+        return Played(
+            {self._key(failure): one for failure, one in zip(self.failures, stopped, strict=False) if failure.pods},
+            frozenset((workloads[pod], state.pod_key(pod), nodes.get(state.pod_node[pod], "")) for pod in pods),
+            {vertex: _worst(states.of(vertex), BEGIN_S) for vertex in self.calm.graph.vertices},
+        )
+
+    def _key(self, failure: StandardFailure) -> tuple[str, str]:
+        return failure.name, self.start.settled.pod_key(failure.pods[0])
+
+    def _as_before(self, places: Iterable[int]) -> Iterator[tuple[int, Stopped]]:
+        """Those of the failures of pods at *places* in which all that has changed works as it does without them."""
+        if self.before is None:
+            return
+        now, graph = self.played(), self.calm.graph
+        if any(self.before.calm.get(vertex, state) != state for vertex, state in now.calm.items()):
+            return
+        workloads = {workload for workload, _, _ in now.pods ^ self.before.pods}
+        changed = {vertex for own in self._having.values() if not workloads.isdisjoint(own) for vertex in own}
+        for place in places:
+            failure = self.failures[place]
+            reached = graph.above(vertex for pod in failure.pods for vertex in self._having[pod])
+            if changed.isdisjoint(reached) and self._key(failure) in self.before.stopped:
+                yield place, self.before.stopped[self._key(failure)]
 
     def stopped(self, jobs: int = 1) -> list[Stopped]:
         """What each of the ``failures`` stops of the ``working`` Services; *jobs* workers, 0: as many as pay."""
@@ -119,7 +159,7 @@ class FailureRuns:
 
     @cached_property
     def _at_once(self) -> dict[int, Stopped]:
-        """What those failures stop of which the first seconds tell all, by their place in ``failures``."""
+        """What those failures stop that need no run of their hour, by their place in ``failures``."""
         if not self.working:
             return dict.fromkeys(range(len(self.failures)), Stopped())
         changing = {name for name, time_s in self._changed_s.items() if time_s >= BEGIN_S}
@@ -128,7 +168,9 @@ class FailureRuns:
             webhooks_of = self.start.state.cluster.webhooks_of
             reaches = {place: reach for place, reach in reaches.items() if not any(webhooks_of(sorted(reach)))}
         reaches = {place: reach & self.working for place, reach in reaches.items()}
-        found, runs = {place: Stopped() for place, reach in reaches.items() if not reach}, _disjoint(reaches)
+        found = {place: Stopped() for place, reach in reaches.items() if not reach}
+        found.update(self._as_before(place for place, reach in reaches.items() if changing.isdisjoint(reach)))
+        runs = _disjoint({place: reach for place, reach in reaches.items() if place not in found})
         with step(SIMULATE, "failures of pods") as progress:
             for done, (places, services) in enumerate(runs):
                 progress.advance(done, len(runs))

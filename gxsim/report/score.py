@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.plan.score import SCORE, SERVICE_SCORES, Score, score_text
-from gxsim.plan.score_gains import ScoreGains
+from gxsim.plan.score_gains import BEST, ScoreGains
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.grid import Cell, Grid, headings, row
 from gxsim.report.words import counted, listed
@@ -47,9 +47,9 @@ def gain_lists(gains: ScoreGains, words: Sequence[str] | None) -> list[AdviceLis
         options = one["options"]
         items.append((f"{text}.", [f"{shlex.join(words)} {options}"]) if words else (f"{text} ({options}).", []))
     tried = f" (tried for {gains.tried} of {gains.tried + gains.untried} workloads)" * bool(gains.untried)
-    if items:
-        return [AdviceList(f"What raises the score most, each change alone{tried}:", items)]
-    return [AdviceList(f"No change of gxsim advise raises the score{tried}.", [])]
+    title = f"What raises the score most, each change alone{tried}:"
+    lists = [AdviceList(title if items else f"No change of gxsim advise raises the score{tried}.", items)]
+    return lists + [AdviceList(f"Not advised for {why}.", []) for why in gains.refused[:BEST]]
 
 
 def score_closing(score: Score) -> list[str]:
