@@ -133,17 +133,18 @@ class _Played:
         self.start, self.state, self.model = start, start.state, start.case.model
         self.points = SinglePoints(self.state, self.model)
         self.graph = self.points.graph
-        self.subjects = {
+        subjects = {
             vertex: Subject(kind, vertex.key)
             for vertex_kind, kind in SUBJECT_KINDS.items()
             for vertex in sorted(self.graph.of_kind(vertex_kind))
-            if self._has_availability(vertex) and scope.has(vertex.key, vertex_kind)
+            if self._has_availability(vertex)
         }
+        self.subjects = {vertex: one for vertex, one in subjects.items() if scope.has(vertex.key, vertex.kind)}
         if not self.subjects:
             where = scope.namespace or "the input"
             raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
         admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
-        vertices = needed(self.graph, [*self.subjects, CONTROL_PLANE, *admitting])
+        vertices = needed(self.graph, [*subjects, CONTROL_PLANE, *admitting])
         services = self.state.cluster.services
         self.unready_too = {service_vertex(one.key) for one in services if one.publish_not_ready_addresses}
         self.probing = [need for vertex in vertices for need in self.graph.needs(vertex) if need.kind in (READY, ALIVE)]
