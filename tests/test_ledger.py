@@ -177,3 +177,10 @@ def test_tables_name_every_latency_and_every_bin() -> None:
     history = ledger_history([series])
     assert len(history) == 10
     assert history.columns["height"][-1] == pytest.approx(600 / 1.06, rel=0.03)
+
+
+def test_few_commits_have_an_observed_p99_and_no_estimate() -> None:
+    series = ledger_series(Channel(ledger=LEDGER), poisson(20, 30, np.random.default_rng(1)), 30)
+    row = next(row for row in ledger_table([series]).rows() if row["latency"] == "submitted_to_committed")
+    assert row["p99_s"] is None
+    assert row["median_s"] < row["observed_p99_s"] < 2

@@ -31,6 +31,7 @@ LEDGER_LATENCY = TableSchema(
             Column(name, float, f"Latency that {100 * level:g} % do not exceed", f"p{100 * level:g}")
             for name, level in PROBABILITIES.items()
         ),
+        Column("observed_p99_s", float, "p99 of those of this run, also where they are too few for an estimate"),
     ),
     GIVEN_BY,
 )
@@ -135,7 +136,7 @@ def _quantiles(histogram: NDArray) -> dict[str, float | None]:
     beyond = {name: int(histogram.sum()) * min(p, 1 - p) for name, p in PROBABILITIES.items()}
     return {
         name: float(quantile(histogram, p)) if beyond[name] >= ENOUGH else None for name, p in PROBABILITIES.items()
-    }
+    } | {"observed_p99_s": float(quantile(histogram, PROBABILITIES["p99_s"])) if histogram.any() else None}
 
 
 def ledger_history(series: Sequence[LedgerSeries]) -> Table:

@@ -492,7 +492,7 @@ def _stood_still(tables: Tables, expectation: Expectation) -> float:
 
 def _commit_p99(tables: Tables, expectation: Expectation) -> float:
     rows = _matching(_played(tables, "ledger_latency", "ledger"), "channel", expectation)
-    latencies_s = [row["p99_s"] for row in rows if row["latency"] == "submitted_to_committed"]
+    latencies_s = [row["observed_p99_s"] for row in rows if row["latency"] == "submitted_to_committed"]
     return max(float("inf") if value is None else value for value in latencies_s)
 
 

@@ -118,7 +118,7 @@ def latencies(result: Result) -> Grid:
         )
         for latency in (table.rows() if table else ())
     )
-    columns = tuple(map(heading, LEDGER_LATENCY.columns))
+    columns = tuple(heading(LEDGER_LATENCY[name]) for name in ("channel", "latency", "count", *PROBABILITIES))
     note = "Of commands and blocks that were done within the run. A quantile needs a hundred observations beyond it."
     return Grid(name="ledger_latency", title="Commit latency and backlog", note=note, columns=columns, rows=rows)
 
