@@ -14,7 +14,7 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.study import play
 from gxsim.sweeps import sweep as module
-from gxsim.sweeps.designs import influences
+from gxsim.sweeps.designs import compared_points, influences
 from gxsim.sweeps.intervals import estimate
 from gxsim.sweeps.plan import plan_of
 from tests.studies import CART, DOCS, GRACE, LOSS, REPLICAS, Serial, scenario, study, write
@@ -64,6 +64,36 @@ def test_all_points_meet_the_same_chance():
     runs = gxsim.sweep(study(GRACE, runs=3)).table("runs").pivot(index="seed", columns="point", values="value")
     assert runs[1].nunique() == 3
     assert list(runs[2] - runs[1]) == pytest.approx([40] * 3, abs=0.2)
+
+
+def test_another_pod_template_meets_the_same_ties_and_faults():
+    fault = {"kind": "PodChaos", "action": "pod-failure", "selector": {"namespaces": ["shop"]}, "mode": "one"}
+    scenario(ties="random", horizon="3m", faults=[LOSS, fault | {"duration": "10s"}])
+    image = {"field": "cart:spec.template.spec.containers[0].image", "values": ["cart:2", "cart:3"]}
+    answer = gxsim.sweep(study(image, REPLICAS, runs=4, measures=["downtime(*)"]))
+    runs = answer.table("runs").pivot(index="seed", columns="point", values="value")
+    assert runs[0].nunique() > 1
+    assert (list(runs[1]), list(runs[3]), list(runs[4])) == (list(runs[0]), list(runs[0]), list(runs[2]))
+
+
+@pytest.mark.parametrize("design", ["grid", "morris", "sobol"])
+def test_an_effect_is_the_mean_change_between_the_compared_points(design):
+    design = plan_of([study(REPLICAS | {"values": [1, 2, 3]}, GRACE, design=design)]).design
+    values = np.random.default_rng(1).random(len(design.points))
+    changes = [np.ptp(values[compared_points(design, values, axis)], axis=0).mean() for axis in (0, 1)]
+    assert changes == pytest.approx([influence.effect for influence in influences(design, values)])
+
+
+def test_an_axis_that_only_draws_anew_moves_nothing_beyond_chance():
+    scenario(faults=[LOSS | {"selector": {}, "mode": "one"}])
+    answer = gxsim.sweep(study({"field": "scenario:faults[0].name", "values": ["a", "b"]}, runs=4))
+    assert "No axis moves it beyond chance" in str(answer)
+
+
+def test_requests_in_an_endless_queue_are_not_answered():
+    scenario(faults=[], model=str(DOCS / "example" / "model.yaml"), dataPlane=["traffic"], horizon="2m")
+    slow = {"field": "model:stations[shop/web].serviceTime", "values": ["1s"]}
+    assert means(gxsim.sweep(study(slow, measures=["answered(all)"]))) == [100, 0]
 
 
 def test_the_best_point_and_the_strongest_axis_come_first():
@@ -315,3 +345,22 @@ def test_an_object_that_is_refused_on_one_side_ends_the_comparison():
 def test_a_shorter_horizon_is_no_gain():
     answer = gxsim.paired("scenario.yaml", scenario("short.yaml", horizon="3m"), runs=2)
     assert set(answer.differences.columns["verdict"]) == {"same"}
+
+
+@pytest.mark.usefixtures("one_process")
+def test_pairs_say_when_a_change_moves_other_pods_under_the_fault():
+    answer = gxsim.paired(
+        "scenario.yaml",
+        edited(
+            "replicas: 1\n  selector: {matchLabels: {app: cart", "replicas: 3\n  selector: {matchLabels: {app: cart"
+        ),
+        runs=2,
+    )
+    assert answer.other_places == ("a pod of shop/postgres runs on a node that fails",)
+
+
+@pytest.mark.usefixtures("one_process")
+def test_pairs_refuse_an_expectation_that_names_nothing():
+    file = scenario(expect=["unavailable(shop/crat) < 1m"])
+    with pytest.raises(ScenarioError, match=r"scenario.yaml:\d+: .*did you mean 'shop/cart'"):
+        gxsim.paired(file, file, runs=2)

@@ -64,8 +64,8 @@ def diff(
 
     Names what the change makes worse, each with its file and line: outages when a node or zone is lost, protections
     that are taken away, pods that do not start, the rollout itself, requests and room. What -f names belongs to both
-    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error; with
-    --runs if a total or an expectation is worse beyond chance.
+    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error. With
+    --runs each side starts as in run, and 1 says that a total or an expectation is worse beyond chance.
     """
     from gxsim.cli.output import variables_of
     from gxsim.gate.bench_suite import is_suite

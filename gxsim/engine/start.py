@@ -5,7 +5,7 @@ by the scheduler, running and Ready since long.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import is_
@@ -71,6 +71,7 @@ from gxsim.state import (
     ClusterState,
 )
 from gxsim.state.columns import LONG_AGO_S, ReadyPod
+from gxsim.state.draw_keys import take_draw_keys
 from gxsim.state.selection import shown_namespaces
 from gxsim.state.templates import extended_resources
 from gxsim.units import counted
@@ -78,16 +79,22 @@ from gxsim.units import counted
 
 @collector_paused()
 def start(
-    state: ClusterState, framework: Framework, placement: Placement | None = None, *, schedules: bool = True
+    state: ClusterState,
+    framework: Framework,
+    placement: Placement | None = None,
+    *,
+    schedules: bool = True,
+    draw_keys: Mapping[str, Sequence[int]] | None = None,
 ) -> None:
     """Create owners and pods: those of a snapshot as they are, others where *placement* or else the scheduler says.
 
     Refused pods are missing, pods that fit nowhere stay Pending; Events say why. What is assumed about a snapshot is in
     ``state.notes``. Raises ScenarioError for a placement that names a pod or node that is not there. Unless it
-    *schedules*, it ends when all pods are created.
+    *schedules*, it ends when all pods are created. *draw_keys* are those of a Case.
     """
     steps = Start(state, framework, placement or Placement())
     steps.create()
+    take_draw_keys(state, draw_keys or {})
     if schedules:
         steps.finish()
 

@@ -90,7 +90,7 @@ class Case:
 
     ``served_before`` are the Services with a ready endpoint before manifests beside the snapshot were applied,
     ``ran_before`` the workloads with a ready pod. ``removed`` has the nodes that edits took out, and the bare pods that
-    went with them.
+    went with them. ``draw_keys`` let it meet the chance of the input that it is a variant of (``state.draw_keys``).
     """
 
     scenario: Scenario
@@ -109,6 +109,7 @@ class Case:
     own_documents: tuple[Document, ...] = field(default=(), repr=False)
     objects: tuple[Document, ...] = field(default=(), repr=False)
     monitoring_files: tuple[Document, ...] = field(default=(), repr=False)
+    draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict, repr=False)
 
     @property
     def began_unix_s(self) -> float:

@@ -30,7 +30,11 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "elections": (True, "count", "how often the consensus group came by a new leader, or the old one by a new term"),
     "unavailable": (True, "duration", "longest total time that a matching Service failed, by itself or by its needs"),
     "no_endpoint": (True, "duration", "longest total time that a matching Service had no answering endpoint"),
-    "degraded": (True, "duration", "longest total time that a matching Service had fewer endpoints than at the start"),
+    "degraded": (
+        True,
+        "duration",
+        "longest total time that a matching Service had fewer endpoints than at the start, but not none",
+    ),
     "undetected": (True, "duration", "longest total time that dead endpoints of a matching Service got traffic"),
     "fewest": (True, "count", "fewest answering endpoints of a matching Service at any time"),
     "p99": (

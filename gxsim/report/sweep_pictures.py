@@ -63,7 +63,7 @@ def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
     cells = {tuple(value_text(_value(answer, one, axis)) for axis in (across, down)): one for one in ranking[::-1]}
     columns, rows = ([*map(value_text, axis.values)] for axis in (across, down))
     best, unit = ranking[0]["mean"], ranking[0]["unit"]
-    span = max((one["mean"] - best for one in cells.values() if math.isfinite(one["mean"])), key=abs, default=0.0)
+    span = max((one["mean"] - best for one in ranking if math.isfinite(one["mean"])), key=abs, default=0.0)
     if len(answer.plan.dimensions) > 2:
         sheet.write("Each cell has the best point over the other axes.")
     bounds = [Key(f"to {amount(best + span * (i + 1) / len(SHADES), unit)}", shade) for i, shade in enumerate(SHADES)]

@@ -45,7 +45,7 @@ def started(
         state.remove_node(node)
     framework = Framework(state, case.profile, ties=ties, budgets=lambda: live_budgets(state))
     with case.located():
-        start(state, framework, placement)
+        start(state, framework, placement, draw_keys=case.draw_keys)
     timings = Timings(case.model.kubelet, case.model.pod_timings)
     state.notes += [*start_up_notes(state, timings), *run_time_notes(state, timings)]
     if case.model.stores:

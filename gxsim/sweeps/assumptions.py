@@ -15,10 +15,12 @@ from gxsim.nodes.durations import RunTimes, StartUps, Timings
 from gxsim.state import NO_OWNER, Owner, roots
 from gxsim.study.simulate import LeanRun
 from gxsim.sweeps.amounts import exact_duration
+from gxsim.sweeps.exposure import are_random
 from gxsim.units import human_bytes
 
 QUESTION = "How far does the answer rest on what the run assumed?"
 TRAJECTORIES, MOST_POD_TIMES = 6, 12
+RANDOM_RUNS = 5  # of each point where chance decides what fails
 FACTOR = 2  # a value varies from its half to its double; this and all ranges below are chosen
 LONGEST_S = {  # of the durations that ``model.control_plane`` marks as chosen, where more than the double is usual
     "kubelet.start": 10.0,
@@ -61,7 +63,8 @@ def assumed_study(run: LeanRun, notes: tuple[Note, ...]) -> tuple[dict[str, Any]
     timings, of_pods = _pod_timings(case, stated.get("podTimings") or [], times[:MOST_POD_TIMES])
     axes = [*_of_components(run, stated, assumed), *of_pods, *_of_data_plane(case, stated)]
     varied = {OF_THRESHOLDS, *(axis["name"] for axis in axes), *(one.owner.subject for one in times[:MOST_POD_TIMES])}
-    spec = {"question": QUESTION, "design": MORRIS, "samples": TRAJECTORIES, "runs": 1, "axes": axes}
+    runs = RANDOM_RUNS if are_random(case.scenario.faults) else 1
+    spec = {"question": QUESTION, "design": MORRIS, "samples": TRAJECTORIES, "runs": runs, "axes": axes}
     fixed = {"set": {"model:podTimings": timings}} if of_pods else {}
     return spec | fixed, [subject for subject in assumed if subject not in varied]
 

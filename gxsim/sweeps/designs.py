@@ -127,6 +127,21 @@ def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | 
     return None if by_axis == unknown else by_axis
 
 
+def compared_points(design: Design, means: NDArray[np.float64], axis: int) -> NDArray[np.intp]:
+    """(2, pairs) the points with finite *means* whose differences make the effect of *axis*."""
+    is_finite, blocks = np.isfinite(means), np.arange(len(design.sampled))
+    if design.name == GRID:
+        lines = np.moveaxis(np.arange(len(means)).reshape(design.shape), axis, -1).reshape(-1, design.shape[axis])
+        ends = [np.where(is_finite, sign * means, np.inf)[lines].argmin(axis=1) for sign in (1, -1)]
+        pairs = lines[np.arange(len(lines)), ends]
+    elif design.name == MORRIS:
+        steps = np.abs(np.diff(design.shares[..., axis])).argmax(axis=1)
+        pairs = design.sampled[blocks, [steps, steps + 1]]
+    else:
+        pairs = design.sampled[:, [0, 1 + axis]].T
+    return pairs[:, is_finite[pairs].all(axis=0)]
+
+
 def _of_finite(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
     is_whole = np.isfinite(means[design.sampled]).all(axis=1)
     if is_whole.sum() < 2:

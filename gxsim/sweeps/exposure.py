@@ -17,7 +17,7 @@ WorkloadsByNode = Mapping[str, set[str]]
 
 
 class Exposure(NamedTuple):
-    """Whether a run *has random faults*, by their times or targets, and those that were *absent* from it.
+    """Whether a run *has random faults*, by their times or targets, and the faults that were *absent* from it.
 
     The workloads that are *spared* had no pod on a node that failed, unlike in the input as it is given; those that
     are *exposed* had one, unlike there.
@@ -41,14 +41,12 @@ def exposure_of(run: LeanRun, as_given: WorkloadsByNode) -> Exposure:
     """That of *run*, whose input runs *as given* before any axis changes it."""
     faults, events = run.case.scenario.faults, run.future.timeline.fault_events
     begun = {event.fault for event in events}
-    timed = {fault_name(fault, index): fault for index, fault in enumerate(faults) if fault.mtbf_s}
-    absent = [name for name, fault in timed.items() if not _has_begun(name, fault, begun)]
+    named = {fault_name(fault, index): fault for index, fault in enumerate(faults)}
+    absent = [name for name, fault in named.items() if not _has_begun(name, fault, begun)]
     targets, at_point = {target for event in events for target in event.targets}, workloads_by_node(run.start.state)
     before, now = ({name for node in targets for name in side.get(node, ())} for side in (as_given, at_point))
     running = set().union(*as_given.values()) & set().union(*at_point.values())
-    return Exposure(
-        any(map(_is_random, faults)), absent, sorted(running & before - now), sorted(running & now - before)
-    )
+    return Exposure(are_random(faults), absent, sorted(running & before - now), sorted(running & now - before))
 
 
 def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:
@@ -57,8 +55,9 @@ def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:
     return name in begun or any(other.startswith(f"{name} (") for other in begun) or any(steps)
 
 
-def _is_random(fault: Fault) -> bool:
-    return bool(fault.mtbf_s) or fault.mode != "all" or any(map(_is_random, fault.steps))
+def are_random(faults: Sequence[Fault]) -> bool:
+    """Whether chance decides when or where any of *faults* happens."""
+    return any(fault.mtbf_s or fault.mode != "all" or are_random(fault.steps) for fault in faults)
 
 
 def rare_fault(runs: Sequence[Exposure]) -> str:
@@ -69,12 +68,12 @@ def rare_fault(runs: Sequence[Exposure]) -> str:
     return ""
 
 
-def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure]) -> Iterator[str]:
+def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure] = ()) -> Iterator[str]:
     """The workloads that all *runs* of a point spare or expose, unless all do so *as given*, with the same seeds."""
     for field, pod in (("spared", "no pod"), ("exposed", "a pod")):
         own, usual = (_in_all([getattr(run, field) for run in side]) for side in (runs, as_given))
         if names := sorted(own - usual):
-            yield f"{pod} of {listed(names, 3)} runs on a node that fails, unlike in the input as it is"
+            yield f"{pod} of {listed(names, 3)} runs on a node that fails"
 
 
 def _in_all(lists: Sequence[Sequence[str]]) -> set[str]:

@@ -1,10 +1,11 @@
 """What a study measures of each run: the measures of expectations, comparisons, and the downtime of Services."""
 
 import re
+from collections import ChainMap
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import SERVICE
@@ -73,8 +74,7 @@ class Measure:
                 total_s, remark = _downtime_s(tables, argument, left_out)
                 return Observation(float(self.expectation.holds(total_s)) if self.unit == HOLDS else total_s, remark)
             if self.unit != HOLDS:
-                value, remark = observe(tables, name, argument)
-                return Observation(value, remark or (_unanswered(tables, argument) if name == "p99" else ""))
+                return _figure(tables, name, argument)
             (verdict,) = judge((self.expectation,), tables)
         except LookupError as error:
             return Observation(None, str(error.args[0]), is_named=False)
@@ -86,12 +86,25 @@ class Measure:
         return Observation(float(verdict.holds), remark)
 
 
-def _unanswered(tables: Mapping[str, Table], path: str) -> str:
-    """What to say of the p99 of *path*, or of path/users, where requests that fail would decide it."""
-    percent, _ = observe(
-        tables, "answered", path if path in tables["paths"].columns["path"] else path.rpartition("/")[0]
-    )
-    return f"only {percent:.3g} % of the requests are answered" if percent is not None and percent < 99 else ""
+def _figure(tables: Mapping[str, Table], name: str, argument: str) -> Observation:
+    """The measure *name*, with a remark where it looks good only because something worse happens."""
+    value, remark = observe(tables, name, argument)
+    if name == "answered":
+        paths = tables["paths"].schema.table(map(_without_queued, tables["paths"].rows()))
+        in_time, _ = observe(ChainMap({"paths": paths}, tables), name, argument)  # type: ignore[arg-type]  # only read
+        if in_time != value:
+            return Observation(in_time, "a queue grows without end, and its requests count as not answered")
+    if name == "p99":
+        path = argument if argument in tables["paths"].columns["path"] else argument.rpartition("/")[0]
+        if (percent := observe(tables, "answered", path)[0]) is not None and percent < 99:
+            remark = remark or f"only {percent:.3g} % of the requests are answered"
+    if name == "degraded" and observe(tables, "fewest", argument)[0] == 0:
+        remark = remark or "the time without any endpoint is not counted"
+    return Observation(value, remark)
+
+
+def _without_queued(phase: dict[str, Any]) -> dict[str, Any]:
+    return phase | {"answered": max(0, phase["answered"] - round(phase["sent"] * phase["endless_queue_percent"] / 100))}
 
 
 def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[str]) -> tuple[float, str]:

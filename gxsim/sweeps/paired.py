@@ -36,15 +36,18 @@ from gxsim.observe.request_ranges import channel_figures, path_figures
 from gxsim.observe.table import Table
 from gxsim.observe.uptime import without_pods
 from gxsim.progress import SIMULATE, step
+from gxsim.state.draw_keys import draw_keys_of
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
 from gxsim.study.seeds import check_runs, further_runs
 from gxsim.study.simulate import LeanRun
+from gxsim.sweeps.exposure import Exposure, exposure_of, notes_on_places, rare_fault, workloads_by_node
 from gxsim.sweeps.intervals import difference, difference_of_shares, student
 from gxsim.sweeps.measures import (
     HIGHER_IS_BETTER,
     HOLDS,
     Measure,
+    Observation,
     beginning_of,
     down_at_start,
     main_measures,
@@ -62,7 +65,8 @@ class Paired(Answer):
     """The ``differences`` of two scenarios over ``runs`` seeds from ``seed`` on.
 
     Totals lack the Services that are ``down`` at the start of both, and the ``unshared`` ones that only one has.
-    Totals and expectations that are ``one_sided`` are not compared.
+    Totals and expectations that are ``one_sided`` are not compared. ``other_places`` say where the faults of the new
+    side meet other workloads, ``rare_faults`` which of either side hardly come.
     """
 
     differences: Table
@@ -73,6 +77,8 @@ class Paired(Answer):
     down: tuple[str, ...]
     unshared: tuple[str, ...]
     one_sided: tuple[str, ...]
+    other_places: tuple[str, ...]
+    rare_faults: tuple[str, ...]
 
     @property
     def is_worse(self) -> bool:
@@ -86,6 +92,7 @@ class _Run(NamedTuple):
     figures: Figures
     remarks: dict[Figure, str]
     objects: set[tuple[str, str]]
+    exposure: Exposure
 
 
 def paired(
@@ -112,7 +119,9 @@ def paired(
     _refuse_new_gaps(*cases)
     horizons_s = cases[0].scenario.horizon_s, cases[1].scenario.horizon_s
     cases = [_until(case, max(horizons_s)) for case in cases]
-    before, after = (beginning_of(start_of(case)) for case in cases)
+    start = start_of(cases[0])
+    cases[1] = replace(cases[1], draw_keys=draw_keys_of(start.state))
+    before, after = beginning_of(start), beginning_of(start_of(cases[1]))
     had, has = ({service.key for service in case.cluster.services} for case in cases)
     down = down_at_start(before) & down_at_start(after)
     of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
@@ -126,8 +135,9 @@ def paired(
             pairs.append(pair)
             progress.advance(len(pairs), runs)
     differences = DIFFERENCES.table(_rows(pairs, measures))
-    if down_at_start(before) != down_at_start(after):  # an inferred need of what never works does not count
+    if down_at_start(before) != down_at_start(after) or had - has:  # inferred needs of these do not count
         differences = differences.where(lambda row: row["measure"] != MAY_FAIL_FOR)
+    exposures = {side: [pair[index].exposure for pair in pairs] for index, side in enumerate(("old", "new"))}
     return Paired(
         differences=differences,
         beginning=after.with_notes(before.notes),
@@ -137,6 +147,8 @@ def paired(
         down=tuple(sorted(down)),
         one_sided=tuple(one_sided),
         unshared=tuple(sorted(had ^ has)),
+        other_places=tuple(notes_on_places(exposures["new"])),
+        rare_faults=tuple(f"{side} side {text}" for side, own in exposures.items() if (text := rare_fault(own))),
     )
 
 
@@ -164,21 +176,26 @@ def _until(case: Case, horizon_s: float) -> Case:
 
 
 def _pair(cases: Sequence[Case], measures: Sequence[Measure], left_out: Collection[str], seed: int) -> list[_Run]:
-    return [_played(case.with_seed(seed), measures, left_out) for case in cases]
+    sides = [measured(case.with_seed(seed), measures, left_out) for case in cases]
+    as_old = workloads_by_node(sides[0][0].start.state)
+    return [_read(run, dict(zip(measures, seen, strict=True)), exposure_of(run, as_old)) for run, seen in sides]
 
 
-def _played(case: Case, measures: Sequence[Measure], left_out: Collection[str]) -> _Run:
-    run, observations = measured(case, measures, left_out)
-    with case.located():
+def _read(run: LeanRun, observations: Mapping[Measure, Observation], exposure: Exposure) -> _Run:
+    """Raises ScenarioError for an expectation that names nothing, as ``gxsim run`` does."""
+    with run.case.located():
+        for measure, observation in observations.items():
+            if measure.unit == HOLDS and not observation.is_named:
+                raise ScenarioError("expect", f"{measure.text}: {observation.remark}")
         figures = figures_of(run) | event_harms(run.future.timeline)
         figures |= path_figures(run) if "paths" in run else {}
         figures |= channel_figures(run) if "ledger_pauses" in run else {}
         figures |= _from_the_start(run)
-    observed = dict(zip(map(_figure, measures), observations, strict=True))
+    observed = {_figure(measure): observation for measure, observation in observations.items()}
     figures |= {figure: one.value for figure, one in observed.items() if one.value is not None}
     objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
     objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
-    return _Run(figures, {figure: one.remark for figure, one in observed.items() if one.remark}, objects)
+    return _Run(figures, {figure: one.remark for figure, one in observed.items() if one.remark}, objects, exposure)
 
 
 def _from_the_start(run: LeanRun) -> Figures:

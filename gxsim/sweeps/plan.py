@@ -15,6 +15,7 @@ from gxsim.loader.own_kinds import API_VERSION, named_in
 from gxsim.loader.reading import Reading, read_paths, with_named_files
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.study import KIND, MOST_RUNS, Study
+from gxsim.state.draw_keys import draw_keys_of
 from gxsim.study.beginning import Beginning
 from gxsim.study.seeds import check_runs
 from gxsim.study.simulate import LeanRun
@@ -194,7 +195,7 @@ def _given(loader: Loader, paths: Reading, settings: Sequence[Setting]) -> Given
     start = start_of(case)
     remarks = frozenset(remarks_on(beginning_of(start)))  # as workers word them, which know no names of files
     return Given(
-        loader=loader,
+        loader=replace(loader, draw_keys=draw_keys_of(start.state)),
         paths=paths,
         settings=settings,
         case=named,

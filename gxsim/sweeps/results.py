@@ -12,7 +12,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table, TableSchema
 from gxsim.study.beginning import Beginning
 from gxsim.sweeps.axes import value_text
-from gxsim.sweeps.designs import influences
+from gxsim.sweeps.designs import compared_points, influences
 from gxsim.sweeps.exposure import notes_on_places, rare_fault
 from gxsim.sweeps.intervals import difference, estimate, student
 from gxsim.sweeps.plan import Plan
@@ -85,7 +85,8 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
 
 def _notes(runs: Sequence[Outcome], as_given: Sequence[Outcome]) -> Iterator[str]:
     yield from (note for run in runs for note in run.notes)
-    yield from notes_on_places(exposures_of(runs), exposures_of(as_given))
+    for note in notes_on_places(exposures_of(runs), exposures_of(as_given)):
+        yield f"{note}, unlike in the input as it is"
 
 
 def _axes_at(plan: Plan, point: int) -> Row:
@@ -161,8 +162,18 @@ def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
     """Over the seeds that all points have, so that no axis gains from the chance of the others."""
     runs = min(map(len, outcomes[1:]))
     for index, measure in enumerate(plan.measures):
-        by_axis = influences(plan.design, np.array([_mean(own[:runs], index) for own in outcomes[1:]])) or ()
-        pairs = zip(plan.dimensions, by_axis, strict=False)
-        for axis, influence in sorted(pairs, key=lambda pair: pair[1].strength, reverse=True):
-            named = {"measure": measure.text, "unit": measure.unit, "axis": axis.name}
-            yield named | {"field": ", ".join(field.text for field in axis.fields)} | influence._asdict()
+        means = np.array([_mean(own[:runs], index) for own in outcomes[1:]])
+        values = [values_of(own[:runs], index) for own in outcomes[1:]]
+        by_axis = enumerate(influences(plan.design, means) or ())
+        for number, influence in sorted(by_axis, key=lambda pair: pair[1].strength, reverse=True):
+            axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T
+            gaps = (difference(values[first], values[second]) for first, second in pairs)
+            halves = [(high - low) / 2 for _, low, high in gaps if low is not None and high is not None]
+            yield {
+                "measure": measure.text,
+                "unit": measure.unit,
+                "axis": axis.name,
+                "field": ", ".join(field.text for field in axis.fields),
+                **influence._asdict(),
+                "by_chance": fmean(halves) if halves else None,
+            }

@@ -41,9 +41,10 @@ def lacks_precision(plan: Plan, outcomes: Sequence[Outcome]) -> bool:
     values, exposures = values_of(outcomes, 0), exposures_of(outcomes)
     if plan.precision is None or not values:
         return False
-    is_untried = math.isclose(min(values), max(values)) and exposures[0].has_random_faults
-    is_wide = plan.precision.is_missed_by(estimate(values, plan.measures[0].unit))
-    return is_wide or bool(rare_fault(exposures)) or (is_untried and len(outcomes) < plan.max_runs)
+    is_untried = math.isclose(min(values), max(values)) and len(outcomes) < plan.max_runs
+    if exposures[0].has_random_faults and (is_untried or rare_fault(exposures)):
+        return True
+    return plan.precision.is_missed_by(estimate(values, plan.measures[0].unit))
 
 
 class Rounds:

@@ -75,6 +75,11 @@ SENSITIVITY = TableSchema(
         ),
         Column("total_percent", float, "The same with its interactions: total Sobol' index", "With others"),
         Column("total_error_percent", float, "Half of its 95 % interval over the samples of sobol"),
+        Column(
+            "by_chance",
+            float,
+            "Mean half of the 95 % intervals of the changes over the seeds; a smaller effect may be chance",
+        ),
     ),
     SWEEP,
 )

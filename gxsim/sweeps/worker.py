@@ -6,8 +6,8 @@ import json
 import pickle
 import threading
 import zlib
-from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -38,6 +38,7 @@ class Loader:
     node_shapes: tuple[str, ...] = ()
     strict: bool = False
     files: Carried = field(default_factory=dict)
+    draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict)  # of the input as it is given
 
     def case(self, reading: Reading, settings: Sequence[Setting], *, names_files: bool = False) -> Case:
         """The Case of *reading* with *settings*; only the user's machine *names files*. Raises ScenarioError."""
@@ -46,7 +47,7 @@ class Loader:
         case = with_file_names(case, reading) if names_files else case
         case = completed(case, reading.inputs.variables, strict=self.strict)
         case.check_names(*case.scenario.data_plane)
-        return case
+        return replace(case, draw_keys=self.draw_keys)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,7 +13,7 @@ from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.ranges import WORDS
 from gxsim.report.sweep_words import amount, seeds, signed
 from gxsim.sweeps.measures import DURATION, HOLDS, KNOWN
-from gxsim.sweeps.paired import BETTER, SAME, TOTAL, UNKNOWN, VERDICTS, WORSE, Paired, is_share
+from gxsim.sweeps.paired import BETTER, SAME, TOTAL, UNDECIDED, UNKNOWN, VERDICTS, WORSE, Paired, is_share
 from gxsim.sweeps.tables import DIFFERENCES
 from gxsim.units import human_duration, listed
 
@@ -37,7 +37,7 @@ def paired_answer(answer: Paired) -> Answer:
             yield replace(grid, note=note, rows=grid.rows[:MOST_ROWS])
 
     return Answer(
-        sentences=[_verdict(answer, rows), *map(_total, totals[:2])],
+        sentences=[_verdict(answer, rows), *_other_places(answer), *map(_total, totals[:2])],
         lines=[*map(_total, totals[2:]), *_doubts(answer, totals)],
         grids=largest,
         details=lambda: [_grid("All figures", others)],
@@ -65,6 +65,14 @@ def _verdict(answer: Paired, rows: Sequence[Row]) -> str:
     return f"No total differs beyond chance{single}{doubt} ({pairs})."
 
 
+def _other_places(answer: Paired) -> Iterator[str]:
+    if answer.other_places:
+        yield (
+            f"Pods start on other nodes, which may be the cause: on the new side {', and '.join(answer.other_places)}. "
+            "A snapshot or a Placement keeps them where they are."
+        )
+
+
 def _total(total: Row) -> str:
     old, new = (amount(total[side], total["unit"]) for side in ("old", "new"))
     if total["verdict"] == SAME:
@@ -87,6 +95,11 @@ def _doubts(answer: Paired, totals: Iterable[Row]) -> Iterator[str]:
             yield f"{total['object']} is known in {total['pairs']} pairs only."
         if total["remark"]:
             yield f"{total['object']}, {total['remark']}."
+    yield from (f"On the {text}." for text in answer.rare_faults)
+    for one in answer.differences.rows():
+        if (one["kind"], one["verdict"]) == (EXPECTATION, UNDECIDED) and one["difference"] < 0:
+            old, new = (amount(one[side], HOLDS) for side in ("old", "new"))
+            yield f"{one['object']} holds in {old} → {new} of the runs; more runs tell whether by chance."
     if answer.one_sided:
         yield f"Not compared, as only one side has them: {listed(answer.one_sided, 3)}."
     for names, why in ((answer.unshared, "only one side has"), (answer.down, "fail from the start on both sides")):

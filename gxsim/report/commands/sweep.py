@@ -11,6 +11,8 @@ from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row, telling
 from gxsim.report.sweep_words import amount, interval, seeds, with_interval
 from gxsim.sweeps.axes import Dimension, value_text
+from gxsim.sweeps.exposure import are_random
+from gxsim.sweeps.intervals import FEWEST_RUNS
 from gxsim.sweeps.measures import DOWNTIME, HOLDS, down_at_start
 from gxsim.sweeps.results import Row, Sweep
 from gxsim.sweeps.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
@@ -93,8 +95,16 @@ def _strongest(answer: Sweep) -> Iterator[str]:
         return
     first, *others = moving
     most = " most" * (len(influences) > 1)
-    then = f"; then {others[0]['axis']}, {_how_far(others[0])}" if others else ""
-    yield f"{first['axis']} moves it{most}: {_how_far(first)} {EFFECTS[plan.design.name]}{then}."
+    then = f"; then {others[0]['axis']}, {_how_far(others[0])}{_within_chance(others[0])}" if others else ""
+    by = f"{_how_far(first)} {EFFECTS[plan.design.name]}"
+    if all(map(_within_chance, moving)):
+        yield f"No axis moves it beyond chance; more runs tell whether {first['axis']} does, {by}."
+    else:
+        yield f"{first['axis']} moves it{most}: {by}{_within_chance(first)}{then}."
+
+
+def _within_chance(influence: Row) -> str:
+    return " (within chance)" * (0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0))
 
 
 def _how_far(influence: Row) -> str:
@@ -161,6 +171,8 @@ def _runs(answer: Sweep) -> str:
     plan, points = answer.plan, answer.of_measure()
     if plan.precision is None:
         one = "; times hang on chance, --runs 5 gives intervals" if plan.runs == 1 else "; intervals are of 95 %"
+        if are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
+            one = f"; that is only {counted(plan.runs, 'draw')} of the random faults, --runs 30 meets more"
         return f"{answer.played} runs, each point with {seeds(plan.seed(0), plan.runs)}{one}."
     counts = sorted(one["runs"] for one in points)
     each = " to ".join(dict.fromkeys(map(str, (counts[0], counts[-1]))))
@@ -238,7 +250,11 @@ def _influences(answer: Sweep, index: int) -> Grid:
 
     def cells(one: Row) -> Iterator[str]:
         error = f" ± {amount(one['effect_error'], one['unit'])}" if one["effect_error"] else ""
-        yield from (one["axis"], _values(axes[one["axis"]]), amount(one["effect"], one["unit"]) + error)
+        yield from (
+            one["axis"],
+            _values(axes[one["axis"]]),
+            amount(one["effect"], one["unit"]) + error + _within_chance(one),
+        )
         if one["total_percent"] is None:
             yield from ("–" for _ in shares)
         else:
