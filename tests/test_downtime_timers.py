@@ -37,6 +37,14 @@ def published() -> list[Object]:
 ON_SERVER = [node("n0", server=True), *NODES[1:], *app("db", 1, nodeSelector={HOST: "n0"}), *app("web", 3)]
 SLOW_PROBE = [*NODES, *app("db", 1), *restarted(periodSeconds=60, failureThreshold=10)]
 SLOW_START = {"podTimings": [{"ready": "40m"}]}
+RACK = {"name": "r", "nodes": ["n0", "n1"], "source": "chosen"}
+HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
+LARGE = {"resources": {"requests": {"cpu": "3"}}}
+FULL = [
+    HIGH,
+    *with_container(app("db", 1, priorityClassName="high"), **LARGE),
+    *with_container(app("web", 1, nodeSelector={HOST: "n2"}), **LARGE),
+]
 N0, BOTH = ["node n0"], ["node n0", "node n1"]
 CASES = {  # objects, Model, what fails and for how many hours, what is down and for how many hours
     "long lag": ([*ONE_DB, *app("web", 3)], probing(olderThan="3h"), N0, 6, WEB, 3),
@@ -52,6 +60,8 @@ CASES = {  # objects, Model, what fails and for how many hours, what is down and
     "slow start": (ONE_DB, SLOW_START, N0, 6, DB, 6.67),
     "slow start elsewhere": ([*NODES, *app("web", 1)], SLOW_START, N0, 0.25, WEB, 0.77),
     "slow recovery": (ONE_DB, {"stores": [STORE | {"recovery": ["2h", "2h"]}]}, N0, 6, DB, 8),
+    "rack": ([*NODES, *app("web", 2)], {"failureDomains": [RACK]}, ["failure domain r"], 3, WEB, 0.097),
+    "preempts after two": ([*NODES, *FULL], {}, BOTH, 6, DB, 0.097),
     "late notice": ([*NODES, *app("web", 1)], {"controlPlane": {"nodeMonitorGracePeriod": "3h"}}, N0, 6, WEB, 3.1),
 }
 
@@ -66,13 +76,11 @@ def test_formula_and_simulation_give_the_time_that_follows_from_the_input(tmp_pa
 
 
 def test_a_replica_is_down_while_the_pods_of_three_lost_nodes_have_preempted_it(tmp_path: Path):
-    high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
-    large = {"resources": {"requests": {"cpu": "3"}}}
     objects = [
-        *with_container(app("db", 3, priorityClassName="high"), **large),
-        *with_container(app("web", 1), **large),
+        *with_container(app("db", 3, priorityClassName="high"), **LARGE),
+        *with_container(app("web", 1), **LARGE),
     ]
-    structure = built(tmp_path, [*(node(f"n{i}") for i in range(6)), high, *objects])
+    structure = built(tmp_path, [*(node(f"n{i}") for i in range(6)), HIGH, *objects])
     three = parts_of(structure, *BOTH, "node n2")
     assert WEB not in by_formula(structure, dict.fromkeys(three[:2], 0.0))
     begins_s = dict.fromkeys(three, 0.0)
@@ -104,6 +112,7 @@ DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
     "wait for what needs them in turn": (admitting("hook"), admitting("web")),
     "more memory than their node has": (using("5Gi"), using("1Gi")),
     "come back without their log": (without_volumes(), without_volumes(rejoinsEmpty=True)),
+    "are preempted": (([*NODES, *FULL], {}), ([*(node(f"n{i}", server=True) for i in range(3)), *FULL], {})),
     "until one is promoted": (promoted_after("2m"), promoted_after("0s")),
     "played for single failures only": ((ON_SERVER, probing()), ([NODES[0], *ON_SERVER[1:]], probing())),
 }

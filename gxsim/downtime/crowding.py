@@ -1,7 +1,8 @@
 """Which replicas find room after each of several losses of nodes, but not after all: asked of the scheduler."""
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache
 from itertools import combinations, groupby, product
 from operator import itemgetter
 
@@ -14,6 +15,7 @@ from gxsim.nodes.memory import MemoryUse
 from gxsim.reliability.system import Part
 from gxsim.state import MEMORY, PENDING, ClusterState
 from gxsim.state.usage import has_pod_usage, pod_usage
+from gxsim.study.control_plane_losses import ControlPlaneLosses
 from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import Loss, lose, may_move, pods_on
 from gxsim.study.play import Start
@@ -28,11 +30,14 @@ class Crowding:
 
     *staying* are pods that are known to wait for their node. ``untried`` is the share of the time in which two parts
     are down that may leave too little room, and were too many to try. After the loss of the parts ``overfilling``,
-    the pods of a node use more memory than it has.
+    the pods of a node use more memory than it has. The pods that are ``preempted`` are Pending after some losses
+    that spare their node.
     """
 
     def __init__(self, start: Start, parts: Sequence[Part], refuges: Refuges, *, staying: Collection[int]):
         self._state, self._profile, self._refuges = start.state, start.case.profile, refuges
+        self.stops_control_plane = cache(ControlPlaneLosses(start.state, start.case.model).cause)
+        self.preempted = set[int]()
         self._parts, self._shares = defaultdict[Nodes, list[int]](list), defaultdict[Nodes, float](float)
         for part, nodes in refuges.lost.items():
             self._parts[nodes].append(part)
@@ -42,19 +47,21 @@ class Crowding:
             for nodes in self._parts
         }
         self._rows = {self._state.pod_key(pod): pod for pod in np.flatnonzero(self._state.pod_active).tolist()}
+        self._lowest_priority = min((template.priority for template in self._state.templates), default=0)
         self.pending, self.untried = defaultdict[int, list[tuple[int, int]]](list), 0.0
         self.pending_after_three = defaultdict[int, list[tuple[int, ...]]](list)
         self.overfilling, self._memory = tuple[int, ...](), _Memory(start, self._rows)
         for first, pairs in groupby(sorted(self._pairs_to_try()), key=itemgetter(0)):
             self._try(first, [second for _, second in pairs])
+        self._try_three()
 
-    def try_three(self, stops_control_plane: Callable[[Nodes], object]) -> None:
+    def _try_three(self) -> None:
         """Fill ``pending_after_three`` with the parts that leave a pod no room at once, while no two of them do."""
         tries = dict[tuple[Nodes, Nodes, Nodes], tuple[Nodes, list[int]]]()
         for three in combinations(self._parts, 3) if len(self._parts) <= MOST_FOR_THREE else ():
             nodes = tuple(sorted(set().union(*three)))
             is_new = len(nodes) == sum(map(len, three)) < len(self._state.nodes)
-            if is_new and not stops_control_plane(nodes) and not self._has_ample_room(*three):
+            if is_new and not self.stops_control_plane(nodes) and not self._has_ample_room(*three):
                 tries[three] = nodes, [pod for one in three for pod in self._leaving[one]]
         if sum(len(moving) + PODS_FOR_A_LOSS for _, moving in tries.values()) > MOST_PLACED / 2:
             return
@@ -65,10 +72,21 @@ class Crowding:
                     self.pending_after_three[pod] += sets
 
     def _left_out(self, loss: Loss, parts: tuple[int, ...]) -> list[int]:
-        """The pods that are Pending after the *loss* of *parts*, which are noted if they overfill a node."""
+        """The pods that are Pending after the *loss* of *parts*, which are noted if they overfill a node.
+
+        Where a pod that can preempt has gone is a refuge of it, though that has no room today.
+        """
+        for row in range(len(self._state.pod_names), len(loss.state.pod_names)):
+            if loss.state.templates[loss.state.pod_template[row]].priority > self._lowest_priority:
+                self._refuges.add(self._rows[loss.state.pod_key(row)], int(loss.state.pod_node[row]))
         if not self.overfilling and self._memory.is_short(loss.state):
             self.overfilling = parts
-        return [self._rows[loss.state.pod_key(refusal.pod)] for refusal in loss.pending]
+        pods = [self._rows[loss.state.pod_key(refusal.pod)] for refusal in loss.pending]
+        victims = {pod for pod in pods if self._state.pod_node[pod] not in loss.nodes}
+        if self.stops_control_plane(loss.nodes):  # nothing preempts then
+            return [pod for pod in pods if pod not in victims]
+        self.preempted |= victims
+        return pods
 
     def _moves(self, pod: int, nodes: Nodes) -> bool:
         """A StatefulSet makes no pod anew while the old one is on a node that does not answer."""

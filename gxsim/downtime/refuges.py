@@ -10,6 +10,7 @@ from gxsim.downtime.effects import Events
 from gxsim.downtime.parts import Failure
 from gxsim.downtime.rates import DISK, LINK, NODE, ZONE
 from gxsim.downtime.recoveries import Recovery
+from gxsim.engine.fault_common_causes import by_cause
 from gxsim.engine.fault_targets import nodes_of
 from gxsim.plan.successor_places import SuccessorPlaces
 from gxsim.reliability.system import Effect
@@ -35,11 +36,16 @@ class Refuges:
         for part, (failure, recovery) in enumerate(zip(failures, recoveries, strict=True)):
             if failure.part.kind in (NODE, DISK, ZONE, LINK):
                 effects = self._alone if failure.part.kind in (NODE, DISK) else self._together
-                self.lost[part] = tuple(sorted(nodes_of(self.state, failure.fault.selector)))
+                (fault,) = by_cause(self.state, failure.fault, start.case.model.failure_domains, failure.title)
+                self.lost[part] = tuple(sorted(nodes_of(self.state, fault.selector)))
                 for node in self.lost[part]:
                     effects[node].append(events.away[part])
             for pod, node in recovery.moved.items():
-                self._seen[pod].add(node)
+                self.add(pod, node)
+
+    def add(self, pod: int, node: int) -> None:
+        """Take note that *node* took a successor of *pod*, as by preemption; before any gate is asked for."""
+        self._seen[pod].add(node)
 
     def parts_of(self, node: int) -> list[int]:
         """The parts with which *node* is lost."""

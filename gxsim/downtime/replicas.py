@@ -3,7 +3,6 @@
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cache
 from typing import NamedTuple
 
 from gxsim.downtime.crowding import Crowding
@@ -15,7 +14,6 @@ from gxsim.downtime.recoveries import Place, Recovery
 from gxsim.downtime.refuges import Refuges
 from gxsim.reliability.system import FALSE
 from gxsim.state import NO_OWNER
-from gxsim.study.control_plane_losses import ControlPlaneLosses
 from gxsim.study.play import Start
 
 FEW_NODES = 3  # replicas that survive the loss of any so many nodes have simpler gates, or their diagram is too large
@@ -38,9 +36,7 @@ class Replicas:
         self.refuges = Refuges(start, events, failures, recoveries)
         self.precedence = Precedence(events, self.parts)
         staying = {place.pod for place in events.waiting} - {place.pod for place in events.moving}
-        self._stops_control_plane = cache(ControlPlaneLosses(start.state, start.case.model).cause)
         self.crowding = Crowding(start, self.parts, self.refuges, staying=staying)
-        self.crowding.try_three(self._stops_control_plane)
         self._of_owner = defaultdict[int, list[Place]](list)
         for place in (place for place in events.waiting if place.needs_readiness):
             self._of_owner[int(self.state.pod_owner[place.pod])].append(place)
@@ -125,7 +121,7 @@ class Replicas:
             return
         for place in (place for place in self._of_owner[row] if state.pod_ordinal[place.pod] < state.pod_ordinal[pod]):
             for effect in self.events.on[place]:
-                if not self._stops_control_plane(tuple(sorted({*lost[part], *lost.get(effect.part, ())}))):
+                if not self.crowding.stops_control_plane(tuple(sorted({*lost[part], *lost.get(effect.part, ())}))):
                     yield self.events.event(effect)
 
     def _all_moved(self, parts: Iterable[int]) -> int:

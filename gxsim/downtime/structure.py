@@ -418,6 +418,11 @@ class _Played:
             yield f"any replica of {listed(names)} counts as enough; the time until one is promoted is not counted"
 
     def _doubts_of_room(self) -> Iterator[str]:
+        if names := sorted({workload_of(self.state, pod) for pod in self.replicas.crowding.preempted}):
+            yield (
+                f"pods of {listed(names)} are preempted after several failures; which of them depends on chance and on "
+                "the order of the failures, so that a replay may spare them or stop others"
+            )
         if overfilling := self.replicas.crowding.overfilling:
             titles = [self.failures[part].title for part in overfilling]
             yield (
