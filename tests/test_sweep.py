@@ -93,7 +93,8 @@ def test_an_axis_that_only_draws_anew_moves_nothing_beyond_chance():
 def test_requests_in_an_endless_queue_are_not_answered():
     scenario(faults=[], model=str(DOCS / "example" / "model.yaml"), dataPlane=["traffic"], horizon="2m")
     slow = {"field": "model:stations[shop/web].serviceTime", "values": ["1s"]}
-    assert means(gxsim.sweep(study(slow, measures=["answered(all)"]))) == [100, 0]
+    answer = gxsim.sweep(study(slow, measures=["answered(all)", "answered(all) > 85%"]))
+    assert (means(answer), means(answer, 1)) == ([100, 0], [1, 0])
 
 
 def test_the_best_point_and_the_strongest_axis_come_first():
@@ -158,9 +159,18 @@ def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
         assert (influences(design, values) or [[None]])[0][0] == effect
 
 
-def test_two_names_of_one_object_are_one_axis_too_many():
+@pytest.mark.parametrize(
+    "fields", [("cart:spec.replicas", "shop/deploy/cart:spec"), ("scenario:faults[0].at", "scenario:faults[loss].at")]
+)
+def test_two_names_of_one_field_are_one_axis_too_many(fields):
     with pytest.raises(ScenarioError, match="it overwrites the axis"):
-        plan_of([study(REPLICAS, {"field": "shop/deploy/cart:spec.replicas", "values": [3]})])
+        plan_of([study(*({"field": field, "values": [1]} for field in fields))])
+
+
+def test_equal_values_reach_no_precision_while_chance_places_the_pods():
+    scenario(ties="random", horizon="2m")
+    answer = gxsim.sweep(study({**REPLICAS, "values": [3]}, precision="1h", maxRuns=11))
+    assert [row["runs"] for row in answer.of_measure()] == [10, 11]
 
 
 def test_a_failing_point_stops_nothing_and_its_command_fails_alike():
@@ -364,3 +374,8 @@ def test_pairs_refuse_an_expectation_that_names_nothing():
     file = scenario(expect=["unavailable(shop/crat) < 1m"])
     with pytest.raises(ScenarioError, match=r"scenario.yaml:\d+: .*did you mean 'shop/cart'"):
         gxsim.paired(file, file, runs=2)
+
+
+def test_sides_without_a_common_service_are_not_compared():
+    with pytest.raises(ScenarioError, match="none of the Services of the old one"):
+        gxsim.paired("scenario.yaml", edited("shop", "store"), runs=2)

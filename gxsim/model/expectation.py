@@ -81,7 +81,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "answered": (
         True,
         "percent",
-        "share of requests answered over the whole run, of the worst matching path",
+        "share of requests answered over the whole run, of the worst matching path (all: of every path together)",
     ),
     "attempts": (
         True,

@@ -7,7 +7,7 @@ from typing import Any
 from gxsim.model.study import GRID
 from gxsim.report.shapes import Picture, Tick
 from gxsim.report.sheet import AXIS_HEIGHT, LINE, SMALL, TEXT, Box, Key, Paper, Sheet, cut, text_width
-from gxsim.report.sweep_words import amount
+from gxsim.report.sweep_words import amount, marked
 from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.results import Row, Sweep
 
@@ -86,7 +86,7 @@ def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
                 continue
             share = min((point["mean"] - best) / span, 1.0) if span else 1.0
             colour = _colour(point) if point["like_best"] else SHADES[max(math.ceil(share * len(SHADES)) - 1, 0)]
-            text = "★ " * (colour == BEST) + amount(point["mean"], unit)
+            text = "★ " * (colour == BEST) + marked(point)
             sheet.fill(box, colour)
             sheet.sign(box, text if text_width(text, SMALL) <= box.width else "★" * (colour == BEST), colour)
             if colour == BEST:
@@ -117,7 +117,7 @@ def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequ
     shown = [*points[: min(MOST_BARS, int((sheet.free.height - AXIS_HEIGHT) / ROW) - 1)]]
     shown += [given] * (given["mean"] is not None and math.isfinite(given["mean"]))
     labels = [_label(answer, one, axes) for one in shown]
-    box = _labelled_rows(sheet, labels, [amount(one["mean"], unit) for one in shown])
+    box = _labelled_rows(sheet, labels, [*map(marked, shown)])
     ends = [one[end] for one in shown for end in ("low", "mean", "high") if one[end] is not None]
     x = _scale(min(ends), max(ends), box.left, box.right)
     for i, one in enumerate(shown):

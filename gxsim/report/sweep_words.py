@@ -26,6 +26,11 @@ def signed(value: float | None, unit: str) -> str:
     return "+" * ((value or 0) > 0) + amount(value, unit)
 
 
+def marked(row: Mapping[str, Any]) -> str:
+    """The mean of a row of ``points``, with ``?`` if it may be worse."""
+    return amount(row["mean"], row["unit"]) + "?" * bool(row["remark"] and row["runs"])
+
+
 def interval(row: Mapping[str, Any]) -> str:
     """``5m30s to 5m38s`` of a row of ``points``; empty without an interval, or where it is too narrow to show."""
     low, high = (amount(row[end], row["unit"]) for end in ("low", "high"))

@@ -9,10 +9,11 @@ from itertools import combinations
 from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.inputs import items_of
 from gxsim.model.study import GRID, Axis, Study
-from gxsim.plan.edits import index_of
+from gxsim.plan.edits import index_of, with_field
 from gxsim.sweeps.amounts import WHOLE, Notation, notation_of
 from gxsim.sweeps.settings import NODE_SHAPE, OWN, Field
 from gxsim.sweeps.tables import NUMBER, OWN_COLUMNS
@@ -52,8 +53,8 @@ def value_text(value: Any) -> str:
     return value if isinstance(value, str) and value else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def dimensions_of(study: Study, document: Document, objects: Sequence[Document]) -> list[Dimension]:
-    """The axes of the *study* in *document*, whose input has *objects*; raises ScenarioError."""
+def dimensions_of(study: Study, document: Document, case: Case) -> list[Dimension]:
+    """The axes of the *study* in *document*, whose input is *case*; raises ScenarioError."""
     dimensions = []
     for index, axis in enumerate(study.axes):
         try:
@@ -63,7 +64,7 @@ def dimensions_of(study: Study, document: Document, objects: Sequence[Document])
     dimensions = _named(dimensions)
     taken = {*OWN_COLUMNS, *(one.name + NUMBER for one in dimensions)}
     for (_, earlier), (index, later) in combinations(enumerate(dimensions), 2):
-        if any(_replaces(new, old, objects) for old in earlier.fields for new in later.fields):
+        if any(_replaces(new, old, case) for old in earlier.fields for new in later.fields):
             raise document.error(("spec", "axes", index, "field"), f"it overwrites the axis {earlier.name}")
     for index, dimension in enumerate(dimensions):
         if dimension.name in taken:
@@ -73,12 +74,19 @@ def dimensions_of(study: Study, document: Document, objects: Sequence[Document])
     return dimensions
 
 
-def _replaces(new: Field, old: Field, objects: Sequence[Document]) -> bool:
-    if new.target == NODE_SHAPE or old.words[1 : len(new.words)] != new.words[1:]:
-        return False
-    with suppress(ScenarioError):  # they name no objects, or such as only some points have
-        return len({index_of([*objects], field.target, Argument(field.text)) for field in (new, old)}) == 1
-    return new.target == old.target
+def _replaces(new: Field, old: Field, case: Case) -> bool:
+    """Whether *new* is *old* or holds it, however they name objects and the items of lists."""
+    with suppress(ScenarioError, KeyError):  # they name what only some points have
+        document, other = (_document_of(field, case) for field in (new, old))
+        changed = [with_field(with_field(document, old.steps, value), new.steps, 0).value for value in (1, 2)]
+        return document is other and changed[0] == changed[1]
+    return new.target != NODE_SHAPE and old.words[: len(new.words)] == new.words
+
+
+def _document_of(field: Field, case: Case) -> Document:
+    if field.target in (*OWN, NODE_SHAPE):
+        return {document.kind.lower(): document for document in case.own_documents}[field.target]
+    return case.objects[index_of([*case.objects], field.target, Argument(field.text))]
 
 
 def _dimension(axis: Axis, *, is_grid: bool) -> Dimension:

@@ -33,10 +33,6 @@ class Influence(NamedTuple):
     total_percent: float | None = None
     total_error_percent: float | None = None
 
-    @property
-    def strength(self) -> tuple[bool, float, float]:
-        return self.effect == math.inf, self.total_percent or 0.0, self.effect or 0.0
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Design:

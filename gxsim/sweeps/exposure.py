@@ -8,7 +8,7 @@ import numpy as np
 
 from gxsim.engine.fault_injections import fault_name, step_name
 from gxsim.model.fault import Fault
-from gxsim.state import ClusterState, workload_of
+from gxsim.state import ORIGIN_SCHEDULER, ClusterState, workload_of
 from gxsim.study.simulate import LeanRun
 from gxsim.sweeps.intervals import FEWEST_RUNS
 from gxsim.units import counted, listed
@@ -17,13 +17,13 @@ WorkloadsByNode = Mapping[str, set[str]]
 
 
 class Exposure(NamedTuple):
-    """Whether a run *has random faults*, by their times or targets, and the faults that were *absent* from it.
+    """Whether a run *hits by chance*, as faults or the nodes of pods are drawn, and the faults that were *absent*.
 
     The workloads that are *spared* had no pod on a node that failed, unlike in the input as it is given; those that
     are *exposed* had one, unlike there.
     """
 
-    has_random_faults: bool = False
+    hits_by_chance: bool = False
     absent: Sequence[str] = ()
     spared: Sequence[str] = ()
     exposed: Sequence[str] = ()
@@ -46,7 +46,9 @@ def exposure_of(run: LeanRun, as_given: WorkloadsByNode) -> Exposure:
     targets, at_point = {target for event in events for target in event.targets}, workloads_by_node(run.start.state)
     before, now = ({name for node in targets for name in side.get(node, ())} for side in (as_given, at_point))
     running = set().union(*as_given.values()) & set().union(*at_point.values())
-    return Exposure(are_random(faults), absent, sorted(running & before - now), sorted(running & now - before))
+    is_drawn = run.case.scenario.ties == "random" and ORIGIN_SCHEDULER in run.start.state.pod_origin
+    by_chance = are_random(faults) or (is_drawn and not targets.isdisjoint(run.start.state.node_index))
+    return Exposure(by_chance, absent, sorted(running & before - now), sorted(running & now - before))
 
 
 def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:

@@ -27,6 +27,7 @@ KNOWN = {**MEASURES, DOWNTIME: (True, DURATION, "time in which the matching Serv
 HIGHER_IS_BETTER = ("answered", "fewest", "members", "ready", "succeeded", "tolerates_members", "tolerates_nodes")
 OF_DATA_PLANE = {"traffic": ("answered(all)", "p99(all)"), "ledger": ("commit_p99(*)",)}
 OF_EVERY_RUN = (f"{DOWNTIME}(*)", "without(*)")
+ENDLESS_QUEUE = "a queue grows without end, and its requests count as not answered"
 _FIGURE = re.compile(r"\w+\s*(\([^()]*\))?")
 
 
@@ -75,6 +76,8 @@ class Measure:
                 return Observation(float(self.expectation.holds(total_s)) if self.unit == HOLDS else total_s, remark)
             if self.unit != HOLDS:
                 return _figure(tables, name, argument)
+            if name == "answered" and (share := _figure(tables, name, argument)).remark == ENDLESS_QUEUE:
+                return share._replace(value=float(self.expectation.holds(share.value or 0.0)))
             (verdict,) = judge((self.expectation,), tables)
         except LookupError as error:
             return Observation(None, str(error.args[0]), is_named=False)
@@ -93,7 +96,7 @@ def _figure(tables: Mapping[str, Table], name: str, argument: str) -> Observatio
         paths = tables["paths"].schema.table(map(_without_queued, tables["paths"].rows()))
         in_time, _ = observe(ChainMap({"paths": paths}, tables), name, argument)  # type: ignore[arg-type]  # only read
         if in_time != value:
-            return Observation(in_time, "a queue grows without end, and its requests count as not answered")
+            return Observation(in_time, ENDLESS_QUEUE)
     if name == "p99":
         path = argument if argument in tables["paths"].columns["path"] else argument.rpartition("/")[0]
         if (percent := observe(tables, "answered", path)[0]) is not None and percent < 99:

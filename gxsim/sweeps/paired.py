@@ -123,6 +123,10 @@ def paired(
     cases[1] = replace(cases[1], draw_keys=draw_keys_of(start.state))
     before, after = beginning_of(start), beginning_of(start_of(cases[1]))
     had, has = ({service.key for service in case.cluster.services} for case in cases)
+    if had and had.isdisjoint(has):
+        raise ScenarioError(
+            "", f"the new side has none of the Services of the old one, such as {min(had)}; nothing to compare"
+        )
     down = down_at_start(before) & down_at_start(after)
     of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
     measures = [measure for measure in of_old if measure in of_new]

@@ -142,7 +142,7 @@ def plan_of(
     study, scenario = study_file.study_of(document), given.case.scenario
     services = {service.key for service in given.case.cluster.services if service.selector}
     usual = main_measures(scenario, has_services=bool(services - down_at_start(given.beginning)))
-    dimensions = dimensions_of(study, document, given.case.objects)
+    dimensions = dimensions_of(study, document, given.case)
     measures = study_file.measures_of(study, document, usual)
     given = replace(given, beginning=_beside_axes(given.beginning, dimensions))
     with study_file.at_field(document, "precision"):

@@ -15,6 +15,7 @@ from gxsim.sweeps.axes import value_text
 from gxsim.sweeps.designs import compared_points, influences
 from gxsim.sweeps.exposure import notes_on_places, rare_fault
 from gxsim.sweeps.intervals import difference, estimate, student
+from gxsim.sweeps.measures import Observation
 from gxsim.sweeps.plan import Plan
 from gxsim.sweeps.rounds import exposures_of, lacks_precision, values_of
 from gxsim.sweeps.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
@@ -121,7 +122,7 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
         for index, measure in enumerate(plan.measures):
             values = values_of(own, index)
             observations = sorted((one.observations[index] for one in own if not one.error), key=_is_known)
-            remarks = (*(one.error for one in own), *(one.remark for one in observations), rarity)
+            remarks = (*(one.error for one in own), *map(_remark, observations), rarity)
             yield {
                 "point": point,
                 "measure": measure.text,
@@ -133,6 +134,13 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
                 **of_point,
                 "remark": next(filter(None, remarks), ""),
             }
+
+
+def _remark(observation: Observation) -> str:
+    """A name that no point knows has ended the study; here it is not mistyped."""
+    return (
+        observation.remark if observation.is_named else "what it names has no pod there, or does not occur in the run"
+    )
 
 
 def _is_known(observation: Sequence[Any]) -> bool:
@@ -165,7 +173,7 @@ def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
         means = np.array([_mean(own[:runs], index) for own in outcomes[1:]])
         values = [values_of(own[:runs], index) for own in outcomes[1:]]
         by_axis = enumerate(influences(plan.design, means) or ())
-        for number, influence in sorted(by_axis, key=lambda pair: pair[1].strength, reverse=True):
+        for number, influence in sorted(by_axis, key=lambda pair: -(pair[1].effect or 0.0)):
             axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T
             gaps = (difference(values[first], values[second]) for first, second in pairs)
             halves = [(high - low) / 2 for _, low, high in gaps if low is not None and high is not None]

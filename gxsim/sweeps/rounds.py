@@ -37,14 +37,16 @@ def exposures_of(outcomes: Sequence[Outcome]) -> list[Exposure]:
 
 
 def lacks_precision(plan: Plan, outcomes: Sequence[Outcome]) -> bool:
-    """Whether a point needs more runs. Equal values show nothing while random faults may yet do harm."""
+    """Whether a point needs more runs. Equal values show nothing while chance decides what a fault hits."""
     values, exposures = values_of(outcomes, 0), exposures_of(outcomes)
     if plan.precision is None or not values:
         return False
-    is_untried = math.isclose(min(values), max(values)) and len(outcomes) < plan.max_runs
-    if exposures[0].has_random_faults and (is_untried or rare_fault(exposures)):
+    figure = estimate(values, plan.measures[0].unit)
+    has_no_width = figure.low is not None and figure.high is not None and math.isclose(figure.low, figure.high)
+    is_untried = has_no_width and len(outcomes) < plan.max_runs
+    if exposures[0].hits_by_chance and (is_untried or rare_fault(exposures)):
         return True
-    return plan.precision.is_missed_by(estimate(values, plan.measures[0].unit))
+    return plan.precision.is_missed_by(figure)
 
 
 class Rounds:

@@ -55,6 +55,7 @@ def _verdict(answer: Paired, rows: Sequence[Row]) -> str:
     main = [one for one in rows if one["kind"] in (TOTAL, EXPECTATION)]
     names = {verdict: [one["object"] for one in main if one["verdict"] == verdict] for verdict in (WORSE, BETTER)}
     pairs = f"{answer.runs} pairs of runs, {seeds(answer.seed, answer.runs)}"
+    pairs += f"; without {listed(answer.unshared, 2)}, which only one side has" if answer.unshared else ""
     if changes := [f"{verdict} in {listed(own, 2)}" for verdict, own in names.items() if own]:
         return f"The new scenario is {', and '.join(changes)} ({pairs})."
     if all(one["verdict"] == SAME for one in rows):
@@ -102,9 +103,8 @@ def _doubts(answer: Paired, totals: Iterable[Row]) -> Iterator[str]:
             yield f"{one['object']} holds in {old} → {new} of the runs; more runs tell whether by chance."
     if answer.one_sided:
         yield f"Not compared, as only one side has them: {listed(answer.one_sided, 3)}."
-    for names, why in ((answer.unshared, "only one side has"), (answer.down, "fail from the start on both sides")):
-        if names:
-            yield f"The downtime is without Services that {why}: {listed(names, 3)}."
+    if answer.down:
+        yield f"The downtime is without Services that fail from the start on both sides: {listed(answer.down, 3)}."
 
 
 def _one_of_each(figures: Iterable[Row]) -> list[Row]:

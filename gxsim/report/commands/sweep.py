@@ -9,7 +9,7 @@ from gxsim.model.study import GRID, MORRIS, SOBOL
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row, telling
-from gxsim.report.sweep_words import amount, interval, seeds, with_interval
+from gxsim.report.sweep_words import amount, interval, marked, seeds, with_interval
 from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.exposure import are_random
 from gxsim.sweeps.intervals import FEWEST_RUNS
@@ -125,7 +125,8 @@ def _numbers(points: Sequence[int]) -> str:
 def _others(answer: Sweep) -> Iterator[str]:
     ranking, given = answer.ranking, f"As the input is: {with_interval(answer.of_measure()[0])}."
     if ranking and not math.isclose(ranking[0]["mean"], (worst := ranking[-1])["mean"]):
-        given += f" Worst: {with_interval(worst)}, at {answer.plan.label(worst['point'])}."
+        known = " with a value" * (len(ranking) < len(answer.plan.design.points))
+        given += f" Worst{known}: {with_interval(worst)}, at {answer.plan.label(worst['point'])}."
     yield given
 
 
@@ -204,12 +205,9 @@ def _points(answer: Sweep, most_rows: int) -> Grid:
         point = one["point"]
         yield str(point)
         yield from (value_text(value) for _, value in plan.values(point))
-        yield Cell(
-            amount(one["mean"], one["unit"]) + "?" * bool(one["remark"] and one["runs"]),
-            "good" if one["like_best"] else "",
-        )
+        yield Cell(marked(one), "good" if one["like_best"] else "")
         yield interval(one) or "–"
-        yield from (amount(own[point]["mean"], own[point]["unit"]) for own in others)
+        yield from (marked(own[point]) for own in others)
         yield f"{sum(holds[point] for holds in holding.values())} of {len(holding)}" if holding else "–"
         yield str(one["runs"]) if plan.precision or len(answer.failed_runs) else "–"
 
@@ -218,7 +216,8 @@ def _points(answer: Sweep, most_rows: int) -> Grid:
         name=POINTS.name,
         title="Points, the best first",
         note=f"The best {most_rows} of {len(ordered)}; -o csv has all." * (len(ordered) > most_rows),
-        legend="?: it may be worse; -o csv says why." * any(one["remark"] and one["runs"] for one in shown),
+        legend="?: it may be worse; -o csv says why."
+        * any("?" in marked(own[one["point"]]) for own in (first, *others) for one in shown),
         columns=(
             heading(POINTS["point"]),
             *(Heading(axis.name, numeric=axis.notation is not None, stays=True) for axis in plan.dimensions),
