@@ -162,6 +162,7 @@ class Survival(Answer):
     namespace: str = ""
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
+    domains: tuple[str, ...] = ()  # the failure domains of the Model, which are not lost
     has_services: bool = True
     has_unselected: bool = False  # whether there are workloads that no Service selects
     region_label: str = ""  # where another one than that of the Model or of Kubernetes was asked for
@@ -277,6 +278,7 @@ def survive(
         asked={kind: len(named) for kind, named in sets.items()},
         possible=possible | {kind: len(named) for kind, named in sets.items() if kind in areas},
         warnings=warnings,
+        domains=tuple(domain.name for domain in case.model.failure_domains),
         groups=tuple(name for name in groups if concerns(namespace, GROUP, name, case.model)),
         anyway=tuple(dict.fromkeys(name for _, name, state in unsteady if state == STATES[FAILS])),
         never_replaced=never_replaced(case, state, restarts, namespace),

@@ -182,7 +182,8 @@ def survival_closing(answer: Survival) -> list[str]:
     ]
     played = f"Only the largest and fullest nodes were lost: {listed(some)}; --max-losses plays more."
     advice = [f"gxsim lose {worst.lost} names the changes that would help there." for worst in answer.unsafe()[:1]]
-    return [*advice, groups_note(answer.groups), *[played] * bool(some)]
+    domains = "The failure domains of the Model were not lost; gxsim lose domain/NAME plays one."
+    return [*advice, groups_note(answer.groups), *[played] * bool(some), *[domains] * bool(answer.domains)]
 
 
 def damage_grids(answer: Survival) -> Iterator[Grid]:
