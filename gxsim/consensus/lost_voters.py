@@ -77,7 +77,7 @@ class LostVoters:
 def _look(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> None:
     logs, node = voter_logs(state, group), int(state.pod_node[pod])
     if not state.pod_running[pod]:
-        if node >= 0 and state.node_down[node] > (node in state.records.take(Processes).cut_off):
+        if node >= 0 and state.node_down[node] > (node in state.records.read(Processes).cut_off):
             logs.rebooted.add(pod)
         return
     if pod in logs.lost_s:

@@ -59,7 +59,7 @@ def nodes_of_voters(
     The pods in the mask *without* count as down.
     """
     if not group.namespace:
-        nodes, stopped = member_nodes(state, group), state.records.take(Processes).stopped
+        nodes, stopped = member_nodes(state, group), state.records.read(Processes).stopped
         up = [node for node in nodes if state.node_down[node] == 0 and node not in stopped]
         return [*up, *[PENDING] * group.outside], len(nodes) + group.outside
     nodes = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]

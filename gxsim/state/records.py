@@ -33,6 +33,10 @@ class Records:
             record = self._records[kind, name] = (make or kind)()
         return record
 
+    def read(self, kind: type[Record]) -> Record:
+        """The record of *kind*, or a blank one that is not kept: its owner may yet make another."""
+        return self._records.get((kind, "")) or kind()
+
     def forget(self, process: str) -> None:
         """Drop what *process* remembers, which has ended."""
         self._records = {
