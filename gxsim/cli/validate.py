@@ -77,7 +77,7 @@ def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View
 def _replay(paths: list[Path], view: View) -> None:
     from gxsim.cli.answers import show_answer
     from gxsim.recordings import validate as replay
-    from gxsim.report.agreement import agreement_grid
+    from gxsim.report.agreement import agreement_grid, agreement_sentence
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
 
@@ -90,6 +90,7 @@ def _replay(paths: list[Path], view: View) -> None:
             "and one from after it, each as gxsim snapshot saves it, with the uids of its objects",
         )
     shown = Answer(
+        sentences=[agreement_sentence(agreement)],
         grids=lambda: [agreement_grid(agreement)],
         document=lambda: tables_document("ValidateResult", agreement.tables.values(), **agreement.as_dict()),
     )

@@ -5,6 +5,14 @@ from gxsim.report.grid import Cell, Grid, Heading, row
 from gxsim.report.words import counted, listed
 
 
+def agreement_sentence(agreement: Agreement) -> str:
+    """Whether all families reach their bounds, or which do not."""
+    if below := [family.name for family in agreement.families if not family.good]:
+        return f"Agreement is below the bound for {listed(below)}."
+    recordings = sum(family.recordings for family in agreement.families)
+    return f"Agreement with {counted(recordings, 'recording')} reaches the bound of each family."
+
+
 def agreement_grid(agreement: Agreement) -> Grid:
     """One row per family of recordings, with its worst disagreement."""
     rows = []
