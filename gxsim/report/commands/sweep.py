@@ -211,7 +211,7 @@ def _points(answer: Sweep, most_rows: int) -> Grid:
         yield f"{sum(holds[point] for holds in holding.values())} of {len(holding)}" if holding else "–"
         yield str(one["runs"]) if plan.precision or len(answer.failed_runs) else "–"
 
-    shown = ordered[:most_rows]
+    shown, beside = ordered[:most_rows], enumerate(others, max(len(plan.dimensions), 2))
     grid = Grid(
         name=POINTS.name,
         title="Points, the best first",
@@ -223,7 +223,7 @@ def _points(answer: Sweep, most_rows: int) -> Grid:
             *(Heading(axis.name, numeric=axis.notation is not None, stays=True) for axis in plan.dimensions),
             Heading(plan.measures[0].text, numeric=True, stays=True),
             Heading("95 % interval", numeric=True, stays=True),
-            *(Heading(own[0]["measure"], True, WIDE * (place > 0), stays=True) for place, own in enumerate(others)),
+            *(Heading(own[0]["measure"], True, WIDE * (place > 2), stays=True) for place, own in beside),
             Heading("Expectations met", numeric=True),
             heading(POINTS["runs"]),
         ),
