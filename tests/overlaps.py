@@ -8,8 +8,8 @@ import numpy as np
 
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
-from gxsim.downtime.parts import BEGIN_S
-from gxsim.downtime.structure import SUBJECT_KINDS, Structure, Subject
+from gxsim.downtime.played import SUBJECT_KINDS, Subject
+from gxsim.downtime.structure import Structure
 from gxsim.plan.damage import without_some_data
 from gxsim.plan.loss import horizon_s
 from gxsim.study.play import Loss, play
@@ -40,16 +40,18 @@ def by_formula(structure: Structure, begins_s: Begins) -> dict[str, float]:
 
 
 def by_simulation(structure: Structure, begins_s: Begins) -> dict[str, float]:
-    faults = [replace(structure.failures[part].fault, at_s=BEGIN_S + at_s) for part, at_s in begins_s.items()]
+    faults = [
+        replace(structure.failures[part].fault, at_s=structure.rest.at_s + at_s) for part, at_s in begins_s.items()
+    ]
     end_s = max(horizon_s(fault.at_s, fault.duration_s) for fault in faults) + structure.failures[0].starts_s
-    future = next(play(structure.start, (), [Loss(faults=tuple(faults), horizon_s=end_s)]))
-    health, lengths_s = Health(future.timeline, structure.start.case.model), {}
+    future = next(play(structure.rest.start, (), [Loss(faults=tuple(faults), horizon_s=end_s)]))
+    health, lengths_s = Health(future.timeline, structure.rest.start.case.model), {}
     for vertex in (vertex for vertex in health.graph.vertices if vertex.kind in SUBJECT_KINDS):
         steps = health.states.of(vertex)
-        if FAILS in steps.states:
+        if length_s := np.diff(steps.times_s.clip(structure.rest.at_s), append=end_s) @ (steps.states == FAILS):
             key = Subject(SUBJECT_KINDS[vertex.kind], vertex.key).key
-            lengths_s[key] = float(np.diff(steps.times_s, append=end_s) @ (steps.states == FAILS))
-    for outage in without_some_data(health, structure.start.state, BEGIN_S, beside=()):
+            lengths_s[key] = float(length_s)
+    for outage in without_some_data(health, structure.rest.start.state, structure.rest.at_s, beside=()):
         key = Subject("Service", outage.name).key
         lengths_s[key] = max(lengths_s.get(key, 0.0), outage.failing_s)
     return lengths_s

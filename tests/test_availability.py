@@ -238,3 +238,9 @@ def test_inferred_needs_leave_a_promise_open_only_between_the_two_figures(tmp_pa
     (file := tmp_path / "claims.json").write_text(json.dumps(model(input=[path], claims=claims) | {"kind": "Claims"}))
     verdicts = {row["id"]: row["verdict"] for row in gxsim.audit(claims=file).tables["claims"].rows()}
     assert verdicts == {"99.5": "holds", "99.7": "depends", "99.9": "contradicted"}
+
+
+def test_a_rate_for_parts_that_the_cluster_lacks_is_named_as_without_effect(tmp_path):
+    rates = ({"target": target, "mtbf": "9d", "mttr": ["1h", "2h"], "source": "log"} for target in ("node", "zone"))
+    notes = gxsim.availability(written(tmp_path, *rates)).beginning.notes
+    assert [note.subject for note in notes if note.category == "without effect"] == ["failureRates of zone"]

@@ -16,14 +16,17 @@ import pytest
 import yaml
 
 from gxsim.dependencies.graph import Vertex
+from gxsim.dependencies.single_points import SinglePoints
 from gxsim.downtime import structure as module
 from gxsim.downtime.gates import strong_components
+from gxsim.downtime.played import Subject
 from gxsim.downtime.rates import rates_of
 from gxsim.downtime.replay import named_scenario
-from gxsim.downtime.structure import Structure, Subject, structure_of
+from gxsim.downtime.structure import Structure, structure_of
 from gxsim.errors import ScenarioError
 from gxsim.reliability.system import Effect
 from gxsim.study.case import load
+from gxsim.study.play import Loss, Start, node_stop, play
 from gxsim.study.simulate import simulate
 from tests.overlaps import by_formula, by_simulation
 from tests.small_runs import Object, app, node, write
@@ -67,8 +70,8 @@ def random_cluster(folder: Path, seed: int) -> Structure:
     if servers:
         groups.append({"name": "etcd", "nodes": ["n0", "n1", "n2"], "controlPlane": True})
     groups = [group | {"source": "chosen"} for group in groups]
-    probed = "alive" if servers else "ready"  # once etcd is lost, a run withdraws no pod; the structure does
-    either = {"group": "data"} if random.random() < 0.4 else {"kind": random.choice(("answer", probed, "degrades"))}
+    kinds = ("answer", "ready", "alive", "degrades")
+    either = {"group": "data"} if random.random() < 0.4 else {"kind": random.choice(kinds)}
     needs = [
         need("Deployment/web", "Service/cache", **either),
         need("Deployment/web", "Service/db", **({"group": "data"} if "group" in either else {})),
@@ -194,7 +197,7 @@ def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure
     structure, folder = shop
     parts = parts_of(structure, "disk of n1", "zone a", "link of zone b", "kube-scheduler", "pod default/db-0")
     named = " + ".join(structure.failures[part].title for part in parts)
-    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(named_scenario(structure.start.case, named)))
+    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(named_scenario(structure.rest.start.case, named)))
     case = load([folder / "cluster.yaml", folder / "model.yaml", tmp_path / "cut.yaml"])
     assert case.scenario.faults == tuple(structure.failures[part].fault for part in parts)
     assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
@@ -222,3 +225,12 @@ def test_strong_components_are_the_vertices_that_reach_each_other(seed: int):
     positions = np.array([position[i] for i in range(8)])
     assert np.array_equal(positions[:, None] == positions, reaches & reaches.T)
     assert (positions[:, None] >= positions)[reaches].all()
+
+
+def test_a_look_at_the_single_points_changes_no_later_run(tmp_path: Path):
+    case = load(write(tmp_path, [*(node(f"n{i}", server=True) for i in range(3)), *app("web", 3)], [], "1h"))
+    untouched, looked_at = Start(case), Start(case)
+    SinglePoints(looked_at.state, case.model)
+    loss = Loss(faults=(node_stop(["n0"], 60.0, None),), horizon_s=600.0)
+    one, other = (list(next(play(start, (), [loss])).timeline.events) for start in (untouched, looked_at))
+    assert one == other

@@ -1,5 +1,6 @@
 """Timers, probes, data and room in the structure function, judged by full simulations; and what it doubts."""
 
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from tests.test_downtime_structure import HOST, LOCAL, built, need, parts_of, st
 
 HOUR_S, WEB, DB = 3600.0, "Service default/web", "Service default/db"
 NODES = [node(f"n{i}") for i in range(3)]
+SERVERS = [node(f"n{i}", server=True) for i in range(3)]
 ONE_DB, TWO_DBS = ([*NODES, LOCAL, *stateful("db", replicas)] for replicas in (1, 2))
 STORE = {"name": "own", "namespace": "default", "workload": "db", "source": "chosen"}
 VOTERS = {"name": "votes", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
@@ -55,6 +57,7 @@ CASES = {  # objects, Model, what fails and for how many hours, what is down and
     "crash loop": ([*ONE_DB, *restarted()], probing("alive"), N0, 4, WEB, 3.7),
     "not ready, yet published": ([*TWO_DBS, *published()], probing(), BOTH, 6, WEB, 0),
     "no control plane": (ON_SERVER, probing(), N0, 8, WEB, 0),
+    "no majority of servers": ([*SERVERS, LOCAL, *stateful("db", 2), *app("web", 3)], probing(), BOTH, 6, WEB, 0),
     "separate data": (TWO_DBS, {"stores": [STORE]}, ["node n1"], 6, DB, 6),
     "pod without data": (TWO_DBS, {"stores": [STORE | {"podsWithData": ["db-0"]}]}, ["node n1"], 6, DB, 0),
     "slow start": (ONE_DB, SLOW_START, N0, 6, DB, 6.67),
@@ -108,11 +111,20 @@ def promoted_after(time: str) -> tuple[list[Object], Object]:
     return TWO_DBS, {"stores": [STORE | {"replicas": 1, "failover": [time, time]}]}
 
 
+def beside_pending(name: str) -> tuple[list[Object], Object]:
+    """One pod of db fills the only open node, for which one of *name* waits."""
+    apps = (app(one, replicas) for one, replicas in Counter(["db", name]).items())
+    closed = NODES[1] | {"spec": {"unschedulable": True}}
+    return [NODES[0], closed, *(one for own in apps for one in with_container(own, **LARGE))], {}
+
+
 DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
     "wait for what needs them in turn": (admitting("hook"), admitting("web")),
     "more memory than their node has": (using("5Gi"), using("1Gi")),
     "come back without their log": (without_volumes(), without_volumes(rejoinsEmpty=True)),
-    "are preempted": (([*NODES, *FULL], {}), ([*(node(f"n{i}", server=True) for i in range(3)), *FULL], {})),
+    "are preempted": (([*NODES, *FULL], {}), ([*SERVERS, *FULL], {})),
+    "stay in one node or zone": (([*NODES[:2], *app("web", 2)], {}), ([*NODES, *app("web", 2)], {})),
+    "default/db comes back by itself": (beside_pending("web"), beside_pending("db")),
     "until one is promoted": (promoted_after("2m"), promoted_after("0s")),
     "played for single failures only": ((ON_SERVER, probing()), ([NODES[0], *ON_SERVER[1:]], probing())),
 }

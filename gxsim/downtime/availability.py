@@ -5,20 +5,22 @@ import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from gxsim.dependencies.build import graph_of
-from gxsim.downtime.rates import NODE, POD, ZONE, Rate, chosen_kinds, rates_of
+from gxsim.downtime.played import PRODUCT, Subject
+from gxsim.downtime.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
 from gxsim.downtime.recovery_times import recovery_rows
 from gxsim.downtime.replay import AND, scenario_of
-from gxsim.downtime.structure import PRODUCT, Structure, Subject, structure_of
+from gxsim.downtime.structure import Structure, structure_of
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.targets import DOMAIN, Target, targets
 from gxsim.model.model import FOR_AVAILABILITY
-from gxsim.model.notes import ASSUMED, UNKNOWN, Note
+from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 from gxsim.reliability.bounds import Sample
@@ -49,7 +51,8 @@ class Availability(Answer):
 
     ``failing`` are the subjects that are down without any failure, and have no rows. ``scenarios`` are the documents
     that play the likeliest cut sets of the product, by the names of their files. ``product`` names what that
-    consists of, and ``doubts`` say why it may be down for longer.
+    consists of, and ``doubts`` say why it may be down for longer. The ``lost_nodes`` are down in the input, and stay
+    so. ``options`` give another command the same input.
     """
 
     availability: Table
@@ -61,6 +64,8 @@ class Availability(Answer):
     product: tuple[Subject, ...]
     doubts: tuple[str, ...]
     failing: tuple[str, ...]
+    lost_nodes: tuple[str, ...]
+    options: tuple[str, ...]
     scenarios: Mapping[str, Mapping[str, Any]]
     seed: int
     beginning: Beginning
@@ -91,7 +96,8 @@ def availability(
     structure = structure_of(case, rates, namespace)
     options = _options(paths, node_shapes, scheduler, variables or {})
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
-    start = beginning(case, structure.start.state).with_needs(graph_of(structure.start.state, case.model))
+    state = structure.rest.start.state
+    start = beginning(case, state).with_needs(graph_of(state, case.model))
     notes = (note for note in start.notes if note.reason != FOR_AVAILABILITY)
     return Availability(
         availability=AVAILABILITY.table(map(solved.figures, solved.keys)),
@@ -103,8 +109,10 @@ def availability(
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
         doubts=structure.doubts,
         failing=tuple(subject.key for subject in structure.failing),
+        lost_nodes=tuple(state.nodes[node].name for node in state.node_down.nonzero()[0]),
+        options=tuple(options),
         scenarios={
-            name: scenario_of(structure.start, (structure.failures[part] for part in parts))
+            name: scenario_of(structure.rest, (structure.failures[part] for part in parts))
             for parts, name in solved.files.items()
         },
         seed=seed,
@@ -259,6 +267,11 @@ class _Solved:
             yield Note(category=ASSUMED, subject=subject, reason="for availability")
         for doubt in self.structure.doubts:
             yield Note(category=UNKNOWN, subject="further time down", reason=doubt)
+        used = {self.system.parts[part].kind for part in parts_below(self.system, self.system.subjects.values())}
+        for rate in self.structure.rest.start.case.model.failure_rates:
+            for kind in (kind for kind, target in TARGETS.items() if target == rate.target and kind not in used):
+                reason = f"nothing here depends on {WHAT_FAILS[kind]}"
+                yield Note(category=NO_EFFECT, subject=f"failureRates of {rate.target}", reason=reason, first=True)
         if keys := [key for key in self.causes if key not in self.exact]:
             subject = f"cut sets of {listed(keys)} are never down at once"
             yield Note(category=ASSUMED, subject=subject, reason="too large to solve exactly")
@@ -300,18 +313,21 @@ class _Solved:
         if not self.targets.keys() >= set(parts):
             return ""
         duration = human_duration(max(self.structure.failures[part].duration_s for part in parts))
-        return shlex.join(["gxsim", "lose", *(self.targets[part] for part in parts), "--for", duration, *self.options])
+        rest, words = self.structure.rest, [*(self.targets[part] for part in parts), "--for", duration]
+        if rest.changed:
+            words += ["--at", f"{datetime.fromtimestamp(round(rest.start.case.began_unix_s) + rest.at_s, UTC):%H:%M}"]
+        return shlex.join(["gxsim", "lose", *words, *self.options])
 
 
 def _targets_of(structure: Structure) -> dict[int, str]:
     """How ``gxsim lose`` names each part that it can let fail."""
-    state, written = structure.start.state, dict[int, str]()
+    state, written = structure.rest.start.state, dict[int, str]()
     areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
     for index, failure in enumerate(structure.failures):
         part, selector = failure.part, failure.fault.selector
         if part.kind == NODE:
             written[index] = Target(kind="Node", name=part.name).written
-        elif part.kind == POD:
+        elif selector.pods:
             namespace, _, name = part.name.partition("/")
             written[index] = Target(kind="Pod", name=name, namespace=namespace).written
         elif part.kind == ZONE and selector.failure_domains:

@@ -25,7 +25,8 @@ class Gates:
 
     *own* gives the gate of what it does by itself, *cut* the one that is true while the source of a dependency lacks
     a target that works. Only certain needs count, unless *counts_uncertain*. A cycle does not fail by itself.
-    The Services in *unready_too* also lead to pods that are not Ready.
+    The Services in *unready_too* also lead to pods that are not Ready. No pod is withdrawn for its readiness while the
+    gate *frozen* is true.
     """
 
     def __init__(
@@ -37,10 +38,12 @@ class Gates:
         cut: Callable[[Dependency], int],
         probes: ProbeGates,
         unready_too: Collection[Vertex],
+        frozen: int = FALSE,
         counts_uncertain: bool = False,
     ):
         self.formula, self.graph, self.own, self.cut = formula, graph, own, cut
         self.probes, self.unready_too, self.counts_uncertain = probes, unready_too, counts_uncertain
+        self._withdraws = formula.negated(frozen)
         self._by_needs, self._beside_readiness = dict[Vertex, int](), dict[Vertex, int]()
         self._lasting = dict[Vertex, dict[Dependency, Dependency]]()
 
@@ -68,7 +71,8 @@ class Gates:
             is_played = kind in (READY, ALIVE) and group[0].is_certain
             (unready if kind == READY else others).append(self.probes.confirmed(vertex, gate) if is_played else gate)
         self._beside_readiness[vertex] = self.formula.any_of(others)
-        self._by_needs[vertex] = self.formula.any_of([*others, *unready])
+        withdrawn = self.formula.all_of([self.formula.any_of(unready), self._withdraws])
+        self._by_needs[vertex] = self.formula.any_of([*others, withdrawn])
 
     def _unsolved(self, vertices: Iterable[Vertex]) -> Iterator[Vertex]:
         return (vertex for vertex in vertices if vertex not in self._by_needs)

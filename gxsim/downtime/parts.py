@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.downtime.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, Rate
+from gxsim.downtime.rest import Rest
 from gxsim.downtime.timers import Timers
 from gxsim.engine.components import COMPONENTS, ETCD, REGISTRY
 from gxsim.engine.partition import sides
@@ -17,8 +18,6 @@ from gxsim.state.degradation import PARTITION
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.play import Start, node_stop
 
-BEGIN_S = 60.0  # of every failure that is played
-MOVES_WITHIN_S = 1800.0  # beyond all timers; a failure that can last so long is played so long, to see what follows
 Described = tuple[str, str, str, Fault]  # kind, name and title of a part, and its fault
 
 
@@ -38,23 +37,26 @@ class Failure:
     pod: int | None = None
 
 
-def failures_of(start: Start, rates: Mapping[str, Rate], pods: Iterable[int], *, timers: Timers) -> list[Failure]:
-    """Those of the nodes, disks, areas, links and control plane at *start*, and of *pods*, if their kind has a rate."""
-    state, model = start.state, start.case.model
+def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Iterable[int], *, timers: Timers) -> list[Failure]:
+    """Those of the nodes, disks, areas, links and control plane at *rest*, and of *pods*, if their kind has a rate."""
+    state, model = rest.then.state, rest.then.case.model
     longest_s = 2 * HOUR_S + timers.toleration_s
-    settled_s = MOVES_WITHIN_S + timers.toleration_s + timers.probes_s + timers.starts_s
 
     def failure(kind: str, name: str, title: str, fault: Fault, pod: int | None = None) -> Failure:
         part = Part(name, kind, rates[kind].mtbf_s, rates[kind].repair_s)
-        duration_s = round(max(min(part.mean_repair_s, longest_s), min(part.repair_s[1], settled_s), 1.0))
-        timed = replace(fault, name=title, at_s=BEGIN_S, duration_s=float(duration_s))
+        duration_s = round(max(min(part.mean_repair_s, longest_s), min(part.repair_s[1], timers.settled_s), 1.0))
+        timed = replace(fault, name=title, at_s=rest.at_s, duration_s=float(duration_s))
         return Failure(part=part, title=title, fault=timed, duration_s=duration_s, starts_s=timers.starts_s, pod=pod)
 
-    parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(start), *_of_components())
+    parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(rest.then), *_of_components())
     failures = [failure(*described) for described in parts if described[0] in rates]
     for pod in pods if POD in rates else ():
         key = state.pod_key(pod)
-        (fault,) = faults_of(state, [Target(kind="Pod", name=key, pods=(pod,))], BEGIN_S, None)
+        (fault,) = faults_of(state, [Target(kind="Pod", name=key, pods=(pod,))], 0.0, None)
+        if pod >= len(rest.start.state.pod_names):  # ``pods`` may name only those of the start
+            namespace, _, name = key.partition("/")
+            selector = FaultSelector(namespaces=(namespace,), field_selectors={"metadata.name": name})
+            fault = replace(fault, selector=selector)
         failures.append(failure(POD, key, f"pod {key}", fault, pod))
     return failures
 
@@ -117,7 +119,7 @@ def _of_components() -> Iterator[Described]:
 
 
 def _stop(names: Sequence[str]) -> Fault:
-    return node_stop(names, BEGIN_S, None)
+    return node_stop(names, 0.0, None)
 
 
 def _names_up(state: ClusterState, nodes: Iterable[int]) -> tuple[str, ...]:

@@ -35,6 +35,16 @@ class Probes:
 
         return events.formula.copy_of(events.formula, gate, later) if delay_s else gate
 
+    def frozen(self, without_servers: int) -> int:
+        """The gate that is true while no pod is withdrawn: *without_servers*, and until these have heard of probes."""
+        events = self.events
+
+        def longer(event: int) -> int:
+            effect = events.effects[event]
+            return events.event(replace(effect, after_repair_s=effect.after_repair_s + PHASE_S))
+
+        return events.formula.copy_of(events.formula, without_servers, longer)
+
     def confirmed(self, workload: Vertex, gate: int) -> int:
         """*gate* without the parts in whose runs *workload* was down for less time; what these showed stands alone."""
         of_part, refuted = defaultdict[int, list[int]](list), set[int]()

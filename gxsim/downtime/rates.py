@@ -9,6 +9,14 @@ from gxsim.storage.protection import UNSTATED_REPAIR_S
 
 NODE, DISK, ZONE, LINK, POD, CONTROL_PLANE = KINDS = ("node", "disk", "zone", "link", "pod", "control plane")
 TARGETS = {NODE: "node", DISK: "disk", ZONE: "zone", LINK: "region", POD: "pod", CONTROL_PLANE: "control-plane"}
+WHAT_FAILS = {
+    NODE: "a node",
+    DISK: "the disk of a node with local volumes",
+    ZONE: "a zone, a region or a failure domain",
+    LINK: "a link between zones or regions",
+    POD: "a pod",
+    CONTROL_PLANE: "the control plane",
+}
 MINUTE_S, HOUR_S, DAY_S = 60.0, 3600.0, 86400.0
 
 

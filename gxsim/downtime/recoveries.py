@@ -14,17 +14,18 @@ from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.dependencies.graph import Graph, Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, WORKING, Steps
-from gxsim.downtime.parts import BEGIN_S, Failure
+from gxsim.downtime.parts import Failure
+from gxsim.downtime.rest import Rest
 from gxsim.kernels.intervals import count, runs, steps
 from gxsim.model.fault import Fault
 from gxsim.observe.pods import Successors
 from gxsim.plan.loss import RECOVERY_S
 from gxsim.state import PENDING
-from gxsim.study.play import Loss, Start, play
+from gxsim.study.play import Loss, play
 
 
 class Place(NamedTuple):
-    """A *pod* of the start and its successors. Where it *needs_readiness* it is down while none of them is Ready."""
+    """A *pod* at rest and its successors. Where it *needs_readiness* it is down while none of them is Ready."""
 
     pod: int
     needs_readiness: bool
@@ -54,14 +55,16 @@ class Recovery:
 
 
 class Recoveries:
-    """Plays faults from *start*, and reads what becomes of *places* and *vertices*."""
+    """Plays faults on the cluster at *rest*, and reads what becomes of *places* and *vertices*."""
 
-    def __init__(self, start: Start, places: Iterable[Place], vertices: Iterable[Vertex]):
-        self.start, self.places, self.vertices = start, frozenset(places), tuple(vertices)
+    def __init__(self, rest: Rest, places: Iterable[Place], vertices: Iterable[Vertex]):
+        self.start, self.at_s, self.places, self.vertices = rest.start, rest.at_s, frozenset(places), tuple(vertices)
+        state = rest.then.state
+        self._silent, self._pending = np.flatnonzero(~state.pod_serving).tolist(), state.pending_pods()
 
     def health(self, faults: Sequence[Fault], duration_s: float) -> Health:
         """That of the run with *faults*, until the cluster has had time to recover from them."""
-        loss = Loss(faults=tuple(faults), horizon_s=BEGIN_S + duration_s + RECOVERY_S)
+        loss = Loss(faults=tuple(faults), horizon_s=self.at_s + duration_s + RECOVERY_S)
         return Health(next(play(self.start, (), [loss])).timeline, self.start.case.model)
 
     def of(self, failures: Sequence[Failure]) -> Recovery:
@@ -75,11 +78,16 @@ class Recoveries:
         """The gaps of a run whose faults lasted *duration_s*."""
         serving = health.timeline.changes("pod_serving")
         times_s, rows, _ = health.own.answering
-        changed = {*rows[times_s > 0].tolist(), *serving.rows[serving.times_s > 0].tolist()}
+        changed = {*rows[times_s > 0].tolist(), *serving.rows[serving.times_s > 0].tolist(), *self._silent}
         lines = _successions(health, sorted(changed & {place.pod for place in self.places}))
+        _let_stand_in(health, lines, self._pending)
         concerned = (place for pod in lines for place in (Place(pod, True), Place(pod, False)) if place in self.places)
-        places = {place: gaps for place in concerned if (gaps := _of_place(health, place, lines[place.pod]))}
-        vertices = {vertex: gaps for vertex in self.vertices if (gaps := _of_steps(health.states.of(vertex)))}
+        places = {
+            place: gaps for place in concerned if (gaps := _of_place(health, place, lines[place.pod], at_s=self.at_s))
+        }
+        vertices = {
+            vertex: gaps for vertex in self.vertices if (gaps := _of_steps(health.states.of(vertex), self.at_s))
+        }
         returns_s = [
             gap.to_s - duration_s
             for gaps in places.values()
@@ -142,7 +150,17 @@ def _successions(health: Health, pods: Sequence[int]) -> dict[int, list[int]]:
     return lines
 
 
-def _of_place(health: Health, place: Place, pods: Sequence[int]) -> list[Gap]:
+def _let_stand_in(health: Health, lines: Mapping[int, list[int]], pending: Iterable[int]) -> None:
+    """A pod that was *pending* before takes the place of one of its workload that it has left Pending in turn."""
+    state, workloads = health.timeline.state, health.own.pod_workloads
+    unplaced = [line for line in lines.values() if len(line) > 1 and state.pod_node[line[-1]] == PENDING]
+    for pod in (pod for pod in pending if state.pod_active[pod] and state.pod_node[pod] != PENDING):
+        if line := next((line for line in unplaced if workloads[line[0]] == workloads[pod]), None):
+            unplaced.remove(line)
+            line[-1] = pod
+
+
+def _of_place(health: Health, place: Place, pods: Sequence[int], *, at_s: float) -> list[Gap]:
     if place.needs_readiness:
         times_s, _, step = health.own.answering_of(pods)
     else:
@@ -151,15 +169,15 @@ def _of_place(health: Health, place: Place, pods: Sequence[int]) -> list[Gap]:
         times_s, values = (np.concatenate(column) for column in zip(*serving, strict=True))
         times_s, _, step = steps(times_s, rows, values > 0)
     times_s, up = count(np.append(0.0, times_s), np.append(0, step))
-    return _gaps(times_s, up == 0)
+    return _gaps(times_s - at_s, up == 0)
 
 
-def _of_steps(states: Steps) -> list[Gap]:
-    return [] if states is WORKING else _gaps(states.times_s, states.states == FAILS)
+def _of_steps(states: Steps, at_s: float) -> list[Gap]:
+    return [] if states is WORKING else _gaps(states.times_s - at_s, states.states == FAILS)
 
 
 def _gaps(times_s: NDArray, is_down: NDArray[np.bool_]) -> list[Gap]:
-    after_s = np.append(np.round(times_s - BEGIN_S).clip(min=0), np.inf).tolist()
+    after_s = np.append(np.round(times_s).clip(min=0), np.inf).tolist()
     gaps = (Gap(after_s[first], after_s[past]) for first, past in zip(*runs(is_down), strict=True))
     return [gap for gap in gaps if gap.from_s < gap.to_s]
 

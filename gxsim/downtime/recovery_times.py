@@ -20,7 +20,7 @@ def recovery_rows(structure: Structure) -> Iterator[dict[str, Any]]:
             end_s = recovery.places[place][-1].to_s
             back = NOT_BY_ITSELF if end_s == math.inf else BEFORE_REPAIR if end_s < failure.duration_s else AFTER_REPAIR
             last = [effect for effect in structure.effects_on[place] if effect.part == index][-1]
-            times[failure.part.kind, workload_of(structure.start.state, place.pod), back] += (
+            times[failure.part.kind, workload_of(structure.rest.then.state, place.pod), back] += (
                 (min(last.until_s, repair_s + last.after_repair_s), failure.title) for repair_s in failure.part.repair_s
             )
     for key in sorted(times, key=lambda key: (KINDS.index(key[0]), RETURNS.index(key[2]), -max(times[key])[0], key)):

@@ -6,8 +6,9 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.downtime.parts import BEGIN_S, Failure, failures_of
+from gxsim.downtime.parts import Failure, failures_of
 from gxsim.downtime.rates import rates_of
+from gxsim.downtime.rest import Rest, at_rest
 from gxsim.downtime.timers import Timers
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
@@ -24,25 +25,25 @@ AND = " + "  # between the parts of a cut set
 
 def named_scenario(case: Case, parts: str) -> dict[str, Any]:
     """The Scenario of *parts* of *case*, written as in the table ``cut_sets``; raises ScenarioError."""
-    start = Start(case)
-    pods = np.flatnonzero(start.state.pod_active).tolist()
-    failures = {failure.title: failure for failure in failures_of(start, rates_of(case), pods, timers=Timers(start))}
+    rest = at_rest(Start(case))
+    pods = np.flatnonzero(rest.then.state.pod_active).tolist()
+    failures = {one.title: one for one in failures_of(rest, rates_of(case), pods, timers=Timers(rest.then))}
     titles = dict.fromkeys(title.strip() for title in parts.split(AND))
     for title in (title for title in titles if title not in failures):
         raise ScenarioError("--scenario-of", f"no part is named {title!r}; {unknown_name(title, list(failures))}")
-    return scenario_of(start, (failures[title] for title in titles))
+    return scenario_of(rest, (failures[title] for title in titles))
 
 
-def scenario_of(start: Start, failures: Iterable[Failure]) -> dict[str, Any]:
+def scenario_of(rest: Rest, failures: Iterable[Failure]) -> dict[str, Any]:
     """A Scenario in which *failures* begin at once, which ``gxsim run`` reads beside the files of the cluster."""
     failures = list(failures)
-    faults, scenario = [failure.fault for failure in failures], start.case.scenario
+    faults, scenario = [failure.fault for failure in failures], rest.start.case.scenario
     longest_s = max((failure.duration_s + failure.starts_s for failure in failures), default=0.0)
     spec = {
         "question": f"What does the failure of {listed([fault.name for fault in faults])} do?",
-        "seed": start.seed,
+        "seed": rest.start.seed,
         "ties": scenario.ties,
-        "horizon": f"{horizon_s(BEGIN_S, longest_s):.0f}s",
+        "horizon": f"{horizon_s(rest.at_s, longest_s):.0f}s",
         "faults": [_written_fault(fault) for fault in faults],
     }
     return {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": {"name": "cut-set"}, "spec": spec}
@@ -50,7 +51,7 @@ def scenario_of(start: Start, failures: Iterable[Failure]) -> dict[str, Any]:
 
 def _written_fault(fault: Fault) -> dict[str, Any]:
     selector = {
-        file_name(field.name): {k: list(v) for k, v in value.items()} if isinstance(value, Mapping) else list(value)
+        file_name(field.name): _plain(value)
         for field in fields(fault.selector)
         if (value := getattr(fault.selector, field.name))
     }
@@ -61,3 +62,9 @@ def _written_fault(fault: Fault) -> dict[str, Any]:
         "duration": f"{fault.duration_s:.0f}s",
     }
     return {name: value for name, value in written.items() if value}
+
+
+def _plain(value: str | tuple[str, ...] | Mapping[str, Any]) -> object:
+    if isinstance(value, Mapping):
+        return {key: _plain(one) for key, one in value.items()}
+    return value if isinstance(value, str) else list(value)

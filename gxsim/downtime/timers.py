@@ -18,13 +18,15 @@ from gxsim.nodes.durations import Timings
 from gxsim.storage.recovery import played_recoveries_s
 from gxsim.study.play import Start
 
+MOVES_WITHIN_S = 1800.0  # beyond all timers; chosen
+
 
 class Timers:
     """Those of the cluster at *start*, beyond the defaults of kubelets and control plane.
 
     After ``toleration_s`` every pod that is ever evicted from a lost node has been. ``probes_s`` is the longest chain
     of probes that fail one after the other, ``starts_s`` that of pods that start so. No pod starts in less than its
-    ``least_start_s``.
+    ``least_start_s``. After ``settled_s`` all that follows from one cause has happened.
     """
 
     def __init__(self, start: Start):
@@ -43,6 +45,7 @@ class Timers:
         self.toleration_s = max((float(toleration.toleration_s or 0) for toleration in tolerations), default=0.0)
         self.probes_s = self._longest_chain_s(lambda one: max(map(self.delay_s, self._graph.needs(one)), default=0.0))
         self.starts_s = self._longest_chain_s(self._start_s) + _raised_s(model.kubelet) + _raised_s(model.control_plane)
+        self.settled_s = MOVES_WITHIN_S + self.toleration_s + self.probes_s + self.starts_s
 
     def delay_s(self, need: Dependency) -> float:
         """For how long the target of *need* is down until a probe of its source has failed often enough, on average."""

@@ -1,13 +1,14 @@
 """What ``availability`` shows."""
 
 import math
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any
 
 from gxsim.downtime.availability import BOUNDS, EXACT, Availability
-from gxsim.downtime.structure import PRODUCT
+from gxsim.downtime.played import PRODUCT
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
@@ -70,6 +71,8 @@ def _verdict(answer: Availability) -> Iterator[str]:
             f"{percent_text(product['available_percent'])} of the time: down "
             f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
         )
+    if answer.lost_nodes:
+        yield f"Down in the input, and counted as never repaired: node {listed(answer.lost_nodes)}."
     yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
     if others := [key for key in answer.failing if key not in left_out]:
         yield f"Left out, as down without any failure: {listed(others)}."
@@ -154,11 +157,15 @@ def _commands(answer: Availability) -> Grid:
     return Grid(
         name=CUT_SETS.name,
         title="Commands that play the failures",
-        note="--out writes a scenario for each; --scenario-of PARTS prints that of any cut set.",
+        note="--scenario-of prints a Scenario for gxsim run; --out writes one for each of these.",
         columns=headings(CUT_SETS, "parts", "command"),
-        rows=tuple(row(one["parts"], one["command"] or f"gxsim run {one['scenario']}") for one in sets),
+        rows=tuple(row(one["parts"], one["command"] or _by_scenario(answer, one)) for one in sets),
         records_below=WIDE,
     )
+
+
+def _by_scenario(answer: Availability, cut_set: Row) -> str:
+    return shlex.join(["gxsim", "availability", "--scenario-of", cut_set["parts"], *answer.options])
 
 
 def _subjects(answer: Availability) -> Grid:

@@ -1,0 +1,139 @@
+"""What the structure of a cluster assumes, and why that cluster may be down for longer than it says."""
+
+from collections.abc import Iterator
+
+from gxsim.dependencies.graph import GROUP
+from gxsim.downtime import rates as kinds
+from gxsim.downtime.drift import drifts
+from gxsim.downtime.gates import waiting_in_cycles
+from gxsim.downtime.played import Played
+from gxsim.downtime.recoveries import needed
+from gxsim.downtime.words import minutes_text
+from gxsim.model.needs import ALIVE
+from gxsim.model.storage import store_in_force
+from gxsim.reliability.histories import YEAR_S
+from gxsim.state import PENDING, workload_of
+from gxsim.state.selection import pods_on_unknown_nodes
+from gxsim.units import counted, human_duration, listed
+
+ASSUMED = (
+    "Parts fail independently.",
+    "Pods return to today's nodes after each failure.",
+    "A region with zones fails only zone by zone.",
+    "Of the two sides of a link that fails, the one that loses the control plane is down.",
+    "Room is tried after each two losses of nodes, and after three in small clusters only.",
+    "A replica that a second failure keeps from moving or from coming back is down for the mean over all ways in "
+    "which the two can overlap.",
+    "Down means that nothing answers, or that a pod is down whose data no other has: overload, errors of single "
+    "requests, elections, rollouts and mistakes are not counted.",
+)
+
+
+def notes(played: Played) -> Iterator[str]:
+    """What is assumed of this cluster."""
+    if changed := played.rest.changed:
+        yield f"Failures begin {human_duration(played.rest.at_s)} after the start with {listed(changed)} at rest."
+    yield from ASSUMED
+    product = played.of_product()
+    names = listed([vertex.key for vertex in product], 3)
+    yield f"The product is down while any of these is, apart from what fails without a fault: {names}."
+    lasting = (played.failures[part] for part in played.never_back)
+    if disks := [failure.title for failure in lasting if failure.part.kind == kinds.DISK]:
+        yield (
+            f"Not everything comes back by itself after the failure of {listed(disks)}; it counts "
+            "as down until the repair, and a restore where a backup says how long that takes."
+        )
+    if groups := sorted({group for recovery in played.seen for group in recovery.shrunk}):
+        yield f"A member of {listed(groups)} that has lost its log is added again with the repair."
+    pods = (pod for of_pod in played.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
+    if unrestored := sorted({workload_of(played.state, pod) for pod in pods}):
+        yield f"A failed disk erases the data of {listed(unrestored)}; their restore is unknown, and left out."
+    if hidden := int(pods_on_unknown_nodes(played.state).sum()):
+        yield f"The nodes of {counted(hidden, 'pod')} are unknown; the scheduler has chosen them."
+
+
+def doubts(played: Played) -> Iterator[str]:
+    """Why this cluster may be down for longer than is counted."""
+    for of_one_kind in (_doubts_of_return, _doubts_of_runs, _doubts_of_needs, _doubts_of_room, _doubts_of_drift):
+        yield from of_one_kind(played)
+
+
+def _doubts_of_return(played: Played) -> Iterator[str]:
+    if parts := [part for part in played.never_back if played.failures[part].part.kind != kinds.DISK]:
+        titles = [played.failures[part].title for part in parts]
+        names = sorted(set().union(*(played.never_back[part] for part in parts)))
+        yield (
+            f"not all of {listed(names, 2)} comes back by itself after the failure of {listed(titles, 2)}, and only "
+            "the time until the repair is counted"
+        )
+    with_disks = (seen for one, seen in zip(played.failures, played.seen, strict=True) if one.part.kind != kinds.DISK)
+    if groups := sorted({group for recovery in with_disks for group in recovery.shrunk}):
+        yield (
+            f"members of the consensus group {listed(groups)} come back without their log and cannot vote, so that "
+            "failures at different times add up to a lost majority unless an operator adds each member again"
+        )
+    pods = (places[0].pod for owner, places in played.places.items() if owner in played.graph.workloads and places)
+    admitted = (need for pod in pods for need in played.webhooks(pod))
+    if waiting := [workload.key for workload in waiting_in_cycles(played.graph, admitted)]:
+        yield (
+            f"the starts or probes of {listed(waiting)} wait for what needs them in turn, so that an outage may "
+            "last until an operator ends it"
+        )
+
+
+def _doubts_of_runs(played: Played) -> Iterator[str]:
+    longest_s = max((failure.duration_s + failure.starts_s for failure in played.failures), default=0.0)
+    later = played.beyond_quiet(played.recoveries.read(played.recoveries.health((), longest_s), 0.0))
+    if names := [vertex.key for vertex in played.subjects if vertex in later.vertices]:
+        yield f"outages of {listed(names)} also come without any failure, and are counted only after one"
+
+
+def _doubts_of_needs(played: Played) -> Iterator[str]:
+    servers = (played.state.node_index.get(name, PENDING) for name in (*played.start.servers, *played.start.etcd))
+    of_servers = {part for node in servers for part in played.replicas.refuges.parts_of(node)}
+    causes = ((need, played.probes.parts[need.source]) for need in played.probing)
+    if names := sorted({n.source.key for n, parts in causes if (parts if n.kind == ALIVE else parts & of_servers)}):
+        yield (
+            f"what failing probes do to {listed(names)} is played for single failures only; after several it "
+            "depends on restarts and the control plane, and may also be better"
+        )
+    voters = {place.pod for group in played.graph.of_kind(GROUP) for place in played.places.get(group, ())}
+    if names := sorted(
+        workload.key
+        for workload in played.graph.workloads
+        if len(places := played.places.get(workload, [])) > 1
+        and (store := store_in_force(played.model.stores, workload.namespace, workload.name))
+        and store.replicas
+        and (store.failover_s[1] if store.failover_s else places[0].pod not in voters)
+    ):
+        yield f"any replica of {listed(names)} counts as enough; the time until one is promoted is not counted"
+
+
+def _doubts_of_room(played: Played) -> Iterator[str]:
+    if names := sorted({workload_of(played.state, pod) for pod in played.replicas.crowding.preempted}):
+        yield (
+            f"pods of {listed(names)} are preempted after several failures; which of them depends on chance and on "
+            "the order of the failures, so that a replay may spare them or stop others"
+        )
+    if overfilling := played.replicas.crowding.overfilling:
+        titles = [played.failures[part].title for part in overfilling]
+        yield (
+            f"pods use more memory than their node has after failures such as that of {listed(titles)}, and what "
+            "is killed then is not counted"
+        )
+    if untried := played.replicas.crowding.untried:
+        yield (
+            "room may be short after pairs of failures that were too many to try, which last "
+            f"{minutes_text(min(untried, 1.0) * YEAR_S / 60)} a year"
+        )
+
+
+def _doubts_of_drift(played: Played) -> Iterator[str]:
+    asked = set(needed(played.graph, played.subjects))
+    if found := sorted((drift for drift in drifts(played) if drift.vertex in asked), key=lambda drift: -drift.share):
+        names = list(dict.fromkeys(drift.vertex.key for drift in found))
+        yield (
+            f"replicas of {listed(names, 2)} stay in one node or zone once a failure has moved them there; after that "
+            f"of {played.failures[found[0].part].title}, {names[0]} is down about "
+            f"{minutes_text(found[0].share * YEAR_S / 60)} a year more until they are spread again"
+        )

@@ -1,0 +1,184 @@
+"""What has an availability, its replicas, and what the failure of each part alone does to them."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex, service_vertex
+from gxsim.dependencies.single_points import SinglePoints
+from gxsim.downtime import rates as kinds
+from gxsim.downtime.effects import Events
+from gxsim.downtime.parts import Failure, failures_of, local_claims
+from gxsim.downtime.probes import Probes
+from gxsim.downtime.rates import Rate
+from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
+from gxsim.downtime.replicas import Replicas
+from gxsim.downtime.rest import Rest
+from gxsim.downtime.timers import Timers
+from gxsim.errors import ScenarioError
+from gxsim.model.needs import ALIVE, READY
+from gxsim.observe.scope import Scope
+from gxsim.state import workload_of
+from gxsim.storage.places import places as claim_places
+from gxsim.study.each_loss import for_each_loss
+
+PRODUCT = "product"
+SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
+
+
+class Subject(NamedTuple):
+    """What has an availability: its *kind* is ``PRODUCT`` or one of ``SUBJECT_KINDS``, its *name* ``shop/cart``."""
+
+    kind: str
+    name: str
+
+    @property
+    def key(self) -> str:
+        """Its name in a System: ``Service shop/cart``, ``product``."""
+        return PRODUCT if self.kind == PRODUCT else f"{self.kind} {self.name}"
+
+
+class Played:
+    """The failures of all parts of the cluster at *rest*, each played alone, as ``events``."""
+
+    def __init__(self, rest: Rest, rates: Mapping[str, Rate], scope: Scope):
+        self.rest, start = rest, rest.then
+        self.start, self.state, self.model = start, start.state, start.case.model
+        self.points = SinglePoints(self.state, self.model)
+        self.graph = self.points.graph
+        self.with_availability = subjects = {
+            vertex: Subject(kind, vertex.key)
+            for vertex_kind, kind in SUBJECT_KINDS.items()
+            for vertex in sorted(self.graph.of_kind(vertex_kind))
+            if self._has_availability(vertex)
+        }
+        self.subjects = {vertex: one for vertex, one in subjects.items() if scope.has(vertex.key, vertex.kind)}
+        if not self.subjects:
+            where = scope.namespace or "the input"
+            raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
+        admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
+        vertices = needed(self.graph, [*subjects, CONTROL_PLANE, *admitting])
+        services = self.state.cluster.services
+        self.unready_too = {service_vertex(one.key) for one in services if one.publish_not_ready_addresses}
+        self.probing = [need for vertex in vertices for need in self.graph.needs(vertex) if need.kind in (READY, ALIVE)]
+        self.places = self._places_of(vertices)
+        pods = sorted({place.pod for places in self.places.values() for place in places})
+        timers, both = Timers(start), (Place(pod, flag) for pod in pods for flag in (True, False))
+        self.failures = failures_of(rest, rates, pods, timers=timers)
+        self.recoveries = Recoveries(rest, both, vertices)
+        self.quiet_health = self.recoveries.health((), 0.0)
+        self.quiet = self.recoveries.read(self.quiet_health, 0.0)
+        self.events, self.never_back = Events(timers.least_start_s), dict[int, set[str]]()
+        self.restores_s = self._restores_s(pods)
+        self.seen = [self.beyond_quiet(recovery) for recovery in self._play()]
+        for part, (failure, recovery) in enumerate(zip(self.failures, self.seen, strict=True)):
+            self._add(part, failure, recovery)
+        self.replicas = Replicas(start, self.events, self.failures, self.seen)
+        self.probes = Probes(self.events, timers, self.failures, self.seen)
+
+    def steady(self, owner: Vertex | Dependency) -> tuple[list[Place], int]:
+        """The replicas of *owner* that answer while nothing fails, and how many of them it can lose."""
+        places = [place for place in self.places[owner] if place not in self.quiet.places]
+        return places, self.points.members[owner].spare - (len(self.places[owner]) - len(places))
+
+    def of_product(self) -> list[Vertex]:
+        """The request paths that users take, else the Services outside kube-system, else all subjects."""
+        taken = {path.name for path in self.model.paths if path.share > 0}
+        paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
+        services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
+        return paths or services or list(self.subjects)
+
+    def webhooks(self, pod: int) -> Iterator[Dependency]:
+        """The Services of the webhooks that admit a successor of *pod*."""
+        workload, cluster = self.points.workloads[pod], self.state.cluster
+        template = self.state.templates[self.state.pod_template[pod]]
+        for webhook in cluster.webhooks:
+            if webhook.matches(template.namespace, template.labels, cluster.namespaces):
+                yield Dependency(source=workload, target=service_vertex(webhook.service), start=True)
+
+    def _has_availability(self, vertex: Vertex) -> bool:
+        """Not a Service that is only a name for something outside, or whose pods run to an end."""
+        return vertex.kind != SERVICE or vertex in self.points.members
+
+    def _places_of(self, vertices: Sequence[Vertex]) -> dict[Vertex | Dependency, list[Place]]:
+        """The replicas of each of *vertices* that has pods, and of each of their needs for named pods."""
+        voting = {group.name for group in self.model.consensus_groups}
+        needing, places = set(vertices), dict[Vertex | Dependency, list[Place]]()
+        for owner, members in self.points.members.items():
+            if isinstance(owner, Dependency):
+                places |= {owner: [Place(pod, True) for pod in members.pods]} if owner.source in needing else {}
+            elif owner in needing:
+                counts_unready = owner in self.unready_too or (owner.kind == GROUP and owner.key in voting)
+                places[owner] = [Place(pod, not counts_unready) for pod in members.pods]
+        return places
+
+    # ---- single failures ----------------------------------------------------------------------------------------
+
+    def _probed_pods(self) -> set[int]:
+        """Those whose failure alone can fail the probes of others."""
+        asked = set(needed(self.graph, (need.target for need in self.probing)))
+        return {
+            pod
+            for owner, (pods, spare) in self.points.members.items()
+            if spare == 0 and (owner.target if isinstance(owner, Dependency) else owner) in asked
+            for pod in pods
+        }
+
+    def _play(self) -> Iterator[Recovery]:
+        """Equal faults are played once, and one pod stands for its workload unless probes of others depend on it."""
+        workloads, first = self.points.workloads, dict[Vertex, Failure]()
+        alone, probed = dict[str, Failure](), self._probed_pods()
+        for failure in self.failures:
+            if failure.pod is None or failure.pod in probed:
+                alone.setdefault(_likeness(failure), failure)
+            elif Place(failure.pod, True) not in self.quiet.places:
+                first.setdefault(workloads[failure.pod], failure)
+        sets = independent_sets(self.graph, first)
+        runs = [*([failure] for failure in alone.values()), *([first[workload] for workload in own] for own in sets)]
+        recoveries = for_each_loss(self.recoveries.of, runs, "failures of parts")
+        of_fault = dict(zip(alone, recoveries, strict=False))
+        of_workload = {w: recovery for own, recovery in zip(sets, recoveries[len(alone) :], strict=True) for w in own}
+        for failure in self.failures:
+            if failure.pod is None or failure.pod in probed:
+                yield of_fault[_likeness(failure)]
+            elif (played := first.get(workloads[failure.pod])) and played.pod is not None:
+                yield of_one_pod(of_workload[workloads[failure.pod]], played.pod, failure.pod)
+            else:
+                yield Recovery()
+
+    def beyond_quiet(self, recovery: Recovery) -> Recovery:
+        """*recovery* without what is down without any failure, too."""
+        places = {place: gaps for place, gaps in recovery.places.items() if place not in self.quiet.places}
+        vertices = {vertex: gaps for vertex, gaps in recovery.vertices.items() if vertex not in self.quiet.vertices}
+        return replace(recovery, places=places, vertices=vertices)
+
+    def _add(self, part: int, failure: Failure, recovery: Recovery) -> None:
+        restores_s = self.restores_s.get(failure.part.name, {}) if failure.part.kind == kinds.DISK else {}
+        self.events.add(part, failure, recovery, restores_s)
+        pods = (place.pod for place, gaps in recovery.places.items() if gaps[-1].to_s == math.inf)
+        vertices = {vertex.key for vertex, gaps in recovery.vertices.items() if gaps[-1].to_s == math.inf}
+        if names := {workload_of(self.state, pod) for pod in pods} or vertices:
+            self.never_back[part] = names
+
+    def _restores_s(self, pods: Sequence[int]) -> dict[str, dict[int, float]]:
+        """By node, the mean time to restore each of *pods* with data on its disk; 0 where no copy survives."""
+        state, of_claim = self.state, dict[str, float]()
+        for place in claim_places(state) if self.model.backups else ():
+            surviving = (backup for backup in place.backups(self.model.backups) if backup.off_node or backup.replicated)
+            if backup := next(surviving, None):
+                of_claim[place.claim] = sum(backup.restore_s) / 2
+        node_of = {claim: state.nodes[node].name for node, claims in local_claims(state).items() for claim in claims}
+        restores_s = dict[str, dict[int, float]]()
+        for pod in pods:
+            template = state.templates[state.pod_template[pod]]
+            for claim in (f"{template.namespace}/{name}" for name in template.lasting_claims):
+                if claim in node_of:
+                    of_pod = restores_s.setdefault(node_of[claim], {})
+                    of_pod[pod] = max(of_pod.get(pod, 0.0), of_claim.get(claim, 0.0))
+        return restores_s
+
+
+def _likeness(failure: Failure) -> str:
+    """What is equal for failures with the same run, such as those of a node and of the zone that has no other."""
+    return repr(replace(failure.fault, name=""))
