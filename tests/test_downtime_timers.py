@@ -47,6 +47,8 @@ FULL = [
     *with_container(app("db", 1, priorityClassName="high"), **LARGE),
     *with_container(app("web", 1, nodeSelector={HOST: "n2"}), **LARGE),
 ]
+NEAR_DB = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": HOST}
+FOLLOWS = {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [NEAR_DB]}}}
 N0, BOTH = ["node n0"], ["node n0", "node n1"]
 CASES = {  # objects, Model, what fails and for how many hours, what is down and for how many hours
     "long lag": ([*ONE_DB, *app("web", 3)], probing(olderThan="3h"), N0, 6, WEB, 3),
@@ -65,6 +67,8 @@ CASES = {  # objects, Model, what fails and for how many hours, what is down and
     "slow recovery": (ONE_DB, {"stores": [STORE | {"recovery": ["2h", "2h"]}]}, N0, 6, DB, 8),
     "rack": ([*NODES, *app("web", 2)], {"failureDomains": [RACK]}, ["failure domain r"], 3, WEB, 0.097),
     "preempts after two": ([*NODES, *FULL], {}, BOTH, 6, DB, 0.097),
+    "follows another": ([*NODES, *app("db", 2), *app("web", 2, **FOLLOWS)], {}, BOTH, 6, WEB, 0.097),
+    "waits elsewhere": ([*NODES, *app("db", 1), *app("web", kind="DaemonSet", **FOLLOWS)], {}, N0, 6, WEB, 0.097),
     "late notice": ([*NODES, *app("web", 1)], {"controlPlane": {"nodeMonitorGracePeriod": "3h"}}, N0, 6, WEB, 3.1),
 }
 

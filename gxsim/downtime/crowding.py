@@ -9,9 +9,11 @@ from operator import itemgetter
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.downtime.refuges import Refuges
 from gxsim.model.pod import PodTemplate
 from gxsim.nodes.memory import MemoryUse
+from gxsim.plan.contention import UNREACHABLE
 from gxsim.reliability.system import Part
 from gxsim.state import MEMORY, PENDING, ClusterState
 from gxsim.state.usage import has_pod_usage, pod_usage
@@ -67,17 +69,26 @@ class Crowding:
             return
         for three, (nodes, moving) in tries.items():
             sets = list(product(*(self._parts[one] for one in three)))
-            for pod in self._left_out(lose(self._state, nodes, self._profile, moving=moving), sets[0]):
+            for pod in self._left_out(self._lose(self._state, nodes, moving), sets[0]):
                 if not any({*pair} < {*sets[0]} for pair in self.pending.get(pod, ())):
                     self.pending_after_three[pod] += sets
+
+    def _lose(self, state: ClusterState, nodes: Sequence[int], moving: Sequence[int]) -> Loss:
+        """The pods that are evicted first take the room."""
+
+        def tolerated_s(pod: int) -> float:
+            return toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE])
+
+        return lose(state, nodes, self._profile, moving=sorted(moving, key=tolerated_s))
 
     def _left_out(self, loss: Loss, parts: tuple[int, ...]) -> list[int]:
         """The pods that are Pending after the *loss* of *parts*, which are noted if they overfill a node.
 
-        Where a pod that can preempt has gone is a refuge of it, though that has no room today.
+        Where a pod that can preempt or that follows others has gone is a refuge of it, though it is none today.
         """
         for row in range(len(self._state.pod_names), len(loss.state.pod_names)):
-            if loss.state.templates[loss.state.pod_template[row]].priority > self._lowest_priority:
+            template = loss.state.templates[loss.state.pod_template[row]]
+            if template.priority > self._lowest_priority or template.pod_affinity.required:
                 self._refuges.add(self._rows[loss.state.pod_key(row)], int(loss.state.pod_node[row]))
         if not self.overfilling and self._memory.is_short(loss.state):
             self.overfilling = parts
@@ -125,11 +136,11 @@ class Crowding:
         return bool((np.where(is_apart, fitting.sum(axis=1), fitting @ slots) >= len(pods)).all())
 
     def _try(self, first: Nodes, seconds: Sequence[Nodes]) -> None:
-        before = lose(self._state, first, self._profile, moving=self._leaving[first]).state
+        before = self._lose(self._state, first, self._leaving[first]).state
         for second in seconds:
             leaving = {*self._leaving[first], *self._leaving[second]}
             moving = [pod for pod in pods_on(before, second) if self._rows[before.pod_key(pod)] in leaving]
-            after = lose(before, sorted({*first, *second}), self._profile, moving=moving)
+            after = self._lose(before, sorted({*first, *second}), moving)
             for pod in self._left_out(after, (self._parts[first][0], self._parts[second][0])):
                 self.pending[pod] += product(self._parts[first], self._parts[second])
 

@@ -151,13 +151,13 @@ def _successions(health: Health, pods: Sequence[int]) -> dict[int, list[int]]:
 
 
 def _let_stand_in(health: Health, lines: Mapping[int, list[int]], pending: Iterable[int]) -> None:
-    """A pod that was *pending* before takes the place of one of its workload that it has left Pending in turn."""
+    """A pod that was *pending* before takes the place of one of its workload that has no successor on a node."""
     state, workloads = health.timeline.state, health.own.pod_workloads
-    unplaced = [line for line in lines.values() if len(line) > 1 and state.pod_node[line[-1]] == PENDING]
+    unplaced = [line for line in lines.values() if len(line) == 1 or state.pod_node[line[-1]] == PENDING]
     for pod in (pod for pod in pending if state.pod_active[pod] and state.pod_node[pod] != PENDING):
         if line := next((line for line in unplaced if workloads[line[0]] == workloads[pod]), None):
             unplaced.remove(line)
-            line[-1] = pod
+            line[1:] = [*line[1:-1], pod]
 
 
 def _of_place(health: Health, place: Place, pods: Sequence[int], *, at_s: float) -> list[Gap]:
