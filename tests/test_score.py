@@ -219,3 +219,10 @@ def test_bench_and_diff_judge_a_minimum(tmp_path: Path) -> None:
     assert [*gxsim.bench(path, speed=False).tables["gate"].columns["verdict"]] == verdicts
     result = CliRunner().invoke(app, ["diff", old, new, "--suite", path, "--json"])
     assert (result.exit_code, json.loads(result.stdout)["tables"]["expected"]["columns"]["verdict"]) == (1, verdicts)
+
+
+def test_a_replica_can_be_tried_beside_a_deployment_that_names_its_node(tmp_path: Path) -> None:
+    pinned = served("pinned")[0]
+    pinned["spec"]["template"]["spec"]["nodeName"] = "b"
+    path = written(tmp_path, [pinned, *served("web")], nodes="ab")
+    assert "(1 outage of 1 Service" in survive("-f", path, "--with", "replica=default/web", "--no-advise").stdout

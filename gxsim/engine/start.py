@@ -317,6 +317,8 @@ class Start:
                 self.of_new_nodes.add(row)
             if nodes and state.pod_node[row] == PENDING:
                 self._bind(row, nodes.pop(0), ORIGIN_PLACEMENT)
+            elif state.pod_node[row] in nodes:  # its template names that node, too
+                nodes.remove(state.pod_node.item(row))
         if of_set:
             self.places[key] = of_set
 
