@@ -49,6 +49,7 @@ FULL = [
 ]
 NEAR_DB = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": HOST}
 FOLLOWS = {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [NEAR_DB]}}}
+ALIAS = app("web")[1] | {"spec": {"type": "ExternalName", "externalName": "db.default.svc.cluster.local"}}
 N0, BOTH = ["node n0"], ["node n0", "node n1"]
 CASES = {  # objects, Model, what fails and for how many hours, what is down and for how many hours
     "long lag": ([*ONE_DB, *app("web", 3)], probing(olderThan="3h"), N0, 6, WEB, 3),
@@ -60,6 +61,7 @@ CASES = {  # objects, Model, what fails and for how many hours, what is down and
     "not ready, yet published": ([*TWO_DBS, *published()], probing(), BOTH, 6, WEB, 0),
     "no control plane": (ON_SERVER, probing(), N0, 8, WEB, 0),
     "no majority of servers": ([*SERVERS, LOCAL, *stateful("db", 2), *app("web", 3)], probing(), BOTH, 6, WEB, 0),
+    "another name": ([*TWO_DBS, ALIAS], {}, BOTH, 6, WEB, 6),
     "separate data": (TWO_DBS, {"stores": [STORE]}, ["node n1"], 6, DB, 6),
     "pod without data": (TWO_DBS, {"stores": [STORE | {"podsWithData": ["db-0"]}]}, ["node n1"], 6, DB, 0),
     "slow start": (ONE_DB, SLOW_START, N0, 6, DB, 6.67),

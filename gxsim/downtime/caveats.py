@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.dependencies.graph import GROUP
+from gxsim.dependencies.graph import GROUP, service_vertex
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.drift import drifts
 from gxsim.downtime.gates import waiting_in_cycles
@@ -37,6 +37,9 @@ def notes(played: Played) -> Iterator[str]:
     product = played.of_product()
     names = listed([vertex.key for vertex in product], 3)
     yield f"The product is down while any of these is, apart from what fails without a fault: {names}."
+    services = (service_vertex(service.key) for service in played.state.cluster.services)
+    if others := sorted(vertex.key for vertex in services if vertex not in played.with_availability):
+        yield f"Services without lasting pods in the input have no row: {listed(others)}."
     lasting = (played.failures[part] for part in played.never_back)
     if disks := [failure.title for failure in lasting if failure.part.kind == kinds.DISK]:
         yield (

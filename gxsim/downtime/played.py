@@ -99,7 +99,11 @@ class Played:
 
     def _has_availability(self, vertex: Vertex) -> bool:
         """Not a Service that is only a name for something outside, or whose pods run to an end."""
-        return vertex.kind != SERVICE or vertex in self.points.members
+        if vertex.kind != SERVICE or vertex in self.points.members:
+            return True
+        return any(
+            need.target.kind == SERVICE and need.target in self.points.members for need in self.graph.needs(vertex)
+        )
 
     def _places_of(self, vertices: Sequence[Vertex]) -> dict[Vertex | Dependency, list[Place]]:
         """The replicas of each of *vertices* that has pods, and of each of their needs for named pods."""
