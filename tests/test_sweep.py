@@ -15,7 +15,7 @@ from gxsim.errors import ScenarioError
 from gxsim.study import play
 from gxsim.sweeps import sweep as module
 from gxsim.sweeps.designs import compared_points, influences
-from gxsim.sweeps.intervals import estimate
+from gxsim.sweeps.intervals import difference, estimate
 from gxsim.sweeps.plan import plan_of
 from tests.studies import CART, DOCS, GRACE, LOSS, REPLICAS, Serial, scenario, study, write
 
@@ -105,8 +105,17 @@ def test_the_best_point_and_the_strongest_axis_come_first():
 
 
 def test_runs_double_only_where_the_precision_is_missed():
-    _, one, two = gxsim.sweep(study(REPLICAS, precision="1ms", maxRuns=12)).of_measure()
+    answer = gxsim.sweep(study(REPLICAS, precision="1ms", maxRuns=12))
+    _, one, two = answer.of_measure()
     assert (one["runs"], one["precise"], two["runs"], two["precise"]) == (12, False, 10, True)
+    assert answer.influences()[0]["effect"] == pytest.approx(one["mean"] - two["mean"])
+
+
+@pytest.mark.parametrize("runs", [10, 11, 80])
+def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(runs):
+    common, own = np.random.default_rng(1).normal(size=(2, 400, runs))
+    pairs = zip((common + own / 2)[:, :10].tolist(), (3 * common + 1).tolist(), strict=True)
+    assert 370 <= sum(low <= 1 <= high for _, low, high in (difference(*pair) for pair in pairs)) <= 394
 
 
 @pytest.mark.parametrize(("measure", "rank"), [(CART, None), ("downtime(*)", 2)])

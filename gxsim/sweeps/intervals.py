@@ -44,8 +44,20 @@ def estimate(values: Sequence[float], unit: str) -> Estimate:
 
 
 def difference(old: Sequence[float], new: Sequence[float]) -> Estimate:
-    """*new* less *old*, pair by pair, over the seeds that both have; what rounding leaves counts as none."""
-    return student([0.0 if math.isclose(a, b) else b - a for a, b in zip(old, new, strict=False)])
+    """The mean of *new* less that of *old*, paired over the seeds that both have; what rounding leaves counts as none.
+
+    The further runs of one side are independent of the pairs, so that the two errors add in their squares.
+    """
+    pairs, longer = [*zip(old, new, strict=False)], max(old, new, key=len)
+    if not pairs or len(old) == len(new):
+        return student([0.0 if math.isclose(a, b) else b - a for a, b in pairs])
+    mean = 0.0 if math.isclose(fmean(old), fmean(new)) else fmean(new) - fmean(old)
+    _, low, high = student([len(pairs) * (b / len(new) - a / len(old)) for a, b in pairs])
+    _, own_low, own_high = student(longer)
+    if low is None or high is None or own_low is None or own_high is None:
+        return Estimate(mean)
+    half = math.hypot(high - low, (own_high - own_low) * math.sqrt(1 - len(pairs) / len(longer))) / 2
+    return Estimate(mean, mean - half, mean + half)
 
 
 def difference_of_shares(old: Sequence[float], new: Sequence[float]) -> Estimate:

@@ -167,11 +167,9 @@ def _ranks(plan: Plan, outcomes: Outcomes) -> dict[int, int]:
 
 
 def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
-    """Over the seeds that all points have, so that no axis gains from the chance of the others."""
-    runs = min(map(len, outcomes[1:]))
     for index, measure in enumerate(plan.measures):
-        means = np.array([_mean(own[:runs], index) for own in outcomes[1:]])
-        values = [values_of(own[:runs], index) for own in outcomes[1:]]
+        means = np.array([_mean(own, index) for own in outcomes[1:]])
+        values = [values_of(own, index) for own in outcomes[1:]]
         by_axis = enumerate(influences(plan.design, means) or ())
         for number, influence in sorted(by_axis, key=lambda pair: -(pair[1].effect or 0.0)):
             axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T
