@@ -141,3 +141,9 @@ def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory:
     concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[words])
     assert [words in doubt for doubt in concerned.doubts] == [True]
     assert not other.doubts
+
+
+def test_a_service_whose_probe_asks_for_what_never_works_is_set_apart(tmp_path: Path):
+    objects = [*SERVERS, *app("db", 1, nodeSelector={HOST: "none"}), *app("web", 3), *app("other", 3)]
+    structure = built(tmp_path, objects, **probing(olderThan="3h"))
+    assert [subject.key for subject in structure.failing] == [DB, WEB]

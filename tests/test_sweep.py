@@ -388,3 +388,8 @@ def test_pairs_refuse_an_expectation_that_names_nothing():
 def test_sides_without_a_common_service_are_not_compared():
     with pytest.raises(ScenarioError, match="none of the Services of the old one"):
         gxsim.paired("scenario.yaml", edited("shop", "store"), runs=2)
+
+
+def test_runs_without_a_value_count_as_played():
+    file = study({"field": f"{REQUESTS}.cpu", "values": [64]}, precision="1ms", maxRuns=11)
+    assert "21 runs, 10 to 11 a point" in cli(f"sweep {file}").stdout

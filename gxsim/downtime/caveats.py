@@ -33,6 +33,8 @@ def notes(played: Played) -> Iterator[str]:
     """What is assumed of this cluster."""
     if changed := played.rest.changed:
         yield f"Failures begin {human_duration(played.rest.at_s)} after the start with {listed(changed)} at rest."
+    if played.start.case.scenario.faults:
+        yield "The faults of the Scenario do not happen."
     yield from ASSUMED
     product = played.of_product()
     names = listed([vertex.key for vertex in product], 3)

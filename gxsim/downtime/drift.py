@@ -9,7 +9,7 @@ from gxsim.downtime.played import Played
 
 
 class Drift(NamedTuple):
-    """After the failure of *part*, single failures take *vertex* down for this *share* of the time that did not."""
+    """Once the failure of *part* has moved its replicas together, *vertex* is down for a further *share* of time."""
 
     share: float
     vertex: Vertex

@@ -1,7 +1,7 @@
 """What ``sweep`` shows."""
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES, ASSUMED
@@ -175,7 +175,8 @@ def _runs(answer: Sweep) -> str:
         if are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
             one = f"; that is only {counted(plan.runs, 'draw')} of the random faults, --runs 30 meets more"
         return f"{answer.played} runs, each point with {seeds(plan.seed(0), plan.runs)}{one}."
-    counts = sorted(one["runs"] for one in points if one["runs"]) or [plan.runs]
+    runs = {(one["point"], one["seed"]) for table in (answer.runs, answer.failed_runs) for one in table.rows()}
+    counts = sorted(Counter(point for point, _ in runs).values())
     each = " to ".join(dict.fromkeys(map(str, (counts[0], counts[-1]))))
     missed = [one["point"] for one in points if not one["precise"]]
     reached = f"not reached at {_numbers(missed)}" if missed else "reached at every point"
