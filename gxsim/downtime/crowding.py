@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import cache
+from functools import cache, cached_property
 from itertools import combinations, groupby, product
 from operator import itemgetter
 
@@ -132,8 +132,12 @@ class Crowding:
         fitting[:, [node for nodes in losses for node in nodes]] = False
         if self._memory.may_be_short(pods, fitting):
             return False
-        is_apart = [_keeps_apart(state.templates[template]) for template in templates.tolist()]
+        is_apart = self._is_apart[templates]
         return bool((np.where(is_apart, fitting.sum(axis=1), fitting @ slots) >= len(pods)).all())
+
+    @cached_property
+    def _is_apart(self) -> NDArray[np.bool_]:
+        return np.array([_keeps_apart(template) for template in self._state.templates], bool)
 
     def _try(self, first: Nodes, seconds: Sequence[Nodes]) -> None:
         before = self._lose(self._state, first, self._leaving[first]).state

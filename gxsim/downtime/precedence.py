@@ -5,7 +5,6 @@ obstacle began is replaced by a fixed one that gives the same mean over all ways
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from functools import cache
 
 import numpy as np
@@ -51,13 +50,13 @@ class Precedence:
         """The gate that is true while both parts are down, having failed in that order; never with its reverse."""
         events, (one, other) = self.events, sorted((first, second))
         early = self._early(one, self._nearest(mean_age_s(self.parts[other].repair_s)))
-        own = early if one == second else replace(events.away[one], from_s=early.until_s)
-        moved = replace(events.away[other], from_s=events.moved_s[other])
+        own = early if one == second else events.away[one]._replace(from_s=early.until_s)
+        moved = events.away[other]._replace(from_s=events.moved_s[other])
         return events.formula.all_of(map(events.event, (own, moved)))
 
     def _early(self, part: int, other_repair_s: Repair) -> Effect:
         until_s = _held_until_s(self.parts[part].repair_s, other_repair_s, self.events.moved_s[part])
-        return replace(self.events.away[part], until_s=until_s)
+        return self.events.away[part]._replace(until_s=until_s)
 
     def _with(self, obstacle: int, part: int, effect_for: Callable[[Repair], Effect | None]) -> int:
         formula = self.events.formula

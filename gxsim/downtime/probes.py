@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import replace
 
 import numpy as np
 
@@ -29,7 +28,7 @@ class Probes:
         events, delay_s = self.events, self.timers.delay_s(need)
 
         def later(event: int) -> int:
-            effect = replace(events.effects[event], from_s=events.effects[event].from_s + delay_s)
+            effect = events.effects[event]._replace(from_s=events.effects[event].from_s + delay_s)
             last_s = min(effect.until_s, self.failures[effect.part].part.repair_s[1] + effect.after_repair_s)
             return events.event(effect) if effect.from_s < last_s else FALSE
 
@@ -41,7 +40,7 @@ class Probes:
 
         def longer(event: int) -> int:
             effect = events.effects[event]
-            return events.event(replace(effect, after_repair_s=effect.after_repair_s + PHASE_S))
+            return events.event(effect._replace(after_repair_s=effect.after_repair_s + PHASE_S))
 
         return events.formula.copy_of(events.formula, without_servers, longer)
 

@@ -2,7 +2,6 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.downtime.crowding import Crowding
@@ -127,7 +126,7 @@ class Replicas:
     def _all_moved(self, parts: Iterable[int]) -> int:
         """All of *parts* are down, and have been for long enough that their pods are moved."""
         events = self.events
-        return events.formula.all_of(events.event(replace(events.away[p], from_s=events.moved_s[p])) for p in parts)
+        return events.formula.all_of(events.event(events.away[p]._replace(from_s=events.moved_s[p])) for p in parts)
 
     def _away(self, parts: Iterable[int]) -> int:
         return self.events.formula.any_of(self.events.event(self.events.away[part]) for part in parts)

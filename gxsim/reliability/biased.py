@@ -5,7 +5,8 @@ is one state for each part, and its true probability is a product.
 """
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
@@ -17,10 +18,13 @@ from gxsim.reliability.histories import (
     Floats,
     Ints,
     Subject,
+    busy_times_s,
     outages_of,
     ranges,
     repair_times_s,
+    times_of,
 )
+from gxsim.reliability.system import Effect, Part
 
 Z_975 = 1.96
 REPAIR_CELLS = 64  # the distribution of a repair is cut into so many cells, and more where effects change their order
@@ -81,7 +85,7 @@ def weigh_outages(subject: Subject, generator: np.random.Generator, *, cases: in
     ladder = states.ladder()
     proposals, step = ladder, max(CELLS // len(subject.effects), 1)
     for _ in range(LEARNING_ROUNDS):
-        moments = states.draw(generator, proposals, min(LEARNING_CASES, step))
+        moments = states.draw(generator, proposals, min(LEARNING_CASES, step, cases))
         if moments.weight.any():
             proposals = [(chances, share / 2) for chances, share in ladder] + [(states.learned(moments), 0.5)]
     step = min(step, ROUND_CASES, cases)
@@ -111,9 +115,16 @@ def _joined(pieces: list[_Moments]) -> _Moments:
 
 def phases_of(subject: Subject, index: int) -> Phases:
     """The phases of a part. Within a cell their lengths are linear in the repair, so the shares are exact."""
-    repair_s, chance = _repair_cells(subject, index)
-    busy_s = subject.busy_s(index, repair_s)[:, None]
-    from_s, until_s, after_s = subject.times_s[:, subject.first_effect[index] : subject.first_effect[index + 1]]
+    noticed = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
+    effects = (tuple(one._replace(part=0) for one in some) for some in (noticed, subject.last_effects[index]))
+    return _phases(replace(subject.parts[index], name=""), *effects)
+
+
+@lru_cache(maxsize=256)  # many parts are alike, and many subjects notice the same of one
+def _phases(part: Part, noticed: tuple[Effect, ...], last: tuple[Effect, ...]) -> Phases:
+    repair_s, chance = _repair_cells(part, noticed + last)
+    busy_s = busy_times_s(last, repair_s)[:, None]
+    from_s, until_s, after_s = times_of(noticed)
     end_s = np.minimum(until_s, repair_s[:, None] + after_s)
     edges_s = np.sort(np.minimum(np.hstack([0 * busy_s, busy_s, 0 * busy_s + from_s, end_s]), busy_s))
     cell, phase = np.nonzero(np.diff(edges_s) > 0)
@@ -122,14 +133,12 @@ def phases_of(subject: Subject, index: int) -> Phases:
     holds = np.vstack([np.zeros(len(from_s), dtype=np.bool_), holds])
     _, first, state = np.unique(holds.view(f"V{len(from_s)}").ravel(), return_index=True, return_inverse=True)
     time_s = chance[cell] * (high_s - low_s)
-    share = time_s / (subject.parts[index].mtbf_s + time_s.sum())
+    share = time_s / (part.mtbf_s + time_s.sum())
     return Phases(repair_s[cell], low_s, high_s, share, state[1:], holds[first])
 
 
-def _repair_cells(subject: Subject, index: int) -> tuple[Floats, Floats]:
+def _repair_cells(part: Part, effects: tuple[Effect, ...]) -> tuple[Floats, Floats]:
     """The mean time of repair in each cell, and the cell's probability."""
-    noticed = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
-    part, effects = subject.parts[index], [*noticed, *subject.last_effects[index]]
     (low_s, high_s), mean_s = part.repair_s, part.mean_repair_s
     if mean_s == 0 or (low_s == high_s and not part.is_exponential):
         return np.array([mean_s]), np.ones(1)
@@ -177,20 +186,20 @@ class _States:
 
     def draw(self, generator: np.random.Generator, proposals: Proposals, cases: int) -> _Moments:
         """Those of *cases* moments at which the subject is down, weighed against the mixture of all proposals."""
-        table = np.array([chances for chances, _ in proposals])
+        table = np.array([chances for chances, _ in proposals]).T
         counts = generator.multinomial(cases, [share for _, share in proposals])
         proposal = np.repeat(np.arange(len(proposals)), counts)
-        events = np.zeros((len(self.subject.effects), cases), dtype=np.bool_)
+        events = np.zeros((cases, len(self.subject.effects)), dtype=np.bool_)
         rows = []
         for index in np.flatnonzero(np.diff(self.first)):
-            limits = np.cumsum(table[:, self.first[index] : self.first[index + 1]], axis=1)
+            limits = table[self.first[index] : self.first[index + 1]].cumsum(axis=0)
             uniforms = generator.random(cases)
-            case = np.flatnonzero(uniforms < np.repeat(limits[:, -1], counts))
-            state = (uniforms[case, None] >= limits[proposal[case]]).sum(axis=1)
+            (case,) = (uniforms < limits[-1].repeat(counts)).nonzero()
+            state = (uniforms[case] >= limits.take(proposal[case], axis=1)).sum(axis=0)
             effects = slice(*self.subject.first_effect[index : index + 2])
-            events[effects, case] = self.phases[index].holds[state + 1].T
+            events[case, effects] = self.phases[index].holds.take(state + 1, axis=0)
             rows.append((case, state + self.first[index]))
-        down = self.subject.is_down(events)
+        down = self.subject.is_down(events.T)
         case, state = (np.concatenate(column) for column in zip(*rows, strict=True))
         case, state = (np.cumsum(down) - 1)[case[down[case]]], state[down[case]]
         true_quiet, true_odds = self._logarithms(self.share)

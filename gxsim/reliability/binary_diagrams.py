@@ -3,13 +3,13 @@
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.reliability.system import FALSE, TRUE, Formula, Gate
+from gxsim.reliability.system import FALSE, TRUE, Formula
 
 Function = Any  # of dd.cudd or of dd.autoref
 Manager = Any
@@ -45,18 +45,73 @@ def binary_diagram(
     bits = max((event.levels.stop for event in events.values()), default=0)
     manager.configure(reordering=False)
     manager.declare(*(f"x{level}" for level in range(len(manager.vars), bits)))
-    functions = {FALSE: manager.false, TRUE: manager.true}
     with _deeper_recursion(bits):
-        for index in (index for index in formula.below([root]) if index > TRUE):
-            gate = formula.gates[index]
-            if gate.kind == "event":
-                function = _event(manager, events[gate.number].levels, events[gate.number].codes)
-            else:
-                function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
-            if function is None:
-                return None
-            functions[index] = function
-    return _as_arrays(manager, functions[root], bits)
+        try:
+            return _as_arrays(manager, _Functions(manager, formula, events, most_nodes).of_root(root), bits)
+        except _TooManyNodes:
+            return None
+
+
+class _TooManyNodes(Exception):
+    pass
+
+
+@dataclass
+class _Functions:
+    """The gates of *formula* in *manager*. Raises _TooManyNodes."""
+
+    manager: Manager
+    formula: Formula
+    events: Mapping[int, Coded]
+    most_nodes: int
+    _made: dict[int, Function] = field(default_factory=dict)
+    _first_bits: dict[int, int] = field(default_factory=dict)
+
+    def of_root(self, root: int) -> Function:
+        """An input of *root* is made only when its turn comes, so that a root that is too large shows it early."""
+        self._made = {FALSE: self.manager.false, TRUE: self.manager.true}
+        if root <= TRUE:
+            return self._made[root]
+        for index in self.formula.below([root]):
+            _, number, inputs = self.formula.gates[index]
+            bits = map(self._first_bits.__getitem__, inputs)
+            self._first_bits[index] = min(bits) if inputs else self.events[number].levels.start
+        return self._make(root)
+
+    def _of(self, gate: int) -> Function:
+        for index in () if gate in self._made else self.formula.below([gate]):
+            if index not in self._made:
+                self._made[index] = self._make(index)
+        return self._made[gate]
+
+    def _make(self, gate: int) -> Function:
+        kind, number, inputs = self.formula.gates[gate]
+        if kind == "event":
+            return _event(self.manager, self.events[number].levels, self.events[number].codes)
+        if kind == "not":
+            return ~self._of(*inputs)
+        if kind == "xor":
+            self._size(function := self.manager.apply("xor", *map(self._of, inputs)))
+            return function
+        # From the last bit upwards, so that each step adds to the top of what is there.
+        return self._at_least(number, sorted(inputs, key=self._first_bits.__getitem__, reverse=True))
+
+    def _at_least(self, least: int, inputs: list[int]) -> Function:
+        reached = [self.manager.true] + [self.manager.false] * least  # at least so many of the inputs so far
+        size = 1
+        for done, function in enumerate(map(self._of, inputs), 1):
+            if size > _PAIRS_PER_NODE and size * function.dag_size > self.most_nodes * _PAIRS_PER_NODE:
+                raise _TooManyNodes
+            needed = range(max(1, least - len(inputs) + done), min(done, least) + 1)
+            for count in reversed(needed):
+                reached[count] = self.manager.ite(function, reached[count - 1], reached[count])
+            size = self._size(reached[needed[len(needed) // 2]])
+        return reached[least]
+
+    def _size(self, function: Function) -> int:
+        if (size := int(function.dag_size)) > self.most_nodes:
+            raise _TooManyNodes
+        return size
 
 
 def new_manager() -> Any:
@@ -87,28 +142,6 @@ def _event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
         bit = manager.var(f"x{level}")
         functions = [manager.ite(bit, high, low) for low, high in zip(functions[::2], functions[1::2], strict=True)]
     return functions[0]
-
-
-def _gate(manager: Manager, gate: Gate, inputs: list[Function], *, most_nodes: int) -> Function | None:
-    if gate.kind == "not":
-        return ~inputs[0]
-    if gate.kind == "xor":
-        function = manager.apply("xor", *inputs)
-        return function if function.dag_size <= most_nodes else None
-    # From the last bit upwards, so that each step adds to the top of what is there.
-    inputs = sorted(inputs, key=lambda one: -sys.maxsize if one.var is None else -one.level)
-    reached = [manager.true] + [manager.false] * gate.number  # at least so many of the inputs so far
-    size = 1
-    for done, function in enumerate(inputs, 1):
-        if size * function.dag_size > most_nodes * _PAIRS_PER_NODE:
-            return None
-        needed = range(max(1, gate.number - len(inputs) + done), min(done, gate.number) + 1)
-        for count in reversed(needed):
-            reached[count] = manager.ite(function, reached[count - 1], reached[count])
-        size = reached[needed[len(needed) // 2]].dag_size
-        if size > most_nodes:
-            return None
-    return reached[gate.number]
 
 
 def _as_arrays(manager: Manager, root: Function, bits: int) -> BinaryDiagram:

@@ -84,10 +84,14 @@ class AnyOf:
 
 
 def _is_true(diagram: Diagram, states: States, moments: int) -> NDArray[np.bool_]:
-    nodes = np.full(moments, diagram.root)
-    for layer in diagram.layers:
-        here = np.flatnonzero((nodes >= layer.nodes.start) & (nodes < layer.nodes.stop))
-        nodes[here] = layer.children[nodes[here] - layer.nodes.start, _columns(layer)[states[layer.part][here]]]
+    nodes, following = np.full(moments, diagram.root), np.arange(diagram.size)
+    for layer in diagram.layers:  # at nearly every moment its part is in one and the same state
+        columns, of_part = _columns(layer), states[layer.part]
+        others = np.flatnonzero(of_part != of_part[0])
+        others = others[(nodes[others] >= layer.nodes.start) & (nodes[others] < layer.nodes.stop)]
+        nodes[others] = layer.children[nodes[others] - layer.nodes.start, columns[of_part[others]]]
+        following[layer.nodes] = layer.children[:, columns[of_part[0]]]
+        nodes = following[nodes]
     return nodes == TRUE
 
 

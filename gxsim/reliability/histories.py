@@ -65,8 +65,7 @@ class Subject:
 
     @cached_property
     def times_s(self) -> Floats:
-        """(3, effects): from_s, until_s and after_repair_s."""
-        return np.array([(one.from_s, one.until_s, one.after_repair_s) for one in self.effects], dtype=np.float64).T
+        return times_of(self.effects)
 
     @cached_property
     def keys(self) -> Ints:
@@ -75,11 +74,7 @@ class Subject:
 
     def busy_s(self, part: int, repair_s: Floats) -> Floats:
         """The time from a failure until *part* can fail again, for each of the times of its repair."""
-        busy_s = repair_s
-        for effect in self.last_effects[part]:
-            end_s = np.minimum(repair_s + effect.after_repair_s, effect.until_s)
-            busy_s = np.maximum(busy_s, np.where(end_s > effect.from_s, end_s, 0.0))
-        return busy_s
+        return busy_times_s(self.last_effects[part], repair_s)
 
     @cached_property
     def last_effects(self) -> list[list[Effect]]:
@@ -91,6 +86,20 @@ class Subject:
             after_s = last[0].after_repair_s if last else 0.0
             of_parts.append(last + [one for one in effects if one.after_repair_s > after_s])
         return of_parts
+
+
+def busy_times_s(effects: Iterable[Effect], repair_s: Floats) -> Floats:
+    """The time from a failure until its repair and its *effects* have ended, for each of the times of the repair."""
+    busy_s = repair_s
+    for effect in effects:
+        end_s = np.minimum(repair_s + effect.after_repair_s, effect.until_s)
+        busy_s = np.maximum(busy_s, np.where(end_s > effect.from_s, end_s, 0.0))
+    return busy_s
+
+
+def times_of(effects: Iterable[Effect]) -> Floats:
+    """(3, effects): from_s, until_s and after_repair_s."""
+    return np.array([(one.from_s, one.until_s, one.after_repair_s) for one in effects], dtype=np.float64).T
 
 
 def subjects_of(system: System) -> dict[int, Subject]:
@@ -123,7 +132,7 @@ def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subje
     events = {effect: formula.event(index) for index, effect in enumerate(effects)}
     return Subject(
         parts=[system.parts[part] for part in parts],
-        effects=[replace(effect, part=parts[effect.part]) for effect in effects],
+        effects=[effect._replace(part=parts[effect.part]) for effect in effects],
         all_effects=[all_effects[part] for part in parts],
         formula=formula,
         gate=formula.copy_of(system.formula, top, lambda event: events.get(system.effects[event], FALSE)),

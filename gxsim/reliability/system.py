@@ -3,6 +3,8 @@
 import math
 from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
+from functools import reduce
+from operator import and_, or_
 from typing import Literal, NamedTuple
 
 import numpy as np
@@ -31,8 +33,7 @@ class Part:
         return (self.repair_s[0] + self.repair_s[1]) / 2
 
 
-@dataclass(frozen=True)
-class Effect:
+class Effect(NamedTuple):
     """A basic event: what follows from the failure of the part with the index *part*, for some time.
 
     It holds from *from_s* after the failure until the earlier of *until_s* after the failure and *after_repair_s*
@@ -67,6 +68,7 @@ class Formula:
     def __init__(self) -> None:
         self.gates = [Gate("constant", FALSE), Gate("constant", TRUE)]
         self._indices: dict[Gate, int] = {}
+        self._below: dict[frozenset[int], tuple[int, ...]] = {}
 
     def event(self, index: int) -> int:
         """The gate that is true while the effect with that index holds."""
@@ -130,15 +132,16 @@ class Formula:
                 copies[index] = self.xor(*inputs)
         return copies[gate]
 
-    def below(self, gates: Iterable[int]) -> list[int]:
+    def below(self, gates: Iterable[int]) -> tuple[int, ...]:
         """*gates* and all that they depend on, each after its inputs."""
-        found = set(gates)
-        waiting = list(found)
-        while waiting:
-            new = set(self.gates[waiting.pop()].inputs) - found
-            found |= new
-            waiting += new
-        return sorted(found)
+        roots = frozenset(gates)
+        if roots not in self._below:
+            found, new = set[int](), set(roots)
+            while new:
+                found |= new
+                new = {one for gate in new for one in self.gates[gate].inputs} - found
+            self._below[roots] = tuple(sorted(found))
+        return self._below[roots]
 
     def events_of(self, gates: Iterable[int]) -> list[int]:
         """The indices of the events that *gates* depend on, ascending."""
@@ -146,21 +149,21 @@ class Formula:
 
     def evaluate(self, gates: Sequence[int], events: NDArray[np.bool_]) -> NDArray[np.bool_]:
         """Whether each of *gates* is true, as (gates, cases), for *events* of the shape (events, cases)."""
-        cases = events.shape[1]
-        values: dict[int, NDArray[np.bool_]] = {}
+        packed = np.packbits(events, axis=1)
+        width = packed.shape[1]
+        values = {FALSE: 0, TRUE: (1 << 8 * width) - 1}  # with a bit for each case
         for index in self.below(gates):
             kind, number, inputs = self.gates[index]
-            if kind == "constant":
-                values[index] = np.full(cases, bool(number))
-            elif kind == "event":
-                values[index] = events[number]
+            if kind == "event":
+                values[index] = int.from_bytes(packed[number].tobytes())
+            elif kind == "at_least":
+                values[index] = _at_least(number, [values[one] for one in inputs])
             elif kind == "not":
-                values[index] = ~values[inputs[0]]
+                values[index] = values[inputs[0]] ^ values[TRUE]
             elif kind == "xor":
                 values[index] = values[inputs[0]] ^ values[inputs[1]]
-            else:
-                values[index] = _at_least(number, [values[one] for one in inputs])
-        return np.array([values[gate] for gate in gates], dtype=np.bool_).reshape(len(gates), cases)
+        rows = np.frombuffer(b"".join(values[gate].to_bytes(width) for gate in gates), np.uint8)
+        return np.unpackbits(rows.reshape(len(gates), width), axis=1, count=events.shape[1]).view(np.bool_)
 
     def _shared(self, gate: Gate) -> int:
         if gate not in self._indices:
@@ -169,11 +172,15 @@ class Formula:
         return self._indices[gate]
 
 
-def _at_least(count: int, rows: Sequence[NDArray[np.bool_]]) -> NDArray[np.bool_]:
-    true = np.zeros(len(rows[0]), dtype=np.min_scalar_type(len(rows)))
-    for row in rows:
-        true += row.view(np.uint8)
-    return true >= count
+def _at_least(least: int, rows: Sequence[int]) -> int:
+    """The bits that are set in *least* of *rows*."""
+    if least in (1, len(rows)):
+        return reduce(or_ if least == 1 else and_, rows)
+    reached = [-1] + [0] * least  # in at least so many of the rows so far
+    for done, row in enumerate(rows, 1):
+        for count in range(min(done, least), max(0, least - len(rows) + done - 1), -1):
+            reached[count] |= reached[count - 1] & row
+    return reached[least]
 
 
 @dataclass(frozen=True)
