@@ -74,7 +74,7 @@ class Changes:
 
     def of(self, row: int) -> tuple[NDArray, NDArray]:
         """Times and values of one entity's changes."""
-        first, past = np.searchsorted(self._sorted, [row, row + 1])
+        first, past = self._sorted.searchsorted((row, row + 1)).tolist()
         points = self._order[first:past]
         return self.times_s[points], self.values[points]
 

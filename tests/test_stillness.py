@@ -12,6 +12,7 @@ from gxsim.engine.simulation import Simulation
 from gxsim.engine.start import start
 from gxsim.engine.stillness import Stillness
 from gxsim.model.control_plane import ControlPlane
+from gxsim.nodes.disks import Contents, Disks
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import ClusterState
@@ -133,3 +134,29 @@ def test_leaps_change_no_random_run(monkeypatch: pytest.MonkeyPatch, seed: int) 
     leaping = run()
     monkeypatch.setattr(Stillness, "leap", lambda *_: False)
     assert all_of(leaping) == all_of(run())
+
+
+@pytest.mark.parametrize("name", ["DiskPressure", "full disk"])
+def test_disks_that_are_left_alone_while_they_have_room_do_the_same(played, name, monkeypatch):
+    spared, steps = played(STATES[name], HOUR_S, duration="20m")
+    monkeypatch.setattr(Disks, "look_ahead", lambda *_: None)
+    watched, same = played(STATES[name], HOUR_S, duration="20m")
+    assert (all_of(spared), steps) == (all_of(watched), same)
+
+
+@pytest.mark.parametrize(
+    ("change", "have_room"),
+    [
+        (lambda disks: disks.add(1, 7e8, 50.0), True),
+        (lambda disks: disks.add(1, 8e8, 50.0), False),
+        (lambda disks: disks.fill_at("log", 0, 1e7, 50.0), True),
+        (lambda disks: disks.fill_at("log", 0, 1e7, 10.0), False),
+        (lambda disks: disks.take_inodes(0, 0.1), False),
+    ],
+)
+def test_disks_have_room_until_a_change_brings_a_threshold_into_the_run(change, have_room):
+    two = np.ones(2)
+    disks = Disks(Contents(disk_bytes=1e9 * two, used_bytes=0 * two, host_rate_bytes=1e6 * two, unused_image_bytes=two))
+    disks.look_ahead(100.0, 1e8)
+    change(disks)
+    assert disks.have_room == have_room

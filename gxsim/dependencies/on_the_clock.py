@@ -177,7 +177,8 @@ class NeedsOfPods:
         has_news = self._with_news(state, now, has_cut=has_cut)
         for workload, dependencies in self._acting.items():
             pods = self._pods[workload]
-            changed |= self._tell(state, pods[has_news[pods]], dependencies, serving, now)
+            if len(pods := pods[has_news[pods]]):
+                changed |= self._tell(state, pods, dependencies, serving, now)
         return changed
 
     def _with_news(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:

@@ -382,4 +382,4 @@ def _by_count(times_s: NDArray, counts: NDArray, needed: int) -> Steps:
     """It fails with fewer than *needed*, and is degraded with fewer than at the start."""
     if len(counts) == 1 and counts[0] >= needed:
         return WORKING
-    return Steps.of(times_s, np.select([counts < needed, counts < counts[0]], [FAILS, DEGRADED], WORKS))
+    return Steps.of(times_s, np.where(counts < needed, FAILS, np.where(counts < counts[0], DEGRADED, WORKS)))

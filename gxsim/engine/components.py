@@ -163,6 +163,7 @@ class Components:
         has_load = setup.follows_load and setup.model.populations
         self.load = StatedLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
+        self._parted_by: tuple[list[Cut], bytes] | None = None  # the cuts and ``node_down`` at the last look
         self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # until a process ends or starts
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
@@ -424,6 +425,8 @@ class Components:
         """Cut off the nodes on the losing side of the open partitions, and let others back."""
         if not self.status.cuts and not self.status.cut_off:
             return
+        if self._parted_by == (self.status.cuts, self.state.node_down.tobytes()):
+            return
         cut_off = np.isin(np.arange(len(self.state.nodes)), sorted(self.status.cut_off))
         # Each server reaches an etcd that is outside, so that it needs no other one.
         members, outside = (self.etcd, self.etcd_outside) if self.etcd else (self.servers, len(self.servers))
@@ -434,6 +437,7 @@ class Components:
         for node in sorted(self.status.cut_off - desired):
             self.state.repair(node)
         self.status.cut_off, self.status.parted = desired, self.status.parted | desired
+        self._parted_by = [*self.status.cuts], self.state.node_down.tobytes()
 
     def _api_returns(self, now: float) -> None:
         """Survivors open their watches again; with leader election, those that could not renew have exited."""

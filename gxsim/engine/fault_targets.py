@@ -159,16 +159,16 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
         if not any(_selects(selector, template) for template in templates):
             field = "labelSelectors" if selector.label_selectors else "expressionSelectors"
             raise ScenarioError(f"{path}.{field}", "selects no pod: no workload of these namespaces makes such pods")
-    owners = [f"{o.namespace}/{name}" for o in state.owners for name in (o.name, f"{o.kind}/{o.name}")]
-    owners = list(dict.fromkeys([*owners, *(f"{o.kind}/{o.name}" for o in state.owners)]))
     for i, name in enumerate(selector.workloads):
         if not any(names_workload(name, owner) for owner in state.owners):
             refuse_if_left_out(state.cluster.notes, name)
+            owners = [f"{o.namespace}/{own}" for o in state.owners for own in (o.name, f"{o.kind}/{o.name}")]
+            owners = list(dict.fromkeys([*owners, *(f"{o.kind}/{o.name}" for o in state.owners)]))
             _require(name, owners, f"{path}.workloads[{i}]", "workload")
     for namespace, pods in selector.pods.items():
         _require(namespace, namespaces, f"{path}.pods", "namespace")
-        rows = [p for p in range(len(state.pod_names)) if state.templates[state.pod_template[p]].namespace == namespace]
-        names = [state.pod_names[p] for p in rows]
+        is_inside = np.array([template.namespace == namespace for template in state.templates], bool)
+        names = [state.pod_names[pod] for pod in np.flatnonzero(is_inside[state.pod_template]).tolist()]
         for i, name in enumerate(pods):
             _require(name, names, f"{path}.pods.{namespace}[{i}]", "pod")
 

@@ -77,6 +77,13 @@ class NodeStorage:
         self.full.watched = True
         self.disks.follow(self.state, now)
 
+    def look_ahead(self, until_s: float) -> None:
+        """Let disks be left alone for as long as nothing can come of them before *until_s*, the end of the run."""
+        if self.full.writable.all():
+            self.disks.look_ahead(until_s, self.disk_pressure.first_threshold)
+        if self.volumes.full.writable.all():
+            self.volumes.disks.look_ahead(until_s)
+
     def follow(self, now: float) -> None:
         """End what cannot write any more.
 

@@ -123,6 +123,7 @@ class Simulation:
         *is_over*, asked once a minute, may end the run earlier.
         """
         self.settle()
+        self.components.storage.look_ahead(until_s)
         self.env.process(self._heart(until_s))
         self.faults.start()
         if progress:

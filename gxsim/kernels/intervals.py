@@ -45,10 +45,10 @@ def steps(times_s: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, NDA
 
 def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
     """Sum steps into a level: distinct times and the level from each on, sorted by time."""
-    distinct, position = np.unique(times_s, return_inverse=True)
-    total = np.zeros(len(distinct), np.int64)
-    np.add.at(total, position, step)
-    return distinct, np.cumsum(total)
+    order = times_s.argsort()
+    times_s, is_last = times_s[order], np.ones(len(order), bool)
+    is_last[:-1] = times_s[1:] != times_s[:-1]
+    return times_s[is_last], step[order].cumsum(dtype=np.int64)[is_last]
 
 
 def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float = 0) -> NDArray:

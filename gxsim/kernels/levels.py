@@ -40,6 +40,10 @@ class Levels:
         """The amount of one level."""
         return float(self.amount[row] + self.rate[row] * self._grown_s(row, now))
 
+    def most(self, rows: int | slice, until_s: float) -> NDArray[np.float64]:
+        """An amount that each of *rows* does not exceed until then, unless it is changed."""
+        return self.amount[rows] + abs(self.rate[rows]) * (until_s - self.since_s[rows])
+
     def frees_only_s(self, free: NDArray | float, now: float) -> NDArray[np.float64]:
         """(levels,) when no more than *free* is left: now where it is so already, inf where it will not be."""
         over = self.free(now) - free

@@ -20,6 +20,7 @@ from gxsim.state.node_resources import DiskUse, Written
 
 NETWORK = -1  # the node of a volume that is on no node's disk
 HOST = -1  # the writer, where it is no pod
+CLEAR_S, CLEAR_BYTES = 2.0, 1024.0  # more than any rounding of times and amounts
 
 
 def disk_bytes(state: ClusterState) -> NDArray[np.int64]:
@@ -138,8 +139,19 @@ class Disks:
         self.unused_image_bytes, self.inodes_used = use.unused_image_bytes, use.inodes_used
         self.unused_image_rates = np.broadcast_to(contents.unused_image_rate_bytes, self.disk_bytes.shape)
         self._pods, self._claim_rates, self._fills = use.pods, use.claim_rates, use.fills
+        self.have_room = False  # see ``look_ahead``
+        self._ahead = math.inf, self.disk_bytes  # the end of the run, and what each disk may hold by then
 
     # ---- how full they are --------------------------------------------------------------------------------------
+
+    def look_ahead(self, until_s: float, least_bytes: NDArray | float = 0.0) -> None:
+        """Find whether all disks ``have_room``: at their rates they keep clearly more than *least_bytes* until then.
+
+        That spares the looks at every disk in every step. It ends with the first change after which it may not hold.
+        """
+        until_s, most_bytes = self._ahead = until_s + CLEAR_S, self.disk_bytes - least_bytes - CLEAR_BYTES
+        is_clear = self.levels.most(slice(None), until_s) < most_bytes
+        self.have_room = bool(is_clear.all() and not self.inodes_used.any())
 
     def available_bytes(self, now: float) -> NDArray[np.float64]:
         """(nodes,) what is left; never negative."""
@@ -147,7 +159,7 @@ class Disks:
 
     def turned(self, now: float) -> list[int]:
         """Nodes whose disk changed its amount or rate just now."""
-        return np.flatnonzero(self.levels.since_s == now).tolist()
+        return (self.levels.since_s == now).nonzero()[0].tolist()
 
     def used_bytes(self, node: int, now: float) -> float:
         """What is on the disk of *node*."""
@@ -195,10 +207,13 @@ class Disks:
     def add(self, node: int, amount_bytes: float, now: float, rate_bytes: float = 0.0) -> None:
         """Write (or free, if negative) an amount at once, and let the disk fill faster by a rate from now on."""
         self.levels.add(node, amount_bytes, now, rate_bytes)
+        until_s, most_bytes = self._ahead
+        self.have_room = self.have_room and bool(self.levels.most(node, until_s) < most_bytes[node])
 
     def take_inodes(self, node: int, share: float) -> None:
         """Use so much more of the inodes of *node*, or free it."""
         self.inodes_used[node] = min(max(0.0, self.inodes_used[node] + share), 1.0)
+        self.have_room = False
 
     def is_full(self, now: float) -> NDArray[np.bool_]:
         """(nodes,) True where nothing can be written: no byte is left, or no inode."""
@@ -251,7 +266,7 @@ class Disks:
 
     def advance(self, now: float) -> None:
         """End fills that have written everything, or that have met the end of the disk."""
-        if not any(fill.rate_bytes for fill in self._fills.values()):
+        if not self._fills or (self.have_room and self.due_s(now) == math.inf):
             return
         full = self.is_full(now)
         for fill in self._fills.values():
@@ -262,9 +277,12 @@ class Disks:
 
     def due_s(self, now: float) -> float:
         """When the next fill has written everything."""
-        return min((self._ends_s(fill, now) for fill in self._fills.values() if fill.rate_bytes), default=math.inf)
+        ending = (fill for fill in self._fills.values() if fill.most_bytes < math.inf and fill.rate_bytes)
+        return min((self._ends_s(fill, now) for fill in ending), default=math.inf)
 
     def _ends_s(self, fill: Written, now: float) -> float:
+        if fill.most_bytes == math.inf:
+            return math.inf
         return now + max(0.0, fill.most_bytes - self._amount(fill, now)) / fill.rate_bytes
 
     # ---- pods ---------------------------------------------------------------------------------------------------

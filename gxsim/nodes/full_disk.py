@@ -35,6 +35,8 @@ class NoSpace:
         self.informer.follow(state)
         self.disks.follow(state, now)
         self.disks.advance(now)
+        if self.disks.have_room:
+            return False
         self._turn(state, now)
         changed = False
         for node in np.flatnonzero(~self.writable).tolist():
@@ -45,8 +47,7 @@ class NoSpace:
 
     def due(self, state: ClusterState, now: float) -> float:
         """When the next disk is full, or the next fault has written all."""
-        full_s = np.where(self.writable, self.disks.falls_to_s(0.0, now), math.inf)
-        return min(float(np.min(full_s, initial=math.inf)), self.disks.due_s(now))
+        return min(next_full_s(self.disks, self.full, now), self.disks.due_s(now))
 
     def levels(self, state: ClusterState) -> dict[LevelKey, float]:
         """``("writable", node)`` of every node whose disk was full at some time."""
@@ -60,6 +61,13 @@ class NoSpace:
                 ("SpaceLeft", "there is room on the disk again") if self.writable[node] else ("NoSpaceLeft", NO_SPACE)
             )
             state.emit(Event(now, "Node", state.nodes[node].name, reason, message))
+
+
+def next_full_s(disks: Disks, known: FullDisks, now: float) -> float:
+    """When the next of *disks* that is *known* to be writable is full."""
+    if disks.have_room:
+        return math.inf
+    return float(np.min(disks.falls_to_s(0.0, now), where=known.writable, initial=math.inf))
 
 
 def turn(disks: Disks, known: FullDisks, now: float) -> list[int]:

@@ -6,9 +6,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.nodes.disks import Contents, Disks, used
-from gxsim.nodes.full_disk import NO_SPACE, meet_full_disk, turn
+from gxsim.nodes.full_disk import NO_SPACE, meet_full_disk, next_full_s, turn
 from gxsim.state import PHASE_RUNNING, ClusterState, Event
 from gxsim.state.node_resources import DiskUse, FullDisks
+from gxsim.state.records import Log
 from gxsim.timeline import LevelKey
 
 RECORD = "network volumes"  # name of their records in the state
@@ -34,6 +35,7 @@ class NetworkVolumes:
         )
         self._rate_bytes = np.array([volume.rate_bytes for volume in volumes], float)
         self._last_rates_bytes = np.full(len(volumes), np.nan)  # at which each has filled since the last step
+        self._touched = Log()
         self._templates = 0  # that have been looked at
         self._uses = np.zeros((0, 2), np.int64)  # pairs of a template and a volume
 
@@ -57,8 +59,10 @@ class NetworkVolumes:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Let running pods write, and end what cannot write or was started since on a full volume."""
+        if not self._touched.news(state.touched) and self.disks.have_room:
+            return False
         self.disks.advance(now)
-        for row in turn(self.disks, self.full, now):
+        for row in () if self.disks.have_room else turn(self.disks, self.full, now):
             reason, message = (
                 ("SpaceLeft", "there is room on the volume again")
                 if self.full.writable[row]
@@ -79,7 +83,7 @@ class NetworkVolumes:
 
     def due(self, state: ClusterState, now: float) -> float:
         """When the next volume is full."""
-        return float(np.min(self.disks.falls_to_s(0.0, now), where=self.full.writable, initial=math.inf))
+        return next_full_s(self.disks, self.full, now)
 
     def levels(self, now: float) -> dict[LevelKey, float]:
         """``("writable_claim", "namespace/claim")`` of every volume that was full at some time: 0 while it is.

@@ -23,6 +23,9 @@ class Written:
     clock_s: float
     most_bytes: float = math.inf
 
+    def copy(self) -> "Written":
+        return Written(self.node, self.amount_bytes, self.rate_bytes, self.clock_s, self.most_bytes)
+
 
 @dataclass(slots=True, kw_only=True)
 class DiskUse:
