@@ -337,3 +337,10 @@ def test_what_blocks_a_drain_is_unknown_in_a_snapshot_without_budgets(tmp_path: 
     for name in ("one", "two"):
         (tmp_path / f"{name}.yaml").write_text(NODES + deployment("web", [0, 1]))
     assert "unknown: no budgets in the input" in survive(str(tmp_path / "one.yaml"), str(tmp_path / "two.yaml")).stdout
+
+
+def test_a_service_whose_pods_lack_its_named_port_fails_for_that(tmp_path):
+    objects = served("db")
+    objects[1]["spec"]["ports"] = [{"port": 80, "targetPort": "sql"}]
+    answer = gxsim.survive(written(tmp_path, objects), sizes=1)
+    assert answer.failing_before.columns["why"] == ["its pods have no port named sql"]

@@ -19,7 +19,7 @@ from gxsim.observe.scope import concerns
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
 from gxsim.state import ClusterState
-from gxsim.state.selection import workloads_without_service
+from gxsim.state.selection import lacking_ports, workloads_without_service
 from gxsim.study.beginning import Beginning
 
 ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # kinds of losses
@@ -208,11 +208,13 @@ def _refused_services(graph: Graph) -> list[str]:
     return sorted(vertex.key for vertex in failing_by_policies(graph) if vertex.kind == SERVICE)
 
 
-def failing_before(graph: Graph, started: Beginning, down: Collection[str]) -> Iterator[tuple[str, str]]:
+def failing_before(
+    state: ClusterState, graph: Graph, *, started: Beginning, down: Collection[str]
+) -> Iterator[tuple[str, str]]:
     """Name and cause of each Service that is *down*, and of those that fail with them."""
     pending, refused = set(started.pending.columns["workload"]), set(started.refused.columns["workload"])
     by_policies = {need.source.key: need.why for need in refused_at_start(graph) if need.fails}
-    refused_services = _refused_services(graph)
+    refused_services, services = _refused_services(graph), {one.key: one for one in state.cluster.services}
     for name in with_callers(graph, down):
         workloads = {vertex.key for vertex in graph.backends.get(service_vertex(name), ())}
         if reasons := [
@@ -227,5 +229,7 @@ def failing_before(graph: Graph, started: Beginning, down: Collection[str]) -> I
             yield name, "its pods are Pending"
         elif workloads & refused:
             yield name, "its pods are refused"
+        elif name in services and (ports := lacking_ports(state, services[name])):
+            yield name, f"its pods have no port named {' or '.join(ports)}"
         else:
             yield name, "no ready endpoint" if workloads else SELECTS_NO_POD

@@ -383,7 +383,7 @@ def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph:
     down = played[0].outcome.down if played else started.unready_services  # all runs are equal until the loss
     before = [
         {"service": name, "why": why, "owner": owners.get((SERVICE, name), "")}
-        for name, why in failing_before(graph, started, down)
+        for name, why in failing_before(start.state, graph, started=started, down=down)
         if is_in_namespace(name, asked.namespace)
     ]
     one_run = OneRun(start.seed, "lose NODE") if failing else None
