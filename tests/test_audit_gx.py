@@ -59,6 +59,7 @@ def test_the_verdicts_are_those_of_the_transcript_and_turn_with_the_stated_value
     if request.config.getoption("--rewrite", default=False):
         TRANSCRIPT.write_text("\n".join(lines) + "\n")
     assert "\n".join(lines) + "\n" == TRANSCRIPT.read_text()
+    assert not any(note.subject.startswith("failureRates") for note in answer.beginning.notes)
     assert all(row["measure"] and len(row["evidence"]) <= TWO_LINES for row in answer.assertions.rows())
     by_audit = [row for row in answer.assertions.rows() if row["command"].startswith("gxsim audit")]
     without_line = {

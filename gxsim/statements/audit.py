@@ -11,6 +11,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.own_kinds import CLUSTER, bundled
+from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
@@ -19,6 +20,7 @@ from gxsim.statements.assertions import assertions_of
 from gxsim.statements.claims_file import KIND, NO_RECORD, Claim, Claims, read_claims, with_measures_of
 from gxsim.statements.contradictions import contradictions
 from gxsim.statements.judging import JudgedClaim, judge
+from gxsim.statements.measures.long_run import reads_rates
 from gxsim.statements.record import Recorded, on_record, record_of
 from gxsim.statements.scenario_notes import runs_of, scenario_notes
 from gxsim.statements.subject import Subject
@@ -102,6 +104,9 @@ def audit(
     again = Subject(given, shapes, variables).command("audit", *options)
     subjects = [*dict.fromkeys(one.subject for one in judged)]
     notes = [*(_on_other_input(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
+    beginning = beginning.with_notes(notes)
+    if any(map(reads_rates, subjects)):
+        beginning = replace(beginning, notes=tuple(one for one in beginning.notes if one.reason != FOR_AVAILABILITY))
     return Audit(
         claims=claims_table(judged, records, again),
         assertions=assertions_table(judged, records, again),
@@ -109,7 +114,7 @@ def audit(
         name=statements.name,
         fail_on=fail_on,
         case=cluster.case,
-        beginning=beginning.with_notes(notes),
+        beginning=beginning,
         runs=runs_of(subjects),
         record=recorded.subject.name if recorded else "",
         record_note=statements.record_note if recorded and recorded.is_of_list else "",

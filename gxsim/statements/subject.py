@@ -56,6 +56,10 @@ class Subject:
         """What ``once`` has kept of an *answer* without arguments; None where it was not asked for."""
         return self._answers.get((answer,))
 
+    def has_asked(self, answer: Callable[..., Any]) -> bool:
+        """Whether ``once`` has worked out *answer*, with any arguments."""
+        return any(key[0] is answer for key in self._answers)
+
     def with_scenario(self, scenario: str | Path) -> "Subject":
         """A *scenario* that names its own manifests, or else this cluster in it; raises ScenarioError."""
         return self.once(_in_scenario, os.path.normpath(find_scenario(scenario)))

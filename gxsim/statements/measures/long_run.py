@@ -101,6 +101,11 @@ def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
     return replace(moved, value=value, depends_on=lacking, bounds=bounds)
 
 
+def reads_rates(subject: Subject) -> bool:
+    """Whether a measure has read the failure rates of *subject*."""
+    return subject.has_asked(_structure)
+
+
 def _structure(subject: Subject, *kinds: str) -> Structure | ScenarioError:
     """That in which parts of *kinds* fail; without any, all."""
     rates = {kind: rate for kind, rate in rates_of(subject.case).items() if kind in (kinds or KINDS)}
