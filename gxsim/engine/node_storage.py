@@ -79,6 +79,8 @@ class NodeStorage:
 
     def look_ahead(self, until_s: float) -> None:
         """Let disks be left alone for as long as nothing can come of them before *until_s*, the end of the run."""
+        if math.isinf(until_s):
+            return
         if self.full.writable.all():
             self.disks.look_ahead(until_s, self.disk_pressure.first_threshold)
         if self.volumes.full.writable.all():
