@@ -393,3 +393,22 @@ def test_sides_without_a_common_service_are_not_compared():
 def test_runs_without_a_value_count_as_played():
     file = study({"field": f"{REQUESTS}.cpu", "values": [64]}, precision="1ms", maxRuns=11)
     assert "21 runs, 10 to 11 a point" in cli(f"sweep {file}").stdout
+
+
+MTBF = {"field": "model:failureRates[0].mtbf", "values": ["30d"]}
+RATE = {"target": "node", "mtbf": "90d", "mttr": ["1h", "2h"], "source": "test"}
+
+
+def test_the_yearly_downtime_of_a_point_is_that_of_availability_and_needs_no_scenario():
+    measures = ["yearly_downtime(product)", "yearly_downtime(shop/cart)"]
+    axes = MTBF, REPLICAS | {"values": [1, 0]}
+    answer = gxsim.sweep(study(*axes, input="shop.yaml", set={"model:failureRates": [RATE]}, measures=measures))
+    alone = gxsim.availability(["shop.yaml", write("model.yaml", "Model", failureRates=[RATE | {"mtbf": "30d"}])])
+    minutes = {row["subject"]: row["down_minutes"] for row in alone.availability.rows()}
+    for index, subject in enumerate(("product", "shop/cart")):
+        assert means(answer, index)[1:] == pytest.approx([60 * minutes[subject], 365 * 86_400])
+
+
+def test_a_study_of_single_runs_over_failure_rates_names_the_measure_that_they_decide():
+    printed = cli(f"sweep {study(MTBF, set={'model:failureRates': [RATE]})}").stdout
+    assert "yearly_downtime(product)" in printed

@@ -18,7 +18,7 @@ FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
     "version errors units garbage progress whole_files command_words kernels rng reliability model promql api state "
     "timeline scheduler loader security controllers nodes consensus dependencies engine traffic storage observe fabric "
-    "monitoring study packing plan sweeps downtime gate statements recordings export report notebook cli"
+    "monitoring study packing plan downtime sweeps gate statements recordings export report notebook cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {

@@ -1,12 +1,15 @@
 """``gxsim availability``: minutes a year in which each Service is down, and why."""
 
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo, echo_text
 from gxsim.cli.view import View, with_view
+
+if TYPE_CHECKING:
+    from gxsim.downtime.availability import Availability
 
 
 @with_view()
@@ -36,10 +39,8 @@ def availability(
     Parts fail at the failureRates of the Model, or at default rates. Gives the availability of each Service, request
     path, consensus group and of the product, the sets of up to three failures that stop them, and what to fix first.
     """
-    from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.downtime.availability import availability as ask
-    from gxsim.report.commands.availability import availability_answer
 
     if scenario_of is not None:
         from gxsim.downtime.replay import named_scenario  # start-up time
@@ -62,6 +63,14 @@ def availability(
         variables=variables_of(set_var),
         strict=strict,
     )
+    show_availability(answer, out, view)
+
+
+def show_availability(answer: "Availability", out: Path | None, view: View) -> None:
+    """Print *answer*, and write its files into the folder *out*."""
+    from gxsim.cli.answers import show_answer
+    from gxsim.report.commands.availability import availability_answer
+
     show_answer(availability_answer(answer), view)
     if out is not None:
         from gxsim.report.availability_page import write_availability  # start-up time

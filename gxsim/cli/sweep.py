@@ -97,7 +97,9 @@ def _show(answer: Sweep, folder: Path, plot: Path | None, view: View) -> None:
 
 
 def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
+    from gxsim.cli.availability import show_availability
     from gxsim.cli.run import print_result
+    from gxsim.downtime.availability import availability
     from gxsim.plan.run import run
     from gxsim.report import files
     from gxsim.report.sweep_words import amount
@@ -114,6 +116,9 @@ def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     ]
     heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
     echo(f"{'; '.join([heading, *figures])}.", err=not view.is_terminal)
+    if all(measure.is_yearly for measure in plan.measures):
+        show_availability(availability(case), out, view)
+        return
     result = run(case, advise=False)
     print_result(result, view)
     if out:

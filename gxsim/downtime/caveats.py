@@ -53,6 +53,9 @@ def notes(played: Played) -> Iterator[str]:
     pods = (pod for of_pod in played.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
     if unrestored := sorted({workload_of(played.state, pod) for pod in pods}):
         yield f"A failed disk erases the data of {listed(unrestored)}; their restore is unknown, and left out."
+    crowded_out = (pod for pod, pairs in played.replicas.crowding.pending.items() if pairs)
+    if crowded := sorted({workload_of(played.state, pod) for pod in crowded_out}):
+        yield f"Of two failures that leave no node for {listed(crowded)}, one comes first; at once they may hit others."
     if hidden := int(pods_on_unknown_nodes(played.state).sum()):
         yield f"The nodes of {counted(hidden, 'pod')} are unknown; the scheduler has chosen them."
 

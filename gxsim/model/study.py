@@ -51,8 +51,9 @@ class Study:
     axes: tuple[Axis, ...] = spec(doc="What varies")
     measures: tuple[str, ...] = spec(
         (),
-        doc="What is measured: `downtime(shop/*)`, a measure of expectations such as `p99(all)`, or a comparison. The "
-        "first ranks the points, the others break ties. Absent: the main figures and the scenario's expectations",
+        doc="What is measured: `downtime(shop/*)`, `yearly_downtime(product)`, a measure of expectations such as "
+        "`p99(all)`, or a comparison. The first ranks the points, the others break ties. Absent: the main figures and "
+        "the scenario's expectations",
     )
     goal: str | None = spec(
         None, doc="Which value of the first measure is best; absent: by its meaning", choices=("lowest", "highest")

@@ -3,6 +3,8 @@
 import math
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import TypeVar
 
 from gxsim.progress import SIMULATE, step
@@ -12,6 +14,17 @@ Lost = TypeVar("Lost")
 Nodes = tuple[int, ...]
 TRIED_S = 1.0  # losses are worked out here for so long, which tells how long the others take
 BATCH_S = 10.0  # of losses that a worker is given at once: it has to start, and to be sent the state
+_HAS_WORKERS = ContextVar("has_workers", default=True)
+
+
+@contextmanager
+def without_workers() -> Iterator[None]:
+    """Work out all losses in this process, however long that takes."""
+    token = _HAS_WORKERS.set(False)
+    try:
+        yield
+    finally:
+        _HAS_WORKERS.reset(token)
 
 
 def for_each_loss(ask: Callable[[Lost], T], losses: Sequence[Lost], subject: str = "losses of nodes") -> list[T]:
@@ -30,7 +43,7 @@ def _answers(ask: Callable[[Lost], T], losses: Sequence[Lost]) -> Iterator[T]:
         yield ask(lost)
         spent_s, left = time.thread_time() - began_s, losses[timed + 1 :]
         batches = min(len(left), int(spent_s / timed * len(left) / BATCH_S))
-        if spent_s >= TRIED_S and batches > 1:
+        if spent_s >= TRIED_S and batches > 1 and _HAS_WORKERS.get():
             yield from _in_batches(ask, left, batches)
             return
 

@@ -46,9 +46,13 @@ def exposure_of(run: LeanRun, as_given: WorkloadsByNode) -> Exposure:
     targets, at_point = {target for event in events for target in event.targets}, workloads_by_node(run.start.state)
     before, now = ({name for node in targets for name in side.get(node, ())} for side in (as_given, at_point))
     running = set().union(*as_given.values()) & set().union(*at_point.values())
-    is_drawn = run.case.scenario.ties == "random" and ORIGIN_SCHEDULER in run.start.state.pod_origin
-    by_chance = are_random(faults) or (is_drawn and not targets.isdisjoint(run.start.state.node_index))
+    by_chance = are_random(faults) or (has_drawn_nodes(run) and not targets.isdisjoint(run.start.state.node_index))
     return Exposure(by_chance, absent, sorted(running & before - now), sorted(running & now - before))
+
+
+def has_drawn_nodes(run: LeanRun) -> bool:
+    """Whether chance decides where pods are at the start of *run*."""
+    return run.case.scenario.ties == "random" and ORIGIN_SCHEDULER in run.start.state.pod_origin
 
 
 def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:

@@ -5,10 +5,12 @@ from collections import ChainMap
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
+from functools import cache
 from typing import Any, NamedTuple
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import SERVICE
+from gxsim.downtime.availability import Availability
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
@@ -19,11 +21,16 @@ from gxsim.observe.table import Table
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.play import Start
 from gxsim.study.simulate import LeanRun
+from gxsim.sweeps.long_run import long_run, yearly_downtime_s
 from gxsim.units import listed
 
-DOWNTIME = "downtime"
+DOWNTIME, YEARLY = "downtime", "yearly_downtime"
 DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison gives 1 if it holds, else 0
-KNOWN = {**MEASURES, DOWNTIME: (True, DURATION, "time in which the matching Services fail, added up")}
+KNOWN = {
+    **MEASURES,
+    DOWNTIME: (True, DURATION, "time in which the matching Services fail, added up"),
+    YEARLY: (True, DURATION, "mean time down in a year at the failure rates, as by gxsim availability"),
+}
 HIGHER_IS_BETTER = ("answered", "fewest", "members", "ready", "succeeded", "tolerates_members", "tolerates_nodes")
 OF_DATA_PLANE = {"traffic": ("answered(all)", "p99(all)"), "ledger": ("commit_p99(*)",)}
 OF_EVERY_RUN = (f"{DOWNTIME}(*)", "without(*)")
@@ -67,13 +74,27 @@ class Measure:
         """What it is, in words."""
         return "share of the runs in which it holds" if self.unit == HOLDS else KNOWN[self.expectation.measure][2]
 
+    @property
+    def is_yearly(self) -> bool:
+        """Whether it is one of the long run, in which the faults of the scenario do not happen."""
+        return self.expectation.measure == YEARLY
+
+    def of_long_run(self, answer: Availability, left_out: Collection[str]) -> Observation:
+        """Its value in *answer*, whose product does without the subjects that are *left out*."""
+        try:
+            return self._of_time(*yearly_downtime_s(answer, self.expectation.argument, left_out))
+        except LookupError as error:
+            return Observation(None, str(error.args[0]), is_named=False)
+
+    def _of_time(self, time_s: float, remark: str) -> Observation:
+        return Observation(float(self.expectation.holds(time_s)) if self.unit == HOLDS else time_s, remark)
+
     def of_run(self, tables: Mapping[str, Table], left_out: Collection[str]) -> Observation:
         """Its value in the run with *tables*; a pattern of downtime does not match the Services that are *left out*."""
         name, argument = self.expectation.measure, self.expectation.argument
         try:
             if name == DOWNTIME:
-                total_s, remark = _downtime_s(tables, argument, left_out)
-                return Observation(float(self.expectation.holds(total_s)) if self.unit == HOLDS else total_s, remark)
+                return self._of_time(*_downtime_s(tables, argument, left_out))
             if self.unit != HOLDS:
                 return _figure(tables, name, argument)
             if name == "answered" and (share := _figure(tables, name, argument)).remark == ENDLESS_QUEUE:
@@ -152,6 +173,11 @@ def measured(
 ) -> tuple[LeanRun, list[Observation]]:
     """The run of *case*, in which *measures* stand for its expectations, and their values. Raises ScenarioError."""
     scenario = replace(case.scenario, expect=tuple(measure.expectation for measure in measures))
+    if all(measure.is_yearly for measure in measures):  # only the start of the run is read
+        scenario = replace(scenario, faults=(), horizon_s=1.0)
     with case.located():
         run = LeanRun(replace(case, scenario=scenario), earlier)
-        return run, [measure.of_run(run, left_out) for measure in measures]
+        years = cache(lambda: long_run(case))
+        return run, [
+            one.of_long_run(years(), left_out) if one.is_yearly else one.of_run(run, left_out) for one in measures
+        ]

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from gxsim.command_words import command_words
+from gxsim.downtime.availability import Availability, availability
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case, with_file_names
 from gxsim.loader.documents import Document
@@ -51,7 +52,7 @@ class Plan:
     """What a study plays. Point 0 is the input as it is given; the others are those of ``design``, from 1.
 
     ``first_seed`` is None for a single run with the scenario's own seed and ties. ``not_varied`` is None unless the
-    study was made of the assumptions of a run.
+    study was made of the assumptions of a run. ``long_run`` is that of point 0, if a measure is yearly.
     """
 
     command: Sequence[str]
@@ -65,6 +66,7 @@ class Plan:
     runs: int
     precision: Precision | None
     not_varied: Sequence[str] | None
+    long_run: Availability | None
 
     @property
     def name(self) -> str:
@@ -77,6 +79,11 @@ class Plan:
     @property
     def max_runs(self) -> int:
         return max(self.runs, self.study.max_runs or MAX_RUNS)
+
+    @property
+    def left_out(self) -> frozenset[str]:
+        """What fails from the start at point 0: names of Services, and keys of subjects of the long run."""
+        return down_at_start(self.given.beginning).union(self.long_run.failing if self.long_run else ())
 
     def seed(self, run: int) -> int:
         """The seed of this *run* of every point."""
@@ -111,7 +118,7 @@ class Plan:
 
     def observed(self, case: Case) -> list[Observation]:
         """The measures in the run of *case*; raises ScenarioError."""
-        return measured(case, self.measures, down_at_start(self.given.beginning))[1]
+        return measured(case, self.measures, self.left_out)[1]
 
 
 def plan_of(
@@ -144,18 +151,19 @@ def plan_of(
     usual = main_measures(scenario, has_services=bool(services - down_at_start(given.beginning)))
     dimensions = dimensions_of(study, document, given.case)
     measures = study_file.measures_of(study, document, usual)
-    given = replace(given, beginning=_beside_axes(given.beginning, dimensions))
     with study_file.at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
     runs = max(runs or study.runs, min(FEWEST_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
     if (points := most_points(study, dimensions)) * runs > MOST_RUNS:
         problem = f"{points:,} points with {runs:,} runs each are more than {MOST_RUNS:,} runs"
         raise document.error(("spec", "axes"), f"{problem}; take fewer values or runs, or a sample: design: morris")
+    years = availability(given.case) if any(measure.is_yearly for measure in measures) else None
+    start = years.beginning.with_notes(notes) if years else given.beginning
     return Plan(
         command=command,
         document=document,
         study=study,
-        given=given,
+        given=replace(given, beginning=_beside_axes(start, dimensions)),
         dimensions=dimensions,
         design=design_of(study, dimensions),
         measures=measures,
@@ -163,6 +171,7 @@ def plan_of(
         runs=runs,
         precision=precision,
         not_varied=not_varied,
+        long_run=years,
     )
 
 
@@ -177,7 +186,7 @@ def _beside_axes(start: Beginning, dimensions: Sequence[Dimension]) -> Beginning
 def _read(study: Document | None, paths: Sequence[Input], variables: Mapping[str, str] | None) -> Reading:
     with named_in(study, "input") if study and not paths else nullcontext():
         reading = read_paths([*(study_file.input_of(study) if study else ()), *paths], variables)
-    if reading.scenario is None:
+    if reading.scenario is None and not (study and study_file.is_yearly(study)):
         problem = "there is no Scenario in this input, so nothing fails; gxsim init writes one"
         raise study.error(("spec", "input"), problem) if study else ScenarioError(" ".join(reading.paths), problem)
     return reading

@@ -68,6 +68,12 @@ def measures_of(study: Study, document: Document, usual: Sequence[Measure]) -> l
     return [replace(first, is_higher_better=study.goal == "highest") if study.goal else first, *others]
 
 
+def is_yearly(document: Document) -> bool:
+    """Whether all measures of the study in *document* are of the long run, which needs no Scenario."""
+    study = study_of(document)
+    return bool(study.measures) and all(measure.is_yearly for measure in measures_of(study, document, ()))
+
+
 @contextmanager
 def at_field(document: Document, *path: str | int) -> Iterator[None]:
     """A ValueError within becomes a ScenarioError at *path* of the spec."""

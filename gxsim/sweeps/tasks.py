@@ -14,7 +14,6 @@ from gxsim.loader.case import Case
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.reading import Reading
-from gxsim.sweeps.measures import down_at_start
 from gxsim.sweeps.plan import Plan, reading_with
 from gxsim.sweeps.settings import Setting
 from gxsim.sweeps.worker import Parcel, Task, code_digest, refuse_new_gaps
@@ -48,7 +47,7 @@ class Tasks:
             loader=given.loader,
             readings=readings,
             measures=plan.measures,
-            left_out=down_at_start(given.beginning),
+            left_out=plan.left_out,
             known=given.remarks,
             workloads=given.workloads,
         ).packed()

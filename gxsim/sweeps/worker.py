@@ -16,11 +16,12 @@ from gxsim.loader.carried_files import Carried, carrying
 from gxsim.loader.case import Case, made_of, with_file_names
 from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.reading import Reading
+from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import completed
 from gxsim.study.play import Start
-from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of
+from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of, has_drawn_nodes
 from gxsim.sweeps.measures import Measure, Observation, measured
 from gxsim.sweeps.settings import Setting, node_shapes_of, with_settings
 from gxsim.units import listed
@@ -121,7 +122,12 @@ def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
     _LAST_START[start] = run.start
     notes = remarks_on(beginning(run.case, run.start.state).with_notes(run.notes))
     new_notes = [note for note in notes if note not in parcel.known]
-    return Outcome(observations, new_notes, exposure=exposure_of(run, parcel.workloads))
+    if any(measure.is_yearly for measure in parcel.measures):
+        new_notes = [note for note in new_notes if FOR_AVAILABILITY not in note]
+    exposure = exposure_of(run, parcel.workloads)
+    if all(measure.is_yearly for measure in parcel.measures):  # every node fails, and no fault of the scenario
+        exposure = Exposure(has_drawn_nodes(run))
+    return Outcome(observations, new_notes, exposure=exposure)
 
 
 def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:

@@ -28,7 +28,7 @@ MARK = "*"  # behind a figure that rests on chosen rates
 def availability_answer(answer: Availability) -> Answer:
     """How long the product is down, why, and what to fix first; then each subject."""
     return Answer(
-        sentences=[*_verdict(answer), *_on_rates(answer)],
+        sentences=[*_verdict(answer), *on_rates(answer)],
         lines=[*_causes(answer), *_first_fix(answer), *_doubts(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
         details=lambda: [
@@ -85,7 +85,7 @@ def _members(answer: Availability) -> str:
     return f"{counted(len(answer.product), noun)}, all at once" if others else first.key
 
 
-def _on_rates(answer: Availability) -> Iterator[str]:
+def on_rates(answer: Availability) -> Iterator[str]:
     used = [rate for rate in answer.failure_rates.rows() if rate["parts"]]
     kinds = {origin: [rate["kind"] for rate in used if rate["origin"] == origin] for origin in ("default", "chosen")}
     rests = [f"{origin} failure rates ({', '.join(names)})" for origin, names in kinds.items() if names]

@@ -7,13 +7,14 @@ from collections.abc import Iterator, Sequence
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES, ASSUMED
 from gxsim.model.study import GRID, MORRIS, SOBOL
 from gxsim.report.answer import Answer
+from gxsim.report.commands.availability import on_rates
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row, telling
 from gxsim.report.sweep_words import amount, interval, marked, seeds, with_interval
 from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.exposure import are_random
 from gxsim.sweeps.intervals import FEWEST_RUNS
-from gxsim.sweeps.measures import DOWNTIME, HOLDS, down_at_start
+from gxsim.sweeps.measures import DOWNTIME, HOLDS, YEARLY, down_at_start
 from gxsim.sweeps.results import Row, Sweep
 from gxsim.sweeps.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
 from gxsim.units import counted, listed
@@ -43,7 +44,13 @@ def sweep_answer(answer: Sweep, most_rows: int = MOST_ROWS) -> Answer:
 
     return Answer(
         sentences=[*(_best(answer) if is_own else _spread(answer)), *_strongest(answer), *_failed(answer)],
-        lines=[*(_others(answer) if is_own else ()), *_undecided(answer), *_doubts(answer), _runs(answer)],
+        lines=[
+            *(_others(answer) if is_own else ()),
+            *_undecided(answer),
+            *_doubts(answer),
+            *_rates(answer),
+            _runs(answer),
+        ],
         grids=grids,
         details=details,
         closing=[*_closing(answer)],
@@ -168,6 +175,16 @@ def _doubts(answer: Sweep) -> Iterator[str]:
             yield f"No point has {axis.name}={listed(values, 3)}; more samples would."
 
 
+def _rates(answer: Sweep) -> Iterator[str]:
+    plan = answer.plan
+    if plan.long_run:
+        yield from on_rates(plan.long_run)
+        if failing := plan.long_run.failing:
+            yield f"Down without any failure as the input is, and left out of the product: {listed(failing, 3)}."
+    elif any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
+        yield f"In a run only the faults of the Scenario happen; failureRates decide the measure {YEARLY}(product)."
+
+
 def _runs(answer: Sweep) -> str:
     plan, points = answer.plan, answer.of_measure()
     if plan.precision is None:
@@ -249,7 +266,7 @@ def _influences(answer: Sweep, index: int) -> Grid:
     notes += [f"Finite effects are without {counted(lacking, 'point')} of no finite value."] * bool(lacking)
 
     def cells(one: Row) -> Iterator[str]:
-        error = f" ± {amount(one['effect_error'], one['unit'])}" if one["effect_error"] else ""
+        error = f" ± {amount(one['effect_error'], one['unit'])}" if round(one["effect_error"] or 0, 9) else ""
         yield from (
             one["axis"],
             _values(axes[one["axis"]]),

@@ -1,0 +1,43 @@
+"""The measure ``yearly_downtime`` of a study: what ``gxsim availability`` says of a point."""
+
+from collections.abc import Collection
+
+from gxsim.downtime.availability import Availability, availability
+from gxsim.downtime.played import PRODUCT, Subject
+from gxsim.loader.case import Case
+from gxsim.loader.fields import unknown_name
+from gxsim.reliability.histories import YEAR_S
+from gxsim.study.each_loss import without_workers
+from gxsim.units import listed
+
+
+def long_run(case: Case) -> Availability:
+    """That of *case*, in this process alone: the study has a worker on each processor."""
+    with case.located(), without_workers():
+        return availability(case)
+
+
+def yearly_downtime_s(answer: Availability, name: str, left_out: Collection[str]) -> tuple[float, str]:
+    """The time a year that the subject *name* is down, and why it may be more. Raises LookupError.
+
+    What fails without a fault is down all year, and the product with it unless it is *left out*.
+    """
+    rows = {Subject(row["kind"], row["subject"]).key: row for row in answer.availability.rows()}
+    key = _key(name, [*rows, *answer.failing])
+    if failing := [one for one in rows[key]["left_out"] if one not in left_out] if key in rows else [key]:
+        return YEAR_S, f"{listed(failing, 3)} {'are' if failing[1:] else 'is'} down without any failure"
+    minutes, remarks = rows[key]["down_minutes"], [*answer.doubts]
+    if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
+        remarks.append("inferred needs may take it down for longer")
+    return 60 * minutes, next(iter(remarks), "")
+
+
+def _key(name: str, keys: Collection[str]) -> str:
+    """A subject needs its kind only where another has the same name: ``shop/cart``, ``path checkout``."""
+    named = [name] if name in keys else [key for key in keys if key.endswith(f" {name}")]
+    if not named:
+        names = sorted({PRODUCT, *(key.rpartition(" ")[2] for key in keys)})
+        raise LookupError(f"{name!r} is no Service, path, consensus group or channel; {unknown_name(name, names)}")
+    if named[1:]:
+        raise LookupError(f"{name!r} names several; write {' or '.join(named)}")
+    return named[0]
