@@ -1,5 +1,6 @@
 """Each part's failure on the clock, once: from when to when which replica and which object does not answer."""
 
+import gc
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -69,6 +70,7 @@ class Recoveries:
 
     def of(self, failures: Sequence[Failure]) -> Recovery:
         """What follows from *failures* at once, which last equally long."""
+        gc.collect(0)  # the last run has cycles, and the collector may be paused
         duration_s = failures[0].duration_s
         return self.read(
             self.health([failure.fault for failure in failures], duration_s + failures[0].starts_s), duration_s
