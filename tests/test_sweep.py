@@ -412,3 +412,19 @@ def test_the_yearly_downtime_of_a_point_is_that_of_availability_and_needs_no_sce
 def test_a_study_of_single_runs_over_failure_rates_names_the_measure_that_they_decide():
     printed = cli(f"sweep {study(MTBF, set={'model:failureRates': [RATE]})}").stdout
     assert "yearly_downtime(product)" in printed
+
+
+def test_what_is_down_as_the_input_is_counts_at_no_point_against_the_product():
+    dead = {"deploy/cart:spec.replicas": 0}
+    file = study(REPLICAS | {"values": [1]}, input="shop.yaml", set=dead, measures=["yearly_downtime(product)"])
+    whole, rest = (gxsim.availability("shop.yaml", not_in_product=out) for out in ([], ["Service shop/cart"]))
+    whole_s, rest_s = (60 * one.availability.columns["down_minutes"][0] for one in (whole, rest))
+    assert means(gxsim.sweep(file))[1] == pytest.approx(rest_s) != whole_s
+
+
+def test_a_yearly_study_names_other_default_rates_and_other_nodes_of_a_point():
+    axes = {"field": "model:failureRates", "values": [[RATE]]}, REPLICAS | {"values": [2]}
+    answer = gxsim.sweep(study(*axes, input="shop.yaml", measures=["yearly_downtime(product)"]))
+    rates, places = answer.point_notes.columns["note"]
+    assert rates.endswith("default failure rates (disk, zone, link, pod, control plane)")
+    assert "are placed on other nodes" in places

@@ -117,7 +117,7 @@ def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
     echo(f"{'; '.join([heading, *figures])}.", err=not view.is_terminal)
     if all(measure.is_yearly for measure in plan.measures):
-        show_availability(availability(case), out, view)
+        show_availability(availability(case, not_in_product=plan.left_out), out, view)
         return
     result = run(case, advise=False)
     print_result(result, view)

@@ -3,7 +3,7 @@
 import shlex
 import sys
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -71,6 +71,13 @@ class Availability(Answer):
     beginning: Beginning
     case: Case
 
+    @property
+    def unmeasured_rates(self) -> str:
+        """``default failure rates (zone) and on chosen failure rates (node)``; empty if it rests on neither."""
+        used = [rate for rate in self.failure_rates.rows() if rate["parts"]]
+        kinds = {one: [rate["kind"] for rate in used if rate["origin"] == one] for one in ("default", "chosen")}
+        return " and on ".join(f"{one} failure rates ({', '.join(names)})" for one, names in kinds.items() if names)
+
 
 @collector_paused()
 def availability(
@@ -79,6 +86,7 @@ def availability(
     seed: int | None = None,
     all_cut_sets: bool = False,
     namespace: str = "",
+    not_in_product: Collection[str] = (),
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -89,11 +97,12 @@ def availability(
     Parts fail at the ``failureRates`` of the Model, else at default rates. *seed* is that of the sampled figures;
     without one the scenario's. Of each subject the likeliest 1000 cut sets are listed, or *all_cut_sets*.
     With *namespace* the product consists of its paths or Services; what these need elsewhere still fails.
+    It does without the subjects *not_in_product*, such as ``["Service shop/admin"]``, unless it has no others.
     The other arguments are as for ``place``. Raises ScenarioError.
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
-    structure = structure_of(case, rates, namespace)
+    structure = structure_of(case, rates, namespace, not_in_product=not_in_product)
     options = _options(paths, node_shapes, scheduler, variables or {})
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     state = structure.rest.start.state

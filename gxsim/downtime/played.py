@@ -1,7 +1,7 @@
 """What has an availability, its replicas, and what the failure of each part alone does to them."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -42,7 +42,8 @@ class Subject(NamedTuple):
 class Played:
     """The failures of all parts of the cluster at *rest*, each played alone, as ``events``."""
 
-    def __init__(self, rest: Rest, rates: Mapping[str, Rate], scope: Scope):
+    def __init__(self, rest: Rest, rates: Mapping[str, Rate], scope: Scope, *, not_in_product: Collection[str] = ()):
+        self._not_in_product = not_in_product
         self.rest, start = rest, rest.then
         self.start, self.state, self.model = start, start.state, start.case.model
         self.points = SinglePoints(self.state, self.model)
@@ -87,7 +88,8 @@ class Played:
         taken = {path.name for path in self.model.paths if path.share > 0}
         paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
         services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
-        return paths or services or list(self.subjects)
+        members = paths or services or list(self.subjects)
+        return [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product] or members
 
     def webhooks(self, pod: int) -> Iterator[Dependency]:
         """The Services of the webhooks that admit a successor of *pod*."""

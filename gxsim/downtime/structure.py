@@ -4,7 +4,7 @@ Each part's failure is played once; the dependency graph says what follows from 
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 
@@ -56,7 +56,9 @@ class Structure:
     rest: Rest
 
 
-def structure_of(case: Case, rates: Mapping[str, Rate], namespace: str = "") -> Structure:
+def structure_of(
+    case: Case, rates: Mapping[str, Rate], namespace: str = "", *, not_in_product: Collection[str] = ()
+) -> Structure:
     """The structure of *case*, whose parts fail at *rates*, by kind; faults of its own scenario do not happen.
 
     Kinds without a rate never fail. With a *namespace* only its subjects count, and those of none.
@@ -67,7 +69,7 @@ def structure_of(case: Case, rates: Mapping[str, Rate], namespace: str = "") -> 
     _check_size(len(case.cluster.nodes), MOST_NODES, "nodes")
     start = Start(case)
     _check_size(int(start.state.pod_active.sum()), MOST_PODS, "pods")
-    played = Played(at_rest(start), rates, scope_of(case, namespace))
+    played = Played(at_rest(start), rates, scope_of(case, namespace), not_in_product=not_in_product)
     combined = _Combined(played)
     certain, uncertain = combined.gates(counts_uncertain=False), combined.gates(counts_uncertain=True)
     gates = {subject.key: gate for subject, gate in certain.items() if gate != TRUE}

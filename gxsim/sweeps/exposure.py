@@ -20,13 +20,14 @@ class Exposure(NamedTuple):
     """Whether a run *hits by chance*, as faults or the nodes of pods are drawn, and the faults that were *absent*.
 
     The workloads that are *spared* had no pod on a node that failed, unlike in the input as it is given; those that
-    are *exposed* had one, unlike there.
+    are *exposed* had one, unlike there. For the long run, where all nodes fail, *nodes* has those of each workload.
     """
 
     hits_by_chance: bool = False
     absent: Sequence[str] = ()
     spared: Sequence[str] = ()
     exposed: Sequence[str] = ()
+    nodes: Mapping[str, Sequence[str]] = {}
 
 
 def workloads_by_node(state: ClusterState) -> WorkloadsByNode:
@@ -35,6 +36,15 @@ def workloads_by_node(state: ClusterState) -> WorkloadsByNode:
     for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
         workloads[state.nodes[state.pod_node[pod]].name].add(workload_of(state, pod))
     return dict(workloads)
+
+
+def nodes_by_workload(state: ClusterState) -> dict[str, list[str]]:
+    """The nodes of each workload that has any."""
+    nodes = defaultdict[str, list[str]](list)
+    for node, workloads in sorted(workloads_by_node(state).items()):
+        for workload in sorted(workloads):
+            nodes[workload].append(node)
+    return dict(nodes)
 
 
 def exposure_of(run: LeanRun, as_given: WorkloadsByNode) -> Exposure:
@@ -80,6 +90,15 @@ def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure] = ())
         own, usual = (_in_all([getattr(run, field) for run in side]) for side in (runs, as_given))
         if names := sorted(own - usual):
             yield f"{pod} of {listed(names, 3)} runs on a node that fails"
+    if names := sorted({name for pair in zip(runs, as_given, strict=False) for name in _moved(*pair)}):
+        yield f"part of the difference may be that pods of {listed(names, 3)} are placed on other nodes"
+
+
+def _moved(run: Exposure, as_given: Exposure) -> Iterator[str]:
+    """The workloads that have left a node for another; more or fewer nodes are no move."""
+    for name in run.nodes.keys() & as_given.nodes.keys():
+        now, before = set(run.nodes[name]), set(as_given.nodes[name])
+        yield from [name] if now - before and before - now else []
 
 
 def _in_all(lists: Sequence[Sequence[str]]) -> set[str]:

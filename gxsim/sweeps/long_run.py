@@ -1,6 +1,6 @@
 """The measure ``yearly_downtime`` of a study: what ``gxsim availability`` says of a point."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from gxsim.downtime.availability import Availability, availability
 from gxsim.downtime.played import PRODUCT, Subject
@@ -10,22 +10,36 @@ from gxsim.reliability.histories import YEAR_S
 from gxsim.study.each_loss import without_workers
 from gxsim.units import listed
 
+RESTS_ON = "the yearly downtime rests on"
 
-def long_run(case: Case) -> Availability:
-    """That of *case*, in this process alone: the study has a worker on each processor."""
+
+def long_run(case: Case, left_out: Collection[str]) -> Availability:
+    """That of *case*, in this process alone: the study has a worker on each processor.
+
+    What is *left out* is not part of the product, also where it works: all points have to measure the same.
+    """
     with case.located(), without_workers():
-        return availability(case)
+        return availability(case, not_in_product=left_out)
 
 
-def yearly_downtime_s(answer: Availability, name: str, left_out: Collection[str]) -> tuple[float, str]:
+def notes_on_long_run(answer: Availability) -> Iterator[str]:
+    """What may differ from point to point beside the figures."""
+    yield f"{RESTS_ON} {answer.unmeasured_rates or 'stated failure rates only'}"
+    down = listed(answer.failing, 3) if answer.failing else "nothing"
+    yield f"{down} {'are' if answer.failing[1:] else 'is'} down without any failure"
+    if answer.product:
+        yield f"what works of the product is {listed([one.key for one in answer.product], 3)}"
+
+
+def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
     """The time a year that the subject *name* is down, and why it may be more. Raises LookupError.
 
-    What fails without a fault is down all year, and the product with it unless it is *left out*.
+    What fails without a fault is down all year, and the product with it.
     """
     rows = {Subject(row["kind"], row["subject"]).key: row for row in answer.availability.rows()}
     key = _key(name, [*rows, *answer.failing])
-    if failing := [one for one in rows[key]["left_out"] if one not in left_out] if key in rows else [key]:
-        return YEAR_S, f"{listed(failing, 3)} {'are' if failing[1:] else 'is'} down without any failure"
+    if key not in rows or rows[key]["left_out"]:
+        return YEAR_S, ""
     minutes, remarks = rows[key]["down_minutes"], [*answer.doubts]
     if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
         remarks.append("inferred needs may take it down for longer")

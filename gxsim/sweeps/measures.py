@@ -5,7 +5,6 @@ from collections import ChainMap
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
-from functools import cache
 from typing import Any, NamedTuple
 
 from gxsim.dependencies.build import graph_of
@@ -79,10 +78,10 @@ class Measure:
         """Whether it is one of the long run, in which the faults of the scenario do not happen."""
         return self.expectation.measure == YEARLY
 
-    def of_long_run(self, answer: Availability, left_out: Collection[str]) -> Observation:
-        """Its value in *answer*, whose product does without the subjects that are *left out*."""
+    def of_long_run(self, answer: Availability) -> Observation:
+        """Its value in *answer*."""
         try:
-            return self._of_time(*yearly_downtime_s(answer, self.expectation.argument, left_out))
+            return self._of_time(*yearly_downtime_s(answer, self.expectation.argument))
         except LookupError as error:
             return Observation(None, str(error.args[0]), is_named=False)
 
@@ -168,16 +167,23 @@ def main_measures(scenario: Scenario, *, has_services: bool) -> list[Measure]:
     return [*map(Measure.parse, dict.fromkeys(texts))]
 
 
+class Measured(NamedTuple):
+    """A *run*, the *observations* of its measures, and the *long_run* if one of them is yearly."""
+
+    run: LeanRun
+    observations: list[Observation]
+    long_run: Availability | None
+
+
 def measured(
     case: Case, measures: Sequence[Measure], left_out: Collection[str], *, earlier: Start | None = None
-) -> tuple[LeanRun, list[Observation]]:
+) -> Measured:
     """The run of *case*, in which *measures* stand for its expectations, and their values. Raises ScenarioError."""
     scenario = replace(case.scenario, expect=tuple(measure.expectation for measure in measures))
     if all(measure.is_yearly for measure in measures):  # only the start of the run is read
         scenario = replace(scenario, faults=(), horizon_s=1.0)
     with case.located():
         run = LeanRun(replace(case, scenario=scenario), earlier)
-        years = cache(lambda: long_run(case))
-        return run, [
-            one.of_long_run(years(), left_out) if one.is_yearly else one.of_run(run, left_out) for one in measures
-        ]
+        years = long_run(case, left_out) if any(measure.is_yearly for measure in measures) else None
+        seen = [one.of_long_run(years) if years and one.is_yearly else one.of_run(run, left_out) for one in measures]
+        return Measured(run, seen, years)

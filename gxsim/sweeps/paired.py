@@ -182,7 +182,7 @@ def _until(case: Case, horizon_s: float) -> Case:
 def _pair(cases: Sequence[Case], measures: Sequence[Measure], left_out: Collection[str], seed: int) -> list[_Run]:
     sides = [measured(case.with_seed(seed), measures, left_out) for case in cases]
     as_old = workloads_by_node(sides[0][0].start.state)
-    return [_read(run, dict(zip(measures, seen, strict=True)), exposure_of(run, as_old)) for run, seen in sides]
+    return [_read(run, dict(zip(measures, seen, strict=True)), exposure_of(run, as_old)) for run, seen, _ in sides]
 
 
 def _read(run: LeanRun, observations: Mapping[Measure, Observation], exposure: Exposure) -> _Run:

@@ -118,7 +118,7 @@ class Plan:
 
     def observed(self, case: Case) -> list[Observation]:
         """The measures in the run of *case*; raises ScenarioError."""
-        return measured(case, self.measures, self.left_out)[1]
+        return measured(case, self.measures, self.left_out).observations
 
 
 def plan_of(

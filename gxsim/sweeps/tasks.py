@@ -14,6 +14,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.reading import Reading
+from gxsim.sweeps.long_run import notes_on_long_run
 from gxsim.sweeps.plan import Plan, reading_with
 from gxsim.sweeps.settings import Setting
 from gxsim.sweeps.worker import Parcel, Task, code_digest, refuse_new_gaps
@@ -48,7 +49,7 @@ class Tasks:
             readings=readings,
             measures=plan.measures,
             left_out=plan.left_out,
-            known=given.remarks,
+            known=given.remarks.union(notes_on_long_run(plan.long_run) if plan.long_run else ()),
             workloads=given.workloads,
         ).packed()
 

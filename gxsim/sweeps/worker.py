@@ -8,6 +8,7 @@ import threading
 import zlib
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,7 +22,8 @@ from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import completed
 from gxsim.study.play import Start
-from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of, has_drawn_nodes
+from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of, has_drawn_nodes, nodes_by_workload
+from gxsim.sweeps.long_run import notes_on_long_run
 from gxsim.sweeps.measures import Measure, Observation, measured
 from gxsim.sweeps.settings import Setting, node_shapes_of, with_settings
 from gxsim.units import listed
@@ -117,17 +119,17 @@ def play(code: str, parcel: bytes, point: bytes, seed: int | None, start: str) -
 
 def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
     refuse_new_gaps(case, parcel.known)
-    run, observations = measured(case, parcel.measures, parcel.left_out, earlier=_LAST_START.get(start))
+    run, observations, years = measured(case, parcel.measures, parcel.left_out, earlier=_LAST_START.get(start))
     _LAST_START.clear()
     _LAST_START[start] = run.start
     notes = remarks_on(beginning(run.case, run.start.state).with_notes(run.notes))
-    new_notes = [note for note in notes if note not in parcel.known]
-    if any(measure.is_yearly for measure in parcel.measures):
-        new_notes = [note for note in new_notes if FOR_AVAILABILITY not in note]
     exposure = exposure_of(run, parcel.workloads)
     if all(measure.is_yearly for measure in parcel.measures):  # every node fails, and no fault of the scenario
         exposure = Exposure(has_drawn_nodes(run))
-    return Outcome(observations, new_notes, exposure=exposure)
+    if years:
+        notes = chain(notes_on_long_run(years), (note for note in notes if FOR_AVAILABILITY not in note))
+        exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
+    return Outcome(observations, [note for note in notes if note not in parcel.known], exposure=exposure)
 
 
 def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:

@@ -86,11 +86,8 @@ def _members(answer: Availability) -> str:
 
 
 def on_rates(answer: Availability) -> Iterator[str]:
-    used = [rate for rate in answer.failure_rates.rows() if rate["parts"]]
-    kinds = {origin: [rate["kind"] for rate in used if rate["origin"] == origin] for origin in ("default", "chosen")}
-    rests = [f"{origin} failure rates ({', '.join(names)})" for origin, names in kinds.items() if names]
-    if rests:
-        yield f"It rests on {' and on '.join(rests)}; give measured ones as failureRates in the Model."
+    if rates := answer.unmeasured_rates:
+        yield f"It rests on {rates}; give measured ones as failureRates in the Model."
 
 
 def _causes(answer: Availability) -> Iterator[str]:

@@ -14,6 +14,7 @@ from gxsim.report.sweep_words import amount, interval, marked, seeds, with_inter
 from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.exposure import are_random
 from gxsim.sweeps.intervals import FEWEST_RUNS
+from gxsim.sweeps.long_run import RESTS_ON, notes_on_long_run
 from gxsim.sweeps.measures import DOWNTIME, HOLDS, YEARLY, down_at_start
 from gxsim.sweeps.results import Row, Sweep
 from gxsim.sweeps.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
@@ -178,9 +179,12 @@ def _doubts(answer: Sweep) -> Iterator[str]:
 def _rates(answer: Sweep) -> Iterator[str]:
     plan = answer.plan
     if plan.long_run:
-        yield from on_rates(plan.long_run)
-        if failing := plan.long_run.failing:
-            yield f"Down without any failure as the input is, and left out of the product: {listed(failing, 3)}."
+        if any(note.startswith(RESTS_ON) for note in answer.point_notes.columns["note"]):
+            yield f"Where no note on a point says otherwise, {next(notes_on_long_run(plan.long_run))}."
+        else:
+            yield from on_rates(plan.long_run)
+        if plan.long_run.product and (failing := plan.long_run.failing):
+            yield f"Down without any failure as the input is, so at no point part of the product: {listed(failing, 3)}."
     elif any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
         yield f"In a run only the faults of the Scenario happen; failureRates decide the measure {YEARLY}(product)."
 
