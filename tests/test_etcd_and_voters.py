@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 import gxsim
+from gxsim.consensus.members import members as members_of
 from gxsim.consensus.members import members_up
 from gxsim.consensus.profiles import assumed_timeout, profile_of
 from gxsim.errors import ScenarioError
@@ -14,6 +15,7 @@ from gxsim.model.model import ConsensusGroup
 from gxsim.report.story import headline
 from gxsim.state import READY, UNKNOWN
 from gxsim.study.result import Result
+from tests import small_runs
 
 Object = dict[str, Any]
 ETCD = {"name": "etcd", "protocol": "k3s", "nodes": ["a", "b", "c"], "controlPlane": True, "source": "chosen"}
@@ -249,3 +251,15 @@ def test_a_drain_names_the_members_that_lose_their_log(tmp_path: Path) -> None:
     play(tmp_path, members=members)
     plan = gxsim.drain([tmp_path / "cluster.json", tmp_path / "model.json"], ["a", "b"])
     assert "lost voter" in plan.obstacles.columns["cause"]
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "DaemonSet"])
+@pytest.mark.parametrize(("rejoins", "up"), [(True, 3), (False, 1)])
+def test_new_pods_take_the_places_of_voters_that_have_ended(tmp_path, kind, rejoins, up):
+    kill = {"kind": "PodChaos", "action": "pod-kill", "mode": "all"}
+    faults = [kill | {"at": at, "selector": {"nodes": [name]}} for at, name in (("1m", "c"), ("9m", "a"))]
+    objects = [*map(small_runs.node, "abc"), *small_runs.app("voter", 3, kind=kind)]
+    result = small_runs.run(tmp_path, objects, faults, "20m", consensusGroups=[VOTERS | {"rejoinsEmpty": rejoins}])
+    voters = members_of(result.timeline, result.case.model.consensus_groups[0])
+    assert (len(voters.names), voters.up[-1].sum()) == (3, up)
+    assert voters.up[voters.times_s < 540].sum(axis=1).min() == 2

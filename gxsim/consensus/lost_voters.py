@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from gxsim.consensus.voter_names import EndedMembers, voter_of
 from gxsim.model.model import ConsensusGroup
 from gxsim.nodes.empty_dirs import has_lasting_data, working_dirs
 from gxsim.nodes.host_paths import host_paths
-from gxsim.state import NO_OWNER, ClusterState, Event, root_of
+from gxsim.state import PHASE_RUNNING, ClusterState, Event
 from gxsim.state.control_plane import Processes
 from gxsim.state.lost_disks import LostDisks, lost_volumes_of
-from gxsim.state.names import roots
 from gxsim.state.records import Log
 
 VOTER_LOST = "VoterLost"  # the reason of the Event
@@ -46,27 +46,21 @@ def voter_logs(state: ClusterState, group: ConsensusGroup) -> VoterLogs:
     return state.records.take(VoterLogs, name=group.name)
 
 
-def voter_of(state: ClusterState, pod: int) -> str:
-    """The name of the voter that *pod* is meant to be: its own, or that of the first pod of a workload of one."""
-    root = root_of(state, pod)
-    if root == NO_OWNER or state.owners[root].kind not in ("Deployment", "ReplicaSet"):
-        return state.pod_names[pod]
-    if state.owners[root].workload.replicas != 1:
-        return state.pod_names[pod]
-    return state.pod_names[int((roots(state) == root).argmax())]
-
-
 class LostVoters:
     """Compares where each member pod that starts has its log with where its voter had it first."""
 
     def __init__(self, groups: Sequence[ConsensusGroup]):
-        self.groups = [group for group in groups if group.namespace and not group.rejoins_empty]
+        self.groups = [group for group in groups if group.namespace]
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for group in self.groups:
             for pod in voter_logs(state, group).pods.news(state.touched):
                 template = state.templates[state.pod_template[pod]]
-                if group.selects_pod(template.namespace, template.labels):
+                if not group.selects_pod(template.namespace, template.labels):
+                    continue
+                if state.pod_terminating[pod] or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
+                    state.records.take(EndedMembers).since_s.setdefault(pod, now)
+                if not group.rejoins_empty:
                     _look(state, group, pod, now)
         return False
 

@@ -5,7 +5,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.lost_voters import voter_logs, voter_of
+from gxsim.consensus.lost_voters import voter_logs
+from gxsim.consensus.voter_names import voter_of
 from gxsim.kernels.intervals import at, combine
 from gxsim.model.model import ConsensusGroup
 from gxsim.state import PENDING, ClusterState

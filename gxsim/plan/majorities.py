@@ -5,8 +5,9 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.consensus.lost_voters import VOTER_LOST, voter_logs, voter_of
+from gxsim.consensus.lost_voters import VOTER_LOST, voter_logs
 from gxsim.consensus.members import member_pods
+from gxsim.consensus.voter_names import voter_of
 from gxsim.dependencies.endpoints import ServiceSeries, since
 from gxsim.dependencies.graph import FROM_MODEL, GROUP, group_vertex
 from gxsim.dependencies.health import Health
