@@ -12,6 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.report.commands.sweep import sweep_answer
 from gxsim.study import play
 from gxsim.sweeps import sweep as module
 from gxsim.sweeps.designs import compared_points, influences
@@ -419,7 +420,11 @@ def test_what_is_down_as_the_input_is_counts_at_no_point_against_the_product():
     file = study(REPLICAS | {"values": [1]}, input="shop.yaml", set=dead, measures=["yearly_downtime(product)"])
     whole, rest = (gxsim.availability("shop.yaml", not_in_product=out) for out in ([], ["Service shop/cart"]))
     whole_s, rest_s = (60 * one.availability.columns["down_minutes"][0] for one in (whole, rest))
-    assert means(gxsim.sweep(file))[1] == pytest.approx(rest_s) != whole_s
+    answer = gxsim.sweep(file)
+    assert means(answer)[1] == pytest.approx(rest_s) != whole_s
+    first_lines = " ".join(sweep_answer(answer).sentences)
+    assert "the product is without Service shop/cart" in first_lines
+    assert "default failure rates" in first_lines
 
 
 def test_a_yearly_study_names_other_default_rates_and_other_nodes_of_a_point():

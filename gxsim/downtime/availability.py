@@ -62,6 +62,7 @@ class Availability(Answer):
     failure_rates: Table
     recovery_times: Table
     product: tuple[Subject, ...]
+    not_in_product: tuple[str, ...]
     doubts: tuple[str, ...]
     failing: tuple[str, ...]
     lost_nodes: tuple[str, ...]
@@ -116,6 +117,7 @@ def availability(
         failure_rates=FAILURE_RATES.table(_rate_rows(structure.system, rates)),
         recovery_times=RECOVERIES.table(recovery_rows(structure)),
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
+        not_in_product=structure.not_in_product,
         doubts=structure.doubts,
         failing=tuple(subject.key for subject in structure.failing),
         lost_nodes=tuple(state.nodes[node].name for node in state.node_down.nonzero()[0]),

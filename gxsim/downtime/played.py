@@ -84,12 +84,20 @@ class Played:
         return places, self.points.members[owner].spare - (len(self.places[owner]) - len(places))
 
     def of_product(self) -> list[Vertex]:
+        """What it consists of, without what was asked to be left out unless that is all."""
+        members = self._of_whole_product()
+        return [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product] or members
+
+    def not_in_product(self) -> tuple[str, ...]:
+        """The keys of the subjects that are left out of it."""
+        return tuple(self.subjects[vertex].key for vertex in sorted({*self._of_whole_product()} - {*self.of_product()}))
+
+    def _of_whole_product(self) -> list[Vertex]:
         """The request paths that users take, else the Services outside kube-system, else all subjects."""
         taken = {path.name for path in self.model.paths if path.share > 0}
         paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
         services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
-        members = paths or services or list(self.subjects)
-        return [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product] or members
+        return paths or services or list(self.subjects)
 
     def webhooks(self, pod: int) -> Iterator[Dependency]:
         """The Services of the webhooks that admit a successor of *pod*."""

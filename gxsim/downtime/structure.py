@@ -51,6 +51,7 @@ class Structure:
     recoveries: tuple[Recovery, ...]
     effects_on: Mapping[Place | Vertex, Sequence[Effect]]
     product: tuple[Subject, ...]
+    not_in_product: tuple[str, ...]
     notes: tuple[str, ...]
     doubts: tuple[str, ...]
     rest: Rest
@@ -84,6 +85,7 @@ def structure_of(
         recoveries=tuple(played.seen),
         effects_on=played.events.on,
         product=tuple(played.subjects[vertex] for vertex in played.of_product()),
+        not_in_product=played.not_in_product(),
         rest=played.rest,
     )
 

@@ -41,9 +41,11 @@ def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
     if key not in rows or rows[key]["left_out"]:
         return YEAR_S, ""
     minutes, remarks = rows[key]["down_minutes"], [*answer.doubts]
+    if key == PRODUCT and answer.not_in_product:
+        remarks.insert(0, f"the product is without {listed(answer.not_in_product, 3)}, down as the input is")
     if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
         remarks.append("inferred needs may take it down for longer")
-    return 60 * minutes, next(iter(remarks), "")
+    return 60 * minutes, "; ".join(remarks[:2])
 
 
 def _key(name: str, keys: Collection[str]) -> str:

@@ -28,7 +28,7 @@ MARK = "*"  # behind a figure that rests on chosen rates
 def availability_answer(answer: Availability) -> Answer:
     """How long the product is down, why, and what to fix first; then each subject."""
     return Answer(
-        sentences=[*_verdict(answer), *on_rates(answer)],
+        sentences=[*_verdict(answer), *_left_out_as_asked(answer), *on_rates(answer)],
         lines=[*_causes(answer), *_first_fix(answer), *_doubts(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
         details=lambda: [
@@ -83,6 +83,11 @@ def _members(answer: Availability) -> str:
     first, *others = answer.product
     noun = first.kind.replace("path", "request path") if all(one.kind == first.kind for one in others) else "subject"
     return f"{counted(len(answer.product), noun)}, all at once" if others else first.key
+
+
+def _left_out_as_asked(answer: Availability) -> Iterator[str]:
+    if answer.not_in_product:
+        yield f"That is without {listed(answer.not_in_product, 3)}."
 
 
 def on_rates(answer: Availability) -> Iterator[str]:

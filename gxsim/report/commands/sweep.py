@@ -44,12 +44,17 @@ def sweep_answer(answer: Sweep, most_rows: int = MOST_ROWS) -> Answer:
         return [grid for grid in (*others, _axes(answer)) if grid.rows]
 
     return Answer(
-        sentences=[*(_best(answer) if is_own else _spread(answer)), *_strongest(answer), *_failed(answer)],
+        sentences=[
+            *(_best(answer) if is_own else _spread(answer)),
+            *_strongest(answer),
+            *_failed(answer),
+            *_worse(answer),
+            *_rates(answer),
+        ],
         lines=[
             *(_others(answer) if is_own else ()),
             *_undecided(answer),
             *_doubts(answer),
-            *_rates(answer),
             _runs(answer),
         ],
         grids=grids,
@@ -161,13 +166,17 @@ def _undecided(answer: Sweep) -> Iterator[str]:
         yield f"Not met at the best point: {listed(failing, 2)}. {other}."
 
 
+def _worse(answer: Sweep) -> Iterator[str]:
+    plan = answer.plan
+    if unsure := [one for one in answer.ranking if one["remark"]]:
+        first = "the best" if unsure[0]["rank"] == 1 and plan.not_varied is None else f"point {unsure[0]['point']}"
+        yield f"It may be worse at {counted(len(unsure), 'point')}; at {first} {unsure[0]['remark']}."
+
+
 def _doubts(answer: Sweep) -> Iterator[str]:
     plan, points, failed = answer.plan, answer.of_measure()[1:], set(answer.failed_runs.columns["point"])
     if unknown := [one for one in points if not one["rank"] and one["point"] not in failed]:
         yield f"Not ranked, as unknown at {_numbers([one['point'] for one in unknown])}: {unknown[0]['remark']}."
-    if unsure := [one for one in answer.ranking if one["remark"]]:
-        first = "the best" if unsure[0]["rank"] == 1 and plan.not_varied is None else f"point {unsure[0]['point']}"
-        yield f"It may be worse at {counted(len(unsure), 'point')}; at {first} {unsure[0]['remark']}."
     for best in answer.ranking[:1] if plan.not_varied is None else ():
         notes = (one["note"] for one in answer.point_notes.rows() if one["point"] == best["point"])
         yield from [f"At the best point {note}." for note in notes if not note.startswith(ASSUMED)][:3]
