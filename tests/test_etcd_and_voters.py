@@ -263,3 +263,11 @@ def test_new_pods_take_the_places_of_voters_that_have_ended(tmp_path, kind, rejo
     voters = members_of(result.timeline, result.case.model.consensus_groups[0])
     assert (len(voters.names), voters.up[-1].sum()) == (3, up)
     assert voters.up[voters.times_s < 540].sum(axis=1).min() == 2
+
+
+def test_a_voter_that_moves_without_its_log_is_down_until_the_repair(tmp_path):
+    rate = {"target": "node", "mtbf": "100d", "mttr": ["10h", "10h"], "source": "test"}
+    objects = [*map(small_runs.node, "abcd"), *small_runs.app("voter", 3)]
+    file = small_runs.write(tmp_path, objects, [], "1h", consensusGroups=[VOTERS], failureRates=[rate])
+    minutes = {row["subject"]: row["down_minutes"] for row in gxsim.availability(file).availability.rows()}
+    assert minutes["voters"] == pytest.approx(3 * (10 / 2410) ** 2 * 365 * 1440, rel=0.02)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.lost_voters import VOTER_LOST
+from gxsim.consensus.lost_voters import VOTER_LOST, voter_logs
 from gxsim.dependencies.graph import Graph, Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, WORKING, Steps
@@ -84,9 +84,11 @@ class Recoveries:
         lines = _successions(health, sorted(changed & {place.pod for place in self.places}))
         _let_stand_in(health, lines, self._pending)
         concerned = (place for pod in lines for place in (Place(pod, True), Place(pod, False)) if place in self.places)
-        places = {
-            place: gaps for place in concerned if (gaps := _of_place(health, place, lines[place.pod], at_s=self.at_s))
-        }
+        voteless, places = _without_log(health, self.at_s + duration_s), dict[Place, Sequence[Gap]]()
+        for place in concerned:
+            successors = (pod for pod in lines[place.pod][1:] if place.needs_readiness or pod not in voteless)
+            if gaps := _of_place(health, place, [place.pod, *successors], at_s=self.at_s):
+                places[place] = gaps
         vertices = {
             vertex: gaps for vertex in self.vertices if (gaps := _of_steps(health.states.of(vertex), self.at_s))
         }
@@ -100,6 +102,12 @@ class Recoveries:
         starts_s = returns_s or list(_start_times_s(health, [lines[pod][-1] for pod in moved])) or [0.0]
         shrunk = frozenset(event.related for event in health.timeline.events if event.reason == VOTER_LOST)
         return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=moved, shrunk=shrunk)
+
+
+def _without_log(health: Health, before_s: float) -> set[int]:
+    """The pods that have started before then without the log of their voter, and so do not replace it."""
+    logs = (voter_logs(health.timeline.state, group) for group in health.own.groups.values())
+    return {pod for log in logs for pod, lost_s in log.lost_s.items() if lost_s < before_s}
 
 
 def _first_node(health: Health, pod: int) -> int:
