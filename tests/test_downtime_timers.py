@@ -13,6 +13,7 @@ HOUR_S, WEB, DB = 3600.0, "Service default/web", "Service default/db"
 NODES = [node(f"n{i}") for i in range(3)]
 SERVERS = [node(f"n{i}", server=True) for i in range(3)]
 ONE_DB, TWO_DBS = ([*NODES, LOCAL, *stateful("db", replicas)] for replicas in (1, 2))
+ERASED = "erases the data"
 STORE = {"name": "own", "namespace": "default", "workload": "db", "source": "chosen"}
 VOTERS = {"name": "votes", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
 
@@ -139,8 +140,18 @@ DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
 @pytest.mark.parametrize("words", DOUBTS)
 def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory: pytest.TempPathFactory, words: str):
     concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[words])
-    assert [words in doubt for doubt in concerned.doubts] == [True]
-    assert not other.doubts
+    assert [words in doubt for doubt in concerned.doubts if ERASED not in doubt] == [True]
+    assert not [doubt for doubt in other.doubts if ERASED not in doubt]
+
+
+@pytest.mark.parametrize("is_off_node", [True, False])
+def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp_path: Path, is_off_node: bool):
+    backup = STORE | {"every": "1d", "keep": 3, "restore": ["20m", "20m"], "offNode": is_off_node}
+    objects, timings = [*ONE_DB, *app("agent", kind="DaemonSet")], [{"labels": {"app": "db"}, "ready": "40m"}]
+    structure = built(tmp_path, objects, backups=[backup], podTimings=timings)
+    assert any(ERASED in doubt for doubt in structure.doubts) != is_off_node
+    of_disk = (one for one in structure.system.effects if structure.system.parts[one.part].kind == "disk")
+    assert max(one.after_repair_s for one in of_disk) == pytest.approx(2400 + 1200 * is_off_node, abs=10)
 
 
 def test_a_service_whose_probe_asks_for_what_never_works_is_set_apart(tmp_path: Path):

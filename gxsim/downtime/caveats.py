@@ -50,9 +50,6 @@ def notes(played: Played) -> Iterator[str]:
         )
     if groups := sorted({group for recovery in played.seen for group in recovery.shrunk}):
         yield f"A member of {listed(groups)} that has lost its log is added again with the repair."
-    pods = (pod for of_pod in played.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
-    if unrestored := sorted({workload_of(played.state, pod) for pod in pods}):
-        yield f"A failed disk erases the data of {listed(unrestored)}; their restore is unknown, and left out."
     crowded_out = (pod for pod, pairs in played.replicas.crowding.pending.items() if pairs)
     if crowded := sorted({workload_of(played.state, pod) for pod in crowded_out}):
         yield f"Of two failures that leave no node for {listed(crowded)}, one comes first; at once they may hit others."
@@ -62,7 +59,14 @@ def notes(played: Played) -> Iterator[str]:
 
 def doubts(played: Played) -> Iterator[str]:
     """Why this cluster may be down for longer than is counted."""
-    for of_one_kind in (_doubts_of_return, _doubts_of_runs, _doubts_of_needs, _doubts_of_room, _doubts_of_drift):
+    for of_one_kind in (
+        _doubts_of_return,
+        _doubts_of_runs,
+        _doubts_of_needs,
+        _doubts_of_room,
+        _doubts_of_data,
+        _doubts_of_drift,
+    ):
         yield from of_one_kind(played)
 
 
@@ -134,6 +138,13 @@ def _doubts_of_room(played: Played) -> Iterator[str]:
             "room may be short after pairs of failures that were too many to try, which last "
             f"{minutes_text(min(untried, 1.0) * YEAR_S / 60)} a year"
         )
+
+
+def _doubts_of_data(played: Played) -> Iterator[str]:
+    pods = (pod for of_pod in played.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
+    unrestored = sorted({workload_of(played.state, pod) for pod in pods})
+    if unrestored and any(failure.part.kind == kinds.DISK for failure in played.failures):
+        yield f"a failed disk erases the data of {listed(unrestored, 2)}; their restore is unknown, and left out"
 
 
 def _doubts_of_drift(played: Played) -> Iterator[str]:

@@ -41,9 +41,10 @@ class Events:
             self.on[vertex] += _repetitions(part, failure, gaps)
         for place, seen in recovery.places.items():
             gaps = _unrepeated(seen, failure)  # its vertices have the time of the others
-            restore_s = restores_s.get(place.pod, 0.0)
-            self.on[place] += (_effect(part, failure, gap, recovery.start_s, restore_s) for gap in gaps)
-            own_s = self._least_start_s[place.pod]
+            restore_s, own_s = restores_s.get(place.pod, 0.0), self._least_start_s[place.pod]
+            is_unseen = gaps[-1].to_s == math.inf and own_s >= SLOW_START_S  # the run has no start of this pod
+            start_s = max(recovery.start_s, own_s) if is_unseen else recovery.start_s
+            self.on[place] += (_effect(part, failure, gap, start_s, restore_s) for gap in gaps)
             if own_s >= SLOW_START_S and place.pod in recovery.moved and gaps[0].to_s < failure.duration_s + own_s:
                 self.on[place][-len(gaps)] = Effect(part, *gaps[0], own_s)  # no repair shortens a start that has begun
             if gaps[0].from_s == 0 and gaps[0].to_s >= failure.duration_s:
