@@ -99,7 +99,6 @@ def _show(answer: Sweep, folder: Path, plot: Path | None, view: View) -> None:
 def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     from gxsim.cli.availability import show_availability
     from gxsim.cli.run import print_result
-    from gxsim.downtime.availability import availability
     from gxsim.plan.run import run
     from gxsim.report import files
     from gxsim.report.sweep_words import amount
@@ -108,7 +107,8 @@ def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     if out and (out / FILE).exists():
         raise ScenarioError(str(out), "has the results of a study; name another folder for this run")
     case = plan.case(point)
-    pairs = zip(plan.measures, plan.observed(case), strict=True)
+    _, observations, long_run = plan.observed(case)
+    pairs = zip(plan.measures, observations, strict=True)
     figures = [
         f"{one.text} is {amount(seen.value, one.unit)}"
         for one, seen in pairs
@@ -116,8 +116,8 @@ def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     ]
     heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
     echo(f"{'; '.join([heading, *figures])}.", err=not view.is_terminal)
-    if all(measure.is_yearly for measure in plan.measures):
-        show_availability(availability(case, not_in_product=plan.left_out), out, view)
+    if long_run and all(measure.is_yearly for measure in plan.measures):
+        show_availability(long_run, out, view)
         return
     result = run(case, advise=False)
     print_result(result, view)

@@ -82,7 +82,7 @@ class NodeStorage:
         if math.isinf(until_s):
             return
         if self.full.writable.all():
-            self.disks.look_ahead(until_s, self.disk_pressure.first_threshold)
+            self.disks.look_ahead(until_s, self.disk_pressure.first_threshold_bytes)
         if self.volumes.full.writable.all():
             self.volumes.disks.look_ahead(until_s)
 

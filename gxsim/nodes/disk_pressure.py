@@ -42,7 +42,7 @@ class DiskPressure:
         share = max(parameters.nodefs_available, parameters.imagefs_available)  # of one disk the stricter one counts
         self._least, self._reclaim = threshold(share, disk), threshold(parameters.minimum_reclaim, disk)
         self._collected_below = (1 - parameters.image_gc_high) * disk
-        self.first_threshold = np.maximum(self._least, self._collected_below)
+        self.first_threshold_bytes = np.maximum(self._least, self._collected_below)
         self._next_s, self._next_gc_s = pressures.next_s, pressures.next_gc_s
 
     # ---- what it does -------------------------------------------------------------------------------------------
@@ -90,7 +90,7 @@ class DiskPressure:
         """Whether all disks are more than a second from both thresholds, so that no look would find anything now."""
         if self.disks.have_room:
             return not np.count_nonzero(self.pressure.starved | self.pressure.says)
-        is_near = self.disks.available_bytes(now) - np.abs(self.disks.levels.rate) <= self.first_threshold
+        is_near = self.disks.available_bytes(now) - np.abs(self.disks.levels.rate) <= self.first_threshold_bytes
         return not np.count_nonzero(is_near | self.pressure.starved | self.pressure.says | self._short_of_inodes())
 
     def _looks_s(self, now: float) -> NDArray[np.float64]:

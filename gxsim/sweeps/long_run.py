@@ -45,7 +45,7 @@ def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
         remarks.insert(0, f"the product is without {listed(answer.not_in_product, 3)}, down as the input is")
     if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
         remarks.append("inferred needs may take it down for longer")
-    return 60 * minutes, "; ".join(remarks[:2])
+    return 60 * minutes, "; ".join(remarks)
 
 
 def _key(name: str, keys: Collection[str]) -> str:

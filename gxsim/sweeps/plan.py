@@ -26,7 +26,7 @@ from gxsim.sweeps.axes import Dimension, dimensions_of, value_text
 from gxsim.sweeps.designs import Design, design_of, most_points
 from gxsim.sweeps.exposure import WorkloadsByNode, workloads_by_node
 from gxsim.sweeps.intervals import FEWEST_RUNS, Precision
-from gxsim.sweeps.measures import Measure, Observation, beginning_of, down_at_start, main_measures, measured, start_of
+from gxsim.sweeps.measures import Measure, Measured, beginning_of, down_at_start, main_measures, measured, start_of
 from gxsim.sweeps.settings import MODEL, Setting, with_settings
 from gxsim.sweeps.worker import Loader, refuse_new_gaps, remarks_on
 
@@ -116,9 +116,9 @@ class Plan:
         refuse_new_gaps(case, given.remarks)
         return case.with_seed(self.first_seed)
 
-    def observed(self, case: Case) -> list[Observation]:
+    def observed(self, case: Case) -> Measured:
         """The measures in the run of *case*; raises ScenarioError."""
-        return measured(case, self.measures, self.left_out).observations
+        return measured(case, self.measures, self.left_out)
 
 
 def plan_of(

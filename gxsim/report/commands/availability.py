@@ -91,6 +91,7 @@ def _left_out_as_asked(answer: Availability) -> Iterator[str]:
 
 
 def on_rates(answer: Availability) -> Iterator[str]:
+    """The sentence on the default and chosen failure rates of *answer*, if it has any."""
     if rates := answer.unmeasured_rates:
         yield f"It rests on {rates}; give measured ones as failureRates in the Model."
 
