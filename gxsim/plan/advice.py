@@ -68,6 +68,7 @@ WORDS = {
 MOST_NODES = 16  # the largest and fullest, whose loss a change may leave no room for
 STALLED_S = 900.0  # drains that take so much longer have waited for a time-out; chosen
 NOT_READY = "not all its pods get ready"
+NAMED_PODS = "not played: it replaces pods that a fault names"
 SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
@@ -209,7 +210,7 @@ class Trials:
                     continue
                 after = self.play(changes)
             except ScenarioError as error:  # a fault, a Model or a Placement may name the pods as they were
-                tried[words] = f"cannot be played: {error}"
+                tried[words] = NAMED_PODS if ".selector.pods." in str(error.path) else f"cannot be played: {error}"
                 continue
             after_s = after.lasting_s.get(subject, 0.0)
             tried[words] = self._objection(after, subject, target, changes) or ("" if after_s < best_s else "no gain")
