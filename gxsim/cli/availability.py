@@ -71,9 +71,12 @@ def show_availability(answer: "Availability", out: Path | None, view: View) -> N
     from gxsim.cli.answers import show_answer
     from gxsim.report.commands.availability import availability_answer
 
-    show_answer(availability_answer(answer), view)
-    if out is not None:
-        from gxsim.report.availability_page import write_availability  # start-up time
-        from gxsim.report.files import summary
+    if out is None:
+        show_answer(availability_answer(answer), view)
+        return
+    from gxsim.report.availability_page import write_availability  # start-up time
+    from gxsim.report.files import summary
 
-        echo(summary(write_availability(answer, out), out), err=not view.is_terminal)
+    written = write_availability(answer, out)  # first, as a reader such as head may end the command
+    show_answer(availability_answer(answer), view)
+    echo(summary(written, out), err=not view.is_terminal)
