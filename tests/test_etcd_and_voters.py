@@ -269,5 +269,7 @@ def test_a_voter_that_moves_without_its_log_is_down_until_the_repair(tmp_path):
     rate = {"target": "node", "mtbf": "100d", "mttr": ["10h", "10h"], "source": "test"}
     objects = [*map(small_runs.node, "abcd"), *small_runs.app("voter", 3)]
     file = small_runs.write(tmp_path, objects, [], "1h", consensusGroups=[VOTERS], failureRates=[rate])
-    minutes = {row["subject"]: row["down_minutes"] for row in gxsim.availability(file).availability.rows()}
+    answer = gxsim.availability(file)
+    assert {row["back"] for row in answer.recovery_times.rows() if row["kind"] == "node"} == {"not by itself"}
+    minutes = {row["subject"]: row["down_minutes"] for row in answer.availability.rows()}
     assert minutes["voters"] == pytest.approx(3 * (10 / 2410) ** 2 * 365 * 1440, rel=0.02)

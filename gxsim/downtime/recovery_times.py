@@ -6,17 +6,25 @@ from collections.abc import Iterator
 from typing import Any
 
 from gxsim.downtime.rates import KINDS
+from gxsim.downtime.recoveries import Place, Recovery
 from gxsim.downtime.structure import Structure
 from gxsim.state import workload_of
 
 NOT_BY_ITSELF, AFTER_REPAIR, BEFORE_REPAIR = RETURNS = ("not by itself", "after the repair", "before the repair")
 
 
+def _slower_places(recovery: Recovery) -> Iterator[Place]:
+    """One for each pod: a voter may be ready again, and have no vote."""
+    for ready in (place for place in recovery.places if place.needs_readiness):
+        both = (place for place in (ready, Place(ready.pod, False)) if place in recovery.places)
+        yield max(both, key=lambda place: recovery.places[place][-1].to_s)
+
+
 def recovery_rows(structure: Structure) -> Iterator[dict[str, Any]]:
     """Those of the table ``recovery_times``: by kind of part, the slowest first."""
     times = defaultdict[tuple[str, str, str], list[tuple[float, str]]](list)
     for index, (failure, recovery) in enumerate(zip(structure.failures, structure.recoveries, strict=True)):
-        for place in (place for place in recovery.places if place.needs_readiness):
+        for place in _slower_places(recovery):
             end_s = recovery.places[place][-1].to_s
             back = NOT_BY_ITSELF if end_s == math.inf else BEFORE_REPAIR if end_s < failure.duration_s else AFTER_REPAIR
             last = [effect for effect in structure.effects_on[place] if effect.part == index][-1]
