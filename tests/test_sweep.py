@@ -13,6 +13,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.report.commands.sweep import sweep_answer
+from gxsim.report.sweep_pictures import _ends_of_shades
 from gxsim.study import play
 from gxsim.sweeps import sweep as module
 from gxsim.sweeps.designs import compared_points, influences
@@ -433,3 +434,28 @@ def test_a_yearly_study_names_other_default_rates_and_other_nodes_of_a_point():
     rates, places = answer.point_notes.columns["note"]
     assert rates.endswith("default failure rates (disk, zone, link, pod, control plane)")
     assert "are placed on other nodes" in places
+    assert "The best point rests on default failure rates (disk, zone" in " ".join(sweep_answer(answer).sentences)
+
+
+def test_a_point_is_not_the_best_for_having_nothing_to_restore():
+    backup = {"name": "b", "namespace": "shop", "workload": "postgres", "every": "1d", "keep": 3, "source": "test"}
+    backups = {"model:backups": [backup | {"restore": ["20m", "20m"], "offNode": True}]}
+    axis = {"field": "model:backups[0].offNode", "values": [False, True]}
+    answer = gxsim.sweep(study(axis, input="shop.yaml", set=backups, measures=["yearly_downtime(product)"]))
+    assert [point["point"] for point in answer.ranking] == [2]
+    assert "at point 1: a failed disk erases the data of shop/postgres" in " ".join(sweep_answer(answer).sentences)
+
+
+def test_a_mistyped_subject_that_the_product_is_to_do_without_is_listed():
+    notes = gxsim.availability("shop.yaml", not_in_product=["Service shop/card"]).beginning.notes
+    assert [note.category for note in notes if "Service shop/cart" in note.reason] == ["without effect"]
+
+
+def test_a_pair_of_runs_names_both_sides_that_are_down_at_the_end():
+    file = scenario(horizon="3m")
+    assert gxsim.paired(file, file, runs=2).differences.columns["remark"][0].startswith("old and new: ")
+
+
+@pytest.mark.parametrize(("means", "ends"), [([2, 3, 9], [3, 5, 7, 9]), ([2, 4, 8760, 8760], [2, 3, 4, 8760])])
+def test_points_that_are_far_worse_leave_shades_of_the_map_to_the_others(means, ends):
+    assert list(_ends_of_shades(means, 1).values()) == ends

@@ -18,6 +18,7 @@ from gxsim.downtime.structure import Structure, structure_of
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
+from gxsim.loader.fields import unknown_name
 from gxsim.loader.targets import DOMAIN, Target, targets
 from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
@@ -52,7 +53,8 @@ class Availability(Answer):
     ``failing`` are the subjects that are down without any failure, and have no rows. ``scenarios`` are the documents
     that play the likeliest cut sets of the product, by the names of their files. ``product`` names what that
     consists of, and ``doubts`` say why it may be down for longer. The ``lost_nodes`` are down in the input, and stay
-    so. ``options`` give another command the same input.
+    so. ``options`` give another command the same input. ``restores`` says of each workload whose data a failed disk
+    erases whether the time of its restore is known.
     """
 
     availability: Table
@@ -64,6 +66,7 @@ class Availability(Answer):
     product: tuple[Subject, ...]
     not_in_product: tuple[str, ...]
     doubts: tuple[str, ...]
+    restores: Mapping[str, bool]
     failing: tuple[str, ...]
     lost_nodes: tuple[str, ...]
     options: tuple[str, ...]
@@ -108,7 +111,12 @@ def availability(
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     state = structure.rest.start.state
     start = beginning(case, state).with_needs(graph_of(state, case.model))
-    notes = (note for note in start.notes if note.reason != FOR_AVAILABILITY)
+    notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
+    keys = [*structure.subjects, *(subject.key for subject in structure.failing)]
+    for name in sorted(set(not_in_product).difference(keys)):
+        notes.append(
+            Note(category=NO_EFFECT, subject=f"not_in_product {name}", reason=unknown_name(name, keys), first=True)
+        )
     return Availability(
         availability=AVAILABILITY.table(map(solved.figures, solved.keys)),
         cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_sets(key)),
@@ -119,6 +127,7 @@ def availability(
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
         not_in_product=structure.not_in_product,
         doubts=structure.doubts,
+        restores=structure.restores,
         failing=tuple(subject.key for subject in structure.failing),
         lost_nodes=tuple(state.nodes[node].name for node in state.node_down.nonzero()[0]),
         options=tuple(options),

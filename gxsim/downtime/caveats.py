@@ -141,9 +141,7 @@ def _doubts_of_room(played: Played) -> Iterator[str]:
 
 
 def _doubts_of_data(played: Played) -> Iterator[str]:
-    pods = (pod for of_pod in played.restores_s.values() for pod, restore_s in of_pod.items() if not restore_s)
-    unrestored = sorted({workload_of(played.state, pod) for pod in pods})
-    if unrestored and any(failure.part.kind == kinds.DISK for failure in played.failures):
+    if unrestored := [workload for workload, is_known in played.restores().items() if not is_known]:
         yield f"a failed disk erases the data of {listed(unrestored, 2)}; their restore is unknown, and left out"
 
 

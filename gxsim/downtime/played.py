@@ -175,6 +175,14 @@ class Played:
         if names := {workload_of(self.state, pod) for pod in pods} or vertices:
             self.never_back[part] = names
 
+    def restores(self) -> dict[str, bool]:
+        """The workloads whose data a failed disk erases, and whether the time of their restore is known."""
+        if all(failure.part.kind != kinds.DISK for failure in self.failures):
+            return {}
+        times_s = [(workload_of(self.state, pod), s) for own in self.restores_s.values() for pod, s in own.items()]
+        unknown = {workload for workload, restore_s in times_s if not restore_s}
+        return {workload: workload not in unknown for workload, _ in sorted(times_s)}
+
     def _restores_s(self, pods: Sequence[int]) -> dict[str, dict[int, float]]:
         """By node, the mean time to restore each of *pods* with data on its disk; 0 where no copy survives."""
         state, of_claim = self.state, dict[str, float]()

@@ -54,6 +54,7 @@ class Structure:
     not_in_product: tuple[str, ...]
     notes: tuple[str, ...]
     doubts: tuple[str, ...]
+    restores: Mapping[str, bool]
     rest: Rest
 
 
@@ -82,6 +83,7 @@ def structure_of(
         failures=tuple(played.failures),
         notes=tuple(notes(played)),
         doubts=tuple(doubts(played)),
+        restores=played.restores(),
         recoveries=tuple(played.seen),
         effects_on=played.events.on,
         product=tuple(played.subjects[vertex] for vertex in played.of_product()),

@@ -12,7 +12,8 @@ from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.results import Row, Sweep
 
 ROW, PANEL, MOST_BARS, MOST_PANELS, MOST_CELLS = 22, 170, 20, 6, 50  # two heights in pixels; cells along one axis
-SHADES = ("whole", "starting", "warn", "bad")  # quarters of the way from the best to the worst value
+SHADES = ("whole", "starting", "warn", "bad")  # from the best to the worst value
+FAR = 10  # times as far from the best as the next better point; chosen
 BEST, LIKE_BEST, OTHER, GIVEN = "good", "arrived", "down", "ink"
 KEYS = (Key("best", BEST, sign="★"), Key("as good within chance", LIKE_BEST))
 NO_VALUE = Key("no value", "line", hatched=True)
@@ -57,17 +58,30 @@ def _label_width(labels: Sequence[str], most: float) -> float:
     return min(most, max(text_width(label, TEXT) for label in labels))
 
 
+def _ends_of_shades(means: Sequence[float], best: float) -> dict[str, float]:
+    """The worst value of each shade. They are equal steps, but points far worse than most have the last one alone."""
+    finite = sorted(filter(math.isfinite, means), key=lambda mean: abs(mean - best))
+    if not finite:
+        return {}
+    gaps = [abs(mean - best) for mean in finite]
+    jumps = (i for i in range(max(1, len(gaps) // 3), len(gaps)) if gaps[i] > FAR * gaps[i - 1])
+    near = finite[: next(jumps, None)]
+    shades = SHADES if near == finite else SHADES[:-1]
+    ends = {shade: best + (near[-1] - best) * i / len(shades) for i, shade in enumerate(shades, 1)}
+    return ends | {shades[-1]: near[-1], SHADES[-1]: finite[-1]}
+
+
 def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
     across, down = sorted(both, key=lambda axis: sum(len(value_text(value)) + 4 for value in axis.values))
     ranking = answer.ranking
     cells = {tuple(value_text(_value(answer, one, axis)) for axis in (across, down)): one for one in ranking[::-1]}
     columns, rows = ([*map(value_text, axis.values)] for axis in (across, down))
     best, unit = ranking[0]["mean"], ranking[0]["unit"]
-    span = max((one["mean"] - best for one in ranking if math.isfinite(one["mean"])), key=abs, default=0.0)
+    ends = _ends_of_shades([one["mean"] for one in cells.values() if not one["like_best"]], best)
     if len(answer.plan.dimensions) > 2:
         sheet.write("Each cell has the best point over the other axes.")
-    bounds = [Key(f"to {amount(best + span * (i + 1) / len(SHADES), unit)}", shade) for i, shade in enumerate(SHADES)]
-    sheet.legend([*KEYS, *bounds * bool(span), *[NO_VALUE] * (len(cells) < len(columns) * len(rows))])
+    bounds = [Key(f"to {amount(end, unit)}", shade) for shade, end in ends.items()]
+    sheet.legend([*KEYS, *bounds, *[NO_VALUE] * (len(cells) < len(columns) * len(rows))])
     free, left = sheet.free.below(2 * LINE), _label_width([*rows, down.name], 220) + 8
     width, height = min(130, (free.width - left) / len(columns)), min(34, free.height / len(rows))
     sheet.text(free.left + left, free.top - 1.5 * LINE, across.name, colour="faint")
@@ -84,8 +98,8 @@ def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
             if point is None:
                 sheet.fill(box, NO_VALUE.colour, hatched=True)
                 continue
-            share = min((point["mean"] - best) / span, 1.0) if span else 1.0
-            colour = _colour(point) if point["like_best"] else SHADES[max(math.ceil(share * len(SHADES)) - 1, 0)]
+            shades = (shade for shade, end in ends.items() if abs(point["mean"] - best) <= abs(end - best))
+            colour = _colour(point) if point["like_best"] else next(shades, SHADES[-1])
             text = "★ " * (colour == BEST) + marked(point)
             sheet.fill(box, colour)
             sheet.sign(box, text if text_width(text, SMALL) <= box.width else "★" * (colour == BEST), colour)

@@ -1,6 +1,7 @@
 """The measure ``yearly_downtime`` of a study: what ``gxsim availability`` says of a point."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from gxsim.downtime.availability import Availability, availability
 from gxsim.downtime.played import PRODUCT, Subject
@@ -10,7 +11,22 @@ from gxsim.reliability.histories import YEAR_S
 from gxsim.study.each_loss import without_workers
 from gxsim.units import listed
 
-RESTS_ON = "the yearly downtime rests on"
+
+class Basis(NamedTuple):
+    """What a yearly downtime rests on: its unmeasured *rates*, and workloads with a known or unknown restore."""
+
+    rates: str = ""
+    restored: Sequence[str] = ()
+    unrestored: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, answer: Availability) -> "Basis":
+        restored = [workload for workload, is_known in answer.restores.items() if is_known]
+        return cls(answer.unmeasured_rates, restored, sorted(answer.restores.keys() - restored))
+
+    @property
+    def rates_text(self) -> str:
+        return self.rates or "stated failure rates only"
 
 
 def long_run(case: Case, left_out: Collection[str]) -> Availability:
@@ -18,13 +34,14 @@ def long_run(case: Case, left_out: Collection[str]) -> Availability:
 
     What is *left out* is not part of the product, also where it works: all points have to measure the same.
     """
+    subjects = set(left_out).difference(service.key for service in case.cluster.services)  # those are for runs
     with case.located(), without_workers():
-        return availability(case, not_in_product=left_out)
+        return availability(case, not_in_product=subjects)
 
 
 def notes_on_long_run(answer: Availability) -> Iterator[str]:
     """What may differ from point to point beside the figures."""
-    yield f"{RESTS_ON} {answer.unmeasured_rates or 'stated failure rates only'}"
+    yield f"the yearly downtime rests on {Basis.of(answer).rates_text}"
     down = listed(answer.failing, 3) if answer.failing else "nothing"
     yield f"{down} {'are' if answer.failing[1:] else 'is'} down without any failure"
     if answer.product:

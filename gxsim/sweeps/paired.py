@@ -242,9 +242,15 @@ def _rows(pairs: Sequence[Sequence[_Run]], measures: Sequence[Measure]) -> Itera
         certain = figure._replace(measure=UNAVAILABLE)
         repeats = figure.measure == MAY_FAIL_FOR and all(value(run, figure) == value(run, certain) for run in runs)
         if figure in own or (any(map(any, values)) and not repeats):
-            sides = ((side, run) for pair in pairs for side, run in zip(("new", "old"), pair[::-1], strict=True))
-            remark = next((f"{side}: {run.remarks[figure]}" for side, run in sides if figure in run.remarks), "")
-            yield figure._asdict() | _compared(figure, values) | {"remark": remark}
+            yield figure._asdict() | _compared(figure, values) | {"remark": _remark(pairs, figure)}
+
+
+def _remark(pairs: Sequence[Sequence[_Run]], figure: Figure) -> str:
+    """The first remark of each side on *figure*."""
+    sides = zip(*pairs, strict=True)
+    old, new = (next((run.remarks[figure] for run in side if figure in run.remarks), "") for side in sides)
+    remarks = {"old and new": old} if old == new else {"new": new, "old": old}
+    return "; ".join(f"{side}: {remark}" for side, remark in remarks.items() if remark)
 
 
 def is_share(measure: str, unit: str) -> bool:

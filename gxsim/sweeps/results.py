@@ -1,7 +1,7 @@
 """The outcomes of a study as its tables."""
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from statistics import fmean
 from typing import Any
@@ -15,11 +15,13 @@ from gxsim.sweeps.axes import value_text
 from gxsim.sweeps.designs import compared_points, influences
 from gxsim.sweeps.exposure import notes_on_places, rare_fault
 from gxsim.sweeps.intervals import difference, estimate, student
+from gxsim.sweeps.long_run import Basis
 from gxsim.sweeps.measures import Observation
 from gxsim.sweeps.plan import Plan
 from gxsim.sweeps.rounds import exposures_of, lacks_precision, values_of
 from gxsim.sweeps.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
 from gxsim.sweeps.worker import Outcome
+from gxsim.units import listed
 
 Row = dict[str, Any]
 Outcomes = Sequence[Sequence[Outcome]]  # by point and seed
@@ -27,7 +29,10 @@ Outcomes = Sequence[Sequence[Outcome]]  # by point and seed
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class Sweep(Answer):
-    """The answer of ``gxsim sweep``. Of the runs that were ``played``, those ``resumed`` were stored before."""
+    """The answer of ``gxsim sweep``. Of the runs that were ``played``, those ``resumed`` were stored before.
+
+    ``bases`` has what the yearly downtime rests on, by the points that gave a result.
+    """
 
     plan: Plan
     points: Table
@@ -36,6 +41,7 @@ class Sweep(Answer):
     failed_runs: Table
     point_notes: Table
     beginning: Beginning
+    bases: Mapping[int, Basis]
     played: int
     resumed: int
 
@@ -57,6 +63,8 @@ class Sweep(Answer):
 def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
     """The answer that *outcomes* give."""
     axes = [_axes_at(plan, point) for point in plan.points]
+    restored = {workload for own in outcomes for one in own for workload in one.basis.restored}
+    outcomes = [[_comparable(plan, one, restored) for one in own] for own in outcomes]
 
     def table(schema: TableSchema, rows: Iterable[Row]) -> Table:
         names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
@@ -79,9 +87,19 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
             {"point": at, "note": note} for at, note in notes if not at or (0, note) not in notes
         ),
         beginning=plan.given.beginning,
+        bases={point: one.basis for point, own in enumerate(outcomes) for one in own if not one.error},
         played=sum(map(len, outcomes)),
         resumed=resumed,
     )
+
+
+def _comparable(plan: Plan, outcome: Outcome, restored: set[str]) -> Outcome:
+    """*outcome* without yearly figures if it lacks the restore of what others have *restored*: it would look better."""
+    if not (names := sorted(restored.intersection(outcome.basis.unrestored))):
+        return outcome
+    unknown = Observation(None, f"a failed disk erases the data of {listed(names, 2)}, which only other points restore")
+    pairs = zip(plan.measures, outcome.observations, strict=True)
+    return outcome._replace(observations=[unknown if measure.is_yearly else seen for measure, seen in pairs])
 
 
 def _notes(runs: Sequence[Outcome], as_given: Sequence[Outcome]) -> Iterator[str]:

@@ -23,7 +23,7 @@ from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.case import completed
 from gxsim.study.play import Start
 from gxsim.sweeps.exposure import Exposure, WorkloadsByNode, exposure_of, has_drawn_nodes, nodes_by_workload
-from gxsim.sweeps.long_run import notes_on_long_run
+from gxsim.sweeps.long_run import Basis, notes_on_long_run
 from gxsim.sweeps.measures import Measure, Observation, measured
 from gxsim.sweeps.settings import Setting, node_shapes_of, with_settings
 from gxsim.units import listed
@@ -88,12 +88,13 @@ class Outcome(NamedTuple):
     notes: Sequence[str] = ()
     error: str = ""
     exposure: Exposure = Exposure()
+    basis: Basis = Basis()
 
     @classmethod
     def parse(cls, text: str) -> "Outcome":
         """The outcome that ``play`` wrote as *text*."""
-        observations, notes, error, exposure = json.loads(text)
-        return cls([Observation(*one) for one in observations], notes, error, Exposure(*exposure))
+        observations, notes, error, exposure, basis = json.loads(text)
+        return cls([Observation(*one) for one in observations], notes, error, Exposure(*exposure), Basis(*basis))
 
 
 KILLED = json.dumps(Outcome(error="it ends each worker that takes it; it may need more memory than a worker has"))
@@ -129,7 +130,8 @@ def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
     if years:
         notes = chain(notes_on_long_run(years), (note for note in notes if FOR_AVAILABILITY not in note))
         exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
-    return Outcome(observations, [note for note in notes if note not in parcel.known], exposure=exposure)
+    new = [note for note in notes if note not in parcel.known]
+    return Outcome(observations, new, exposure=exposure, basis=Basis.of(years) if years else Basis())
 
 
 def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:

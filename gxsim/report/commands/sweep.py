@@ -14,7 +14,6 @@ from gxsim.report.sweep_words import amount, interval, marked, seeds, with_inter
 from gxsim.sweeps.axes import Dimension, value_text
 from gxsim.sweeps.exposure import are_random
 from gxsim.sweeps.intervals import FEWEST_RUNS
-from gxsim.sweeps.long_run import RESTS_ON, notes_on_long_run
 from gxsim.sweeps.measures import DOWNTIME, HOLDS, YEARLY, down_at_start
 from gxsim.sweeps.results import Row, Sweep
 from gxsim.sweeps.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
@@ -48,6 +47,7 @@ def sweep_answer(answer: Sweep, most_rows: int = MOST_ROWS) -> Answer:
             *(_best(answer) if is_own else _spread(answer)),
             *_strongest(answer),
             *_failed(answer),
+            *_unranked(answer),
             *_worse(answer),
             *_rates(answer),
         ],
@@ -173,10 +173,14 @@ def _worse(answer: Sweep) -> Iterator[str]:
         yield f"It may be worse at {counted(len(unsure), 'point')}; at {first} {unsure[0]['remark']}."
 
 
-def _doubts(answer: Sweep) -> Iterator[str]:
-    plan, points, failed = answer.plan, answer.of_measure()[1:], set(answer.failed_runs.columns["point"])
+def _unranked(answer: Sweep) -> Iterator[str]:
+    points, failed = answer.of_measure()[1:], set(answer.failed_runs.columns["point"])
     if unknown := [one for one in points if not one["rank"] and one["point"] not in failed]:
         yield f"Not ranked, as unknown at {_numbers([one['point'] for one in unknown])}: {unknown[0]['remark']}."
+
+
+def _doubts(answer: Sweep) -> Iterator[str]:
+    plan = answer.plan
     for best in answer.ranking[:1] if plan.not_varied is None else ():
         notes = (one["note"] for one in answer.point_notes.rows() if one["point"] == best["point"])
         yield from [f"At the best point {note}." for note in notes if not note.startswith(ASSUMED)][:3]
@@ -188,8 +192,9 @@ def _doubts(answer: Sweep) -> Iterator[str]:
 def _rates(answer: Sweep) -> Iterator[str]:
     plan = answer.plan
     if plan.long_run:
-        if any(note.startswith(RESTS_ON) for note in answer.point_notes.columns["note"]):
-            yield f"Where no note on a point says otherwise, {next(notes_on_long_run(plan.long_run))}."
+        if answer.ranking and len({basis.rates for basis in answer.bases.values()}) > 1:
+            best = answer.bases[answer.ranking[0]["point"]]
+            yield f"The best point rests on {best.rates_text}; not all points rest on the same."
         else:
             yield from on_rates(plan.long_run)
         if plan.long_run.product and (failing := plan.long_run.failing):
