@@ -273,3 +273,21 @@ def test_a_voter_that_moves_without_its_log_is_down_until_the_repair(tmp_path):
     assert {row["back"] for row in answer.recovery_times.rows() if row["kind"] == "node"} == {"not by itself"}
     minutes = {row["subject"]: row["down_minutes"] for row in answer.availability.rows()}
     assert minutes["voters"] == pytest.approx(3 * (10 / 2410) ** 2 * 365 * 1440, rel=0.02)
+
+
+WITNESSED = [*map(small_runs.node, "ab"), *small_runs.app("voter", 2, kind="DaemonSet")]
+
+
+@pytest.mark.parametrize(("lost", "up"), [(["a"], 2), (["a", "b"], 1)])
+def test_a_member_outside_the_cluster_votes_with_pods(tmp_path, lost, up):
+    faults = [small_runs.stop("1m", None, nodes=lost)]
+    result = small_runs.run(tmp_path, WITNESSED, faults, "5m", consensusGroups=[VOTERS | {"outside": 1}])
+    group = result.case.model.consensus_groups[0]
+    assert members_up(result.timeline.state, group) == (up, 3)
+    assert list(members_of(result.timeline, group).up[-1]).count(True) == up
+
+
+def test_two_pods_and_a_witness_have_no_cut_set_of_one_part(tmp_path):
+    groups = [VOTERS | {"outside": 1, "rejoinsEmpty": True}]
+    answer = gxsim.availability(small_runs.write(tmp_path, WITNESSED, [], "1h", consensusGroups=groups))
+    assert min(row["order"] for row in answer.cut_sets.rows() if row["subject"] == "voters") == 2

@@ -1,6 +1,6 @@
 """Who belongs to a consensus group of a model, and when each member was up."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -43,7 +43,8 @@ class Members:
 
 def members(timeline: Timeline, group: ConsensusGroup) -> Members:
     """The pods (by name) or nodes that the group's selector matches; none is no error."""
-    return _pods(timeline, group) if group.namespace else _nodes(timeline, group)
+    inside = _pods(timeline, group) if group.namespace else _nodes(timeline, group)
+    return _with_outside(inside, group.outside) if group.outside else inside
 
 
 def members_up(state: ClusterState, group: ConsensusGroup) -> tuple[int, int]:
@@ -59,12 +60,13 @@ def nodes_of_voters(
 
     The pods in the mask *without* count as down.
     """
-    if not group.namespace:
+    if group.namespace:
+        up = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]
+        inside = len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
+    else:
         nodes, stopped = member_nodes(state, group), state.records.read(Processes).stopped
-        up = [node for node in nodes if state.node_down[node] == 0 and node not in stopped]
-        return [*up, *[PENDING] * group.outside], len(nodes) + group.outside
-    nodes = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]
-    return nodes, len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
+        up, inside = [node for node in nodes if state.node_down[node] == 0 and node not in stopped], len(nodes)
+    return [*up, *[PENDING] * group.outside], inside + group.outside
 
 
 def pods_of_voters(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
@@ -136,7 +138,7 @@ def _labels(state: ClusterState, group: ConsensusGroup) -> set[str]:
 
 def _nodes(timeline: Timeline, group: ConsensusGroup) -> Members:
     state = timeline.state
-    nodes, outside = member_nodes(state, group), group.outside
+    nodes = member_nodes(state, group)
     down = timeline.changes("node_down")
     names = tuple(state.nodes[node].name for node in nodes)
     servers = [timeline.levels("server", name) for name in names]  # whose etcd can write
@@ -148,13 +150,21 @@ def _nodes(timeline: Timeline, group: ConsensusGroup) -> Members:
         faults, writes = at(*down.of(node), grid), at(*servers[member], grid, 1) > 0
         up[:, member] = (faults == 0) & writes
         running[:, member] = (faults == at(*cut_off[member], grid)) & writes  # to be cut off counts as one fault
-    always = np.ones((len(grid), outside), bool)
-    return Members(
-        group=group,
-        names=(*names, *(f"outside-{number}" for number in range(1, outside + 1))),
-        times_s=grid,
-        up=np.hstack([up, always]),
-        running=np.hstack([running, always]),
-        node=np.tile(np.array([*nodes, *[PENDING] * outside], np.int64), (len(grid), 1)),
-        pod=np.full((len(grid), len(nodes) + outside), OUTSIDE),
+    on_nodes, no_pods = np.tile(np.array(nodes, np.int64), (len(grid), 1)), np.full(up.shape, OUTSIDE)
+    return Members(group=group, names=names, times_s=grid, up=up, running=running, node=on_nodes, pod=no_pods)
+
+
+def _with_outside(inside: Members, count: int) -> Members:
+    """*inside*, and after them *count* members that are always up."""
+
+    def widened(columns: NDArray, value: int) -> NDArray:
+        return np.pad(columns, ((0, 0), (0, count)), constant_values=value)
+
+    return replace(
+        inside,
+        names=(*inside.names, *(f"outside-{number}" for number in range(1, count + 1))),
+        up=widened(inside.up, True),
+        running=widened(inside.running, True),
+        node=widened(inside.node, PENDING),
+        pod=widened(inside.pod, OUTSIDE),
     )

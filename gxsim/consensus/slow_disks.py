@@ -50,7 +50,7 @@ def is_too_slow(state: ClusterState, group: ConsensusGroup, now: float) -> bool:
         return False
     profile, (nodes, voters) = profile_of(group), nodes_of_voters(state, group)
     away = [OUTSIDE] * (voters - len(nodes))
-    pods = [*pods_of_voters(state, group), *away] if group.namespace else []
+    pods = [*pods_of_voters(state, group), *[OUTSIDE] * group.outside, *away] if group.namespace else []
     up = [True] * len(nodes) + [False] * len(away)
     commit_s = slow_commit_s(state, profile, now, nodes=[*nodes, *away], up=up, pods=pods) if nodes else 0.0
     return not profile.keeps_leader(voters, commit_s)

@@ -73,11 +73,12 @@ class _Span:
         if group.kind != GROUP or not (group in own.groups or group in own.stores):
             return None
         nodes, pods, needed = own.nodes(group), np.array(own.pods(group), np.intp), own.votes(group).needed
+        needed -= own.groups[group].outside if group in own.groups else 0
         if not nodes:
             return Voters(self.moments.places(pods), self.moments.serving[pods], needed)
         members = outside_pods([own.state.node_index[node.name] for node in nodes])
         up = np.array([own(node).at(self.times_s) != FAILS for node in nodes])
-        return Voters(members, up, needed - own.groups[group].outside)
+        return Voters(members, up, needed)
 
 
 class Partition:

@@ -379,16 +379,16 @@ class NeedsOfPods:
     def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
         if group in self._groups:
             nodes, voters = nodes_of_voters(state, self._groups[group])
+            needed = int(majority(voters)) - self._groups[group].outside
             if not self._groups[group].namespace:
                 inside = [node for node in nodes if node != PENDING]
-                needed = int(majority(voters)) - self._groups[group].outside
                 return Voters(outside_pods(inside), np.ones((len(inside), 1), bool), needed)
         elif group in self._stores:
-            voters = member_count(state, self._stores[group])
+            needed = int(majority(member_count(state, self._stores[group])))
         else:
             return None
         pods = self._pods[group]
-        return Voters(Places(state.pod_node[pods], pods), serving[pods, None], int(majority(voters)))
+        return Voters(Places(state.pod_node[pods], pods), serving[pods, None], needed)
 
     def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether the source of *dependency* lacks a target that may answer others."""

@@ -118,7 +118,8 @@ class SinglePoints:
             if group.namespace and self.voters[vertex]:
                 selects = [group.selects_pod(one.namespace, one.labels) for one in state.templates]
                 written = np.flatnonzero(self._is_up & np.array(selects, bool)[state.pod_template]).tolist()
-                members[vertex] = self._majority(pods_of_voters(state, group) if state.nodes else written, vertex)
+                up = pods_of_voters(state, group) if state.nodes else written
+                members[vertex] = self._majority(up, vertex, group.outside)
         for store in (store for store in stores(state) if has_several(state, store)):
             vertex = group_vertex(store.name)
             if vertex in self.graph.vertices and vertex not in members:
@@ -127,8 +128,8 @@ class SinglePoints:
                 members[vertex] = self._majority(pods, vertex)
         return members
 
-    def _majority(self, pods: Sequence[int], group: Vertex) -> Members:
-        return Members(pods, len(pods) - int(majority(self.voters[group])))
+    def _majority(self, pods: Sequence[int], group: Vertex, outside: int = 0) -> Members:
+        return Members(pods, len(pods) + outside - int(majority(self.voters[group])))
 
     def _of_named_pods(self) -> dict[Subject, Members]:
         members = dict[Subject, Members]()

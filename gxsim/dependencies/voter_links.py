@@ -242,7 +242,9 @@ def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
     change = np.searchsorted(voters.times_s, times_s, side="right") - 1
     pod = voters.pod[change]
     passes = np.array([links.passes(pods, time_s) for pods, time_s in zip(pod, times_s.tolist(), strict=True)])
-    up, running, node = largest_part(voters.up[change], passes), voters.running[change], voters.node[change]
+    up, running, node = voters.up[change], voters.running[change], voters.node[change]
+    inside = len(voters.names) - group.outside  # the others vote with the largest part, as in ``members_apart``
+    up[:, :inside] = largest_part(up[:, :inside], passes[:, :inside, :inside])
     return replace(voters, times_s=times_s, up=up, running=running, node=node, pod=pod, passes=passes)
 
 

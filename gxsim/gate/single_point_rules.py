@@ -24,6 +24,7 @@ from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, failing_by_polici
 from gxsim.dependencies.workloads import POD, TO_AN_END
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key
 from gxsim.gate.inspection import Inspection
+from gxsim.kernels.quorum import majority
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.security.pod_groups import Place
 from gxsim.state.columns import ORIGIN_SCHEDULER
@@ -194,7 +195,8 @@ def _cause(inspection: Inspection, point: SinglePoint) -> Key:
 def _what(points: SinglePoints, point: SinglePoint) -> str:
     lost = point.lost
     if lost.kind == GROUP:
-        up, voters = len(point.pods), points.voters[lost]
+        voters = points.voters[lost]
+        up = int(majority(voters))  # as none is spare; some may run outside the cluster
         return f"any one of its {voters} members" if up == voters else f"one more member ({up} of {voters} are up)"
     if lost.kind != POD:
         return f"this {lost.kind.lower()}"

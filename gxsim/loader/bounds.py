@@ -74,7 +74,9 @@ def _members(group: ConsensusGroup, cluster: Cluster) -> int:
         return (len(group.nodes) or sum(group.selects_node(node.labels) for node in cluster.nodes)) + group.outside
     workloads = (w for w in cluster.workloads if w.owner is None and group.selects_pod(w.namespace, w.template.labels))
     pods = sum(group.selects_pod(pod.template.namespace, pod.template.labels) for pod in cluster.pods)
-    return max(pods, sum(len(cluster.nodes) if w.kind == "DaemonSet" else w.replicas for w in workloads))
+    return group.outside + max(
+        pods, sum(len(cluster.nodes) if w.kind == "DaemonSet" else w.replicas for w in workloads)
+    )
 
 
 def check_rows(file: str, rows: int) -> None:

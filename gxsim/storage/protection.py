@@ -432,12 +432,8 @@ def _voters(state: ClusterState, model: Model) -> dict[str, list[int]]:
         template = state.templates[state.pod_template[pod]]
         in_namespace[template.namespace].append((int(state.pod_node[pod]), template.labels))
     for group in model.consensus_groups:
-        if not group.namespace:
-            by_group[group.name] = [*member_nodes(state, group), *[PENDING] * group.outside]
-            continue
-        by_group[group.name] = [
-            node for node, labels in in_namespace[group.namespace] if _selects(group.pod_selector, labels)
-        ]
+        of_pods = [node for node, labels in in_namespace[group.namespace] if _selects(group.pod_selector, labels)]
+        by_group[group.name] = [*member_nodes(state, group), *of_pods, *[PENDING] * group.outside]
     return by_group
 
 
