@@ -110,7 +110,8 @@ def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
         for number, population in enumerate(model.populations if first and route.share > 0 else ()):
             if first and population.edge not in first.nodes:
-                problem = f"{first.name!r} does not run on {population.edge!r}; name one of {', '.join(first.nodes)}"
+                lacks = f"does not run on {population.edge!r}" if population.edge else "needs a node for these users"
+                problem = f"{first.name!r} {lacks}; name one of {', '.join(first.nodes)}"
                 yield ("populations", number, "edge"), problem
 
 

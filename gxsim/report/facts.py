@@ -305,8 +305,8 @@ def played_requests(tables: Tables) -> list[str]:
         text += f"; {percent(queued)} wait in a queue that grows"
     unanswered_s = Counter[str]()
     for row in rows:
-        if not row["answered"] and row not in of_all:
-            unanswered_s[row["population"]] += row["lasts_s"]
+        if row["answered"] <= row["sent"] / 100 and row not in of_all:  # a phase may end seconds after the outage
+            unanswered_s[row["population"]] += row["lasts_s"] * (1 - row["answered"] / max(row["sent"], 1))
     cut_off = [f"{name} for {duration(time_s)}" for name, time_s in unanswered_s.most_common()]
     if cut_off:
         return [f"{text}; users without any answer: {listed(cut_off, MOST_NAMED)}."]
