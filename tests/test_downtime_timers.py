@@ -125,7 +125,22 @@ def beside_pending(name: str) -> tuple[list[Object], Object]:
     return [NODES[0], closed, *(one for own in apps for one in with_container(own, **LARGE))], {}
 
 
+def keeping(source: Object, **pod: object) -> tuple[list[Object], Object]:
+    db = app("db", 1, volumes=[{"name": "data", **source}], **pod)
+    return [*NODES, *with_container(db, volumeMounts=[{"name": "data", "mountPath": "/data"}])], {}
+
+
+def on_longhorn(copies: str) -> tuple[list[Object], Object]:
+    storage = LOCAL | {"provisioner": "driver.longhorn.io", "parameters": {"numberOfReplicas": copies}}
+    return [*NODES, storage, *stateful("db", 1)], {}
+
+
+HOST_PATH = {"hostPath": {"path": "/data"}}
+PINNED = keeping(HOST_PATH, nodeSelector={HOST: "n1"})
 DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
+    "hostPath does not move": (keeping(HOST_PATH), PINNED),
+    "start empty": (keeping({"emptyDir": {}}), keeping({"hostPath": {"path": "/var/log"}})),
+    "may take all their copies": (on_longhorn("1"), on_longhorn("2")),
     "wait for what needs them in turn": (admitting("hook"), admitting("web")),
     "more memory than their node has": (using("5Gi"), using("1Gi")),
     "come back without their log": (without_volumes(), without_volumes(rejoinsEmpty=True)),
@@ -152,6 +167,37 @@ def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp
     assert any(ERASED in doubt for doubt in structure.doubts) != is_off_node
     of_disk = (one for one in structure.system.effects if structure.system.parts[one.part].kind == "disk")
     assert max(one.after_repair_s for one in of_disk) == pytest.approx(2400 + 1200 * is_off_node, abs=10)
+
+
+def test_data_in_a_host_path_fail_with_their_disk_and_are_restored(tmp_path: Path):
+    backup = STORE | {"every": "1d", "keep": 3, "restore": ["20h", "20h"], "offNode": True}
+    system = built(tmp_path, PINNED[0], backups=[backup]).system
+    of_disk = (one for one in system.effects if system.parts[one.part].kind == "disk")
+    assert max(one.after_repair_s for one in of_disk) == pytest.approx(20 * HOUR_S, abs=30)
+
+
+def with_users(tmp_path: Path, **model: object):
+    """Two populations come in through n0 and n1."""
+    own = {"source": "chosen"}
+    users = [own | {"name": f"u{i}", "edge": f"n{i}", "rate": 1, "latitude": 0, "longitude": 0} for i in range(2)]
+    edges, path = (
+        [own | {"name": "nginx", "nodes": ["n0", "n1"]}],
+        {"name": "home", "steps": ["default/web"], "share": 1},
+    )
+    return built(tmp_path, [*NODES, *app("web", 3)], populations=users, edges=edges, paths=[own | path], **model)
+
+
+def test_the_product_is_down_while_some_users_have_no_way_in(tmp_path: Path):
+    structure = with_users(tmp_path)
+    (part,) = parts_of(structure, "node n0")
+    lasts_s = structure.failures[part].duration_s
+    assert by_formula(structure, {part: 0.0}) == {"product": lasts_s, "entry u0": lasts_s}
+
+
+def test_dns_does_not_help_users_while_all_their_nodes_are_down(tmp_path: Path):
+    structure = with_users(tmp_path, dns={"name": "a.example", "ttl": "60s", "change": "5m", "source": "chosen"})
+    both = dict.fromkeys(parts_of(structure, "node n0", "node n1"), 0.0)
+    assert by_formula(structure, both)["entry u0"] == pytest.approx(by_simulation(structure, both)["entry u0"], abs=10)
 
 
 def test_a_service_whose_probe_asks_for_what_never_works_is_set_apart(tmp_path: Path):

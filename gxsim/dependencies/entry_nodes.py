@@ -33,9 +33,16 @@ def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) 
         kind, group = (ANSWER, "entries") if are_all else (DEGRADES, "")
         for path in paths:
             yield Dependency(source=path, target=entry, kind=kind, origin=FROM_PATHS, why=why, group=group)
-        is_named_anew = model.dns and changes(model.dns) and any({*edge.nodes} - {users.edge} for edge in model.edges)
-        if not (is_named_anew or _balancer(model, cluster, users)):
+        if entry_nodes(model, cluster, users) == {users.edge}:
             yield Dependency(source=entry, target=Vertex(NODE, "", users.edge), origin=FROM_PATHS, why=why)
+
+
+def entry_nodes(model: Model, cluster: Cluster, users: Population) -> set[str]:
+    """The nodes to which a load balancer or name servers may send *users*."""
+    if balancer := _balancer(model, cluster, users):
+        return {users.edge, *(balancer[1] or (node.name for node in cluster.nodes))}
+    edges = model.edges if model.dns and changes(model.dns) else ()
+    return {users.edge, *(name for edge in edges for name in edge.nodes)}
 
 
 def _balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:

@@ -1,9 +1,11 @@
 """What the structure of a cluster assumes, and why that cluster may be down for longer than it says."""
 
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 
 from gxsim.dependencies.graph import GROUP, service_vertex
 from gxsim.downtime import rates as kinds
+from gxsim.downtime.data import has_data_in_host_path
 from gxsim.downtime.drift import drifts
 from gxsim.downtime.gates import waiting_in_cycles
 from gxsim.downtime.played import Played
@@ -11,9 +13,14 @@ from gxsim.downtime.recoveries import needed
 from gxsim.downtime.words import minutes_text
 from gxsim.model.needs import ALIVE
 from gxsim.model.storage import store_in_force
+from gxsim.nodes.empty_dirs import data_directories, empty_dirs
+from gxsim.nodes.host_paths import required_paths
+from gxsim.plan.copies import only_nodes
+from gxsim.plan.lost_data import claims_of
 from gxsim.reliability.histories import YEAR_S
 from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import pods_on_unknown_nodes
+from gxsim.state.volume_nodes import disk_nodes
 from gxsim.units import counted, human_duration, listed
 
 ASSUMED = (
@@ -25,7 +32,7 @@ ASSUMED = (
     "A replica that a second failure keeps from moving or from coming back is down for the mean over all ways in "
     "which the two can overlap.",
     "Down means that nothing answers, or that a pod is down whose data no other has: overload, errors of single "
-    "requests, elections, rollouts and mistakes are not counted.",
+    "requests, elections, disks that fill, rollouts and mistakes are not counted.",
 )
 
 
@@ -65,6 +72,8 @@ def doubts(played: Played) -> Iterator[str]:
         _doubts_of_needs,
         _doubts_of_room,
         _doubts_of_data,
+        _doubts_of_moves,
+        _doubts_of_copies,
         _doubts_of_drift,
     ):
         yield from of_one_kind(played)
@@ -145,9 +154,43 @@ def _doubts_of_data(played: Played) -> Iterator[str]:
         yield f"a failed disk erases the data of {listed(unrestored, 2)}; their restore is unknown, and left out"
 
 
+def _doubts_of_moves(played: Played) -> Iterator[str]:
+    state, away = played.state, defaultdict[int, float](float)  # by pod, the share of the time on another node
+    for failure, recovery in zip(played.failures, played.seen, strict=True):
+        for pod in (pod for pod, node in recovery.moved.items() if node not in (PENDING, state.pod_node[pod])):
+            away[pod] += failure.part.mean_repair_s / (failure.part.mtbf_s + failure.part.mean_repair_s)
+
+    def names(pods: Iterable[int]) -> str:
+        return listed(sorted({workload_of(state, pod) for pod in pods}), 2)
+
+    if pods := [pod for pod in away if has_data_in_host_path(state, pod) or required_paths(state, pod)]:
+        yield (
+            f"pods of {names(pods)} count as back on another node, but their hostPath does not move with them and is "
+            f"away for about {minutes_text(max(away[pod] for pod in pods) * YEAR_S / 60)} a year"
+        )
+    replaced = {pod for recovery in played.seen for pod in recovery.moved}
+    if pods := [pod for pod in replaced if data_directories(state, pod, empty_dirs(state, pod))]:
+        yield f"pods of {names(pods)} count as back when they start empty; their data are on no lasting volume"
+
+
+def _doubts_of_copies(played: Played) -> Iterator[str]:
+    state, lost = played.state, played.replicas.refuges.lost
+    claims = {claim for pod in played.pods for claim in claims_of(state, pod)}
+    volumes = [one for one in state.storage.volumes.values() if one.claim in claims and not disk_nodes(state, one)]
+    for part, nodes in lost.items():
+        copies = only_nodes(state, volumes, nodes) if len(nodes) < len(state.nodes) else {}
+        if names := sorted(volume.claim for volume in volumes if copies.get(volume.name, []) != []):
+            yield (
+                f"the volumes of {listed(names, 2)} count as reachable, though a failure such as that of "
+                f"{played.failures[part].title} may take all their copies"
+            )
+            return
+
+
 def _doubts_of_drift(played: Played) -> Iterator[str]:
     asked = set(needed(played.graph, played.subjects))
-    if found := sorted((drift for drift in drifts(played) if drift.vertex in asked), key=lambda drift: -drift.share):
+    felt = (drift for drift in drifts(played) if drift.vertex in asked and drift.share * YEAR_S >= 1)
+    if found := sorted(felt, key=lambda drift: -drift.share):
         names = list(dict.fromkeys(drift.vertex.key for drift in found))
         yield (
             f"replicas of {listed(names, 2)} stay in one node or zone once a failure has moved them there; after that "

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from gxsim.downtime.data import local_claims, on_disks
 from gxsim.downtime.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, Rate
 from gxsim.downtime.rest import Rest
 from gxsim.downtime.timers import Timers
@@ -15,7 +16,6 @@ from gxsim.plan.loss import faults_of
 from gxsim.reliability.system import Part
 from gxsim.state import ClusterState
 from gxsim.state.degradation import PARTITION
-from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.play import Start, node_stop
 
 Described = tuple[str, str, str, Fault]  # kind, name and title of a part, and its fault
@@ -37,7 +37,7 @@ class Failure:
     pod: int | None = None
 
 
-def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Iterable[int], *, timers: Timers) -> list[Failure]:
+def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Sequence[int], *, timers: Timers) -> list[Failure]:
     """Those of the nodes, disks, areas, links and control plane at *rest*, and of *pods*, if their kind has a rate."""
     state, model = rest.then.state, rest.then.case.model
     longest_s = 2 * HOUR_S + timers.toleration_s
@@ -48,7 +48,7 @@ def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Iterable[int], *, t
         timed = replace(fault, name=title, at_s=rest.at_s, duration_s=float(duration_s))
         return Failure(part=part, title=title, fault=timed, duration_s=duration_s, starts_s=timers.starts_s, pod=pod)
 
-    parts = (*_of_nodes(state), *_of_areas(state, model), *_of_links(rest.then), *_of_components())
+    parts = (*_of_nodes(state, pods), *_of_areas(state, model), *_of_links(rest.then), *_of_components())
     failures = [failure(*described) for described in parts if described[0] in rates]
     for pod in pods if POD in rates else ():
         key = state.pod_key(pod)
@@ -61,20 +61,12 @@ def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Iterable[int], *, t
     return failures
 
 
-def local_claims(state: ClusterState) -> dict[int, list[str]]:
-    """The claims whose data are on the disk of each node that has any."""
-    claims = dict[int, list[str]]()
-    for volume in (volume for volume in state.storage.volumes.values() if volume.claim):
-        for node in disk_nodes(state, volume):
-            claims.setdefault(node, []).append(volume.claim)
-    return claims
-
-
-def _of_nodes(state: ClusterState) -> Iterator[Described]:
+def _of_nodes(state: ClusterState, pods: Sequence[int]) -> Iterator[Described]:
     names = _names_up(state, range(len(state.nodes)))
     for name in names:
         yield NODE, name, f"node {name}", _stop([name])
-    for name in _names_up(state, sorted(local_claims(state))):
+    with_data = {data.node for data in on_disks(state, pods)}.union(*local_claims(state).values())
+    for name in _names_up(state, sorted(with_data)):
         erased = replace(_stop([name]), action="node-reinstall", parameters={"rejoinsEtcd": True})
         yield DISK, name, f"disk of {name}", erased
 

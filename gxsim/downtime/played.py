@@ -5,11 +5,23 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Dependency, Vertex, service_vertex
+from gxsim.dependencies.entry_nodes import senders
+from gxsim.dependencies.graph import (
+    CHANNEL,
+    CONTROL_PLANE,
+    ENTRY,
+    GROUP,
+    PATH,
+    SERVICE,
+    Dependency,
+    Vertex,
+    service_vertex,
+)
 from gxsim.dependencies.single_points import SinglePoints
 from gxsim.downtime import rates as kinds
+from gxsim.downtime.data import on_disks
 from gxsim.downtime.effects import Events
-from gxsim.downtime.parts import Failure, failures_of, local_claims
+from gxsim.downtime.parts import Failure, failures_of
 from gxsim.downtime.probes import Probes
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
@@ -20,11 +32,10 @@ from gxsim.errors import ScenarioError
 from gxsim.model.needs import ALIVE, READY
 from gxsim.observe.scope import Scope
 from gxsim.state import workload_of
-from gxsim.storage.places import places as claim_places
 from gxsim.study.each_loss import for_each_loss
 
 PRODUCT = "product"
-SUBJECT_KINDS = {PATH: "path", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
+SUBJECT_KINDS = {PATH: "path", ENTRY: "entry", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
 
 
 class Subject(NamedTuple):
@@ -55,7 +66,7 @@ class Played:
             if self._has_availability(vertex)
         }
         self.subjects = {vertex: one for vertex, one in subjects.items() if scope.has(vertex.key, vertex.kind)}
-        if not self.subjects:
+        if all(vertex.kind == ENTRY for vertex in self.subjects):
             where = scope.namespace or "the input"
             raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
         admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
@@ -71,7 +82,7 @@ class Played:
         self.quiet_health = self.recoveries.health((), 0.0)
         self.quiet = self.recoveries.read(self.quiet_health, 0.0)
         self.events, self.never_back = Events(timers.least_start_s), dict[int, set[str]]()
-        self.restores_s = self._restores_s(pods)
+        self.pods, self._on_disks = pods, list(on_disks(self.state, pods, self.model.backups))
         self.seen = [self.beyond_quiet(recovery) for recovery in self._play()]
         for part, (failure, recovery) in enumerate(zip(self.failures, self.seen, strict=True)):
             self._add(part, failure, recovery)
@@ -86,18 +97,20 @@ class Played:
     def of_product(self) -> list[Vertex]:
         """What it consists of, without what was asked to be left out unless that is all."""
         members = self._of_whole_product()
-        return [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product] or members
+        kept = [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product]
+        return kept if any(vertex.kind != ENTRY for vertex in kept) else members
 
     def not_in_product(self) -> tuple[str, ...]:
         """The keys of the subjects that are left out of it."""
         return tuple(self.subjects[vertex].key for vertex in sorted({*self._of_whole_product()} - {*self.of_product()}))
 
     def _of_whole_product(self) -> list[Vertex]:
-        """The request paths that users take, else the Services outside kube-system, else all subjects."""
+        """The request paths and entries that users take, else the Services outside kube-system, else all subjects."""
         taken = {path.name for path in self.model.paths if path.share > 0}
         paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
         services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
-        return paths or services or list(self.subjects)
+        entries = [vertex for vertex in self.subjects if vertex.kind == ENTRY]
+        return [*paths, *entries] if paths else services or list(self.subjects)
 
     def webhooks(self, pod: int) -> Iterator[Dependency]:
         """The Services of the webhooks that admit a successor of *pod*."""
@@ -108,7 +121,12 @@ class Played:
                 yield Dependency(source=workload, target=service_vertex(webhook.service), start=True)
 
     def _has_availability(self, vertex: Vertex) -> bool:
-        """Not a Service that is only a name for something outside, or whose pods run to an end."""
+        """Not a Service that is only a name for something outside, or whose pods run to an end.
+
+        Nor the entry of all users, with which the paths fail.
+        """
+        if vertex.kind == ENTRY:
+            return len(senders(self.model)) > 1
         if vertex.kind != SERVICE or vertex in self.points.members:
             return True
         return any(
@@ -168,7 +186,8 @@ class Played:
         return replace(recovery, places=places, vertices=vertices)
 
     def _add(self, part: int, failure: Failure, recovery: Recovery) -> None:
-        restores_s = self.restores_s.get(failure.part.name, {}) if failure.part.kind == kinds.DISK else {}
+        erased = self.state.node_index[failure.part.name] if failure.part.kind == kinds.DISK else None
+        restores_s = {data.pod: data.restore_s for data in self._on_disks if data.node == erased and data.restore_s}
         self.events.add(part, failure, recovery, restores_s)
         pods = (place.pod for place, gaps in recovery.places.items() if gaps[-1].to_s == math.inf)
         vertices = {vertex.key for vertex, gaps in recovery.vertices.items() if gaps[-1].to_s == math.inf}
@@ -179,26 +198,9 @@ class Played:
         """The workloads whose data a failed disk erases, and whether the time of their restore is known."""
         if all(failure.part.kind != kinds.DISK for failure in self.failures):
             return {}
-        times_s = [(workload_of(self.state, pod), s) for own in self.restores_s.values() for pod, s in own.items()]
-        unknown = {workload for workload, restore_s in times_s if not restore_s}
-        return {workload: workload not in unknown for workload, _ in sorted(times_s)}
-
-    def _restores_s(self, pods: Sequence[int]) -> dict[str, dict[int, float]]:
-        """By node, the mean time to restore each of *pods* with data on its disk; 0 where no copy survives."""
-        state, of_claim = self.state, dict[str, float]()
-        for place in claim_places(state) if self.model.backups else ():
-            surviving = (backup for backup in place.backups(self.model.backups) if backup.off_node or backup.replicated)
-            if backup := next(surviving, None):
-                of_claim[place.claim] = sum(backup.restore_s) / 2
-        node_of = {claim: state.nodes[node].name for node, claims in local_claims(state).items() for claim in claims}
-        restores_s = dict[str, dict[int, float]]()
-        for pod in pods:
-            template = state.templates[state.pod_template[pod]]
-            for claim in (f"{template.namespace}/{name}" for name in template.lasting_claims):
-                if claim in node_of:
-                    of_pod = restores_s.setdefault(node_of[claim], {})
-                    of_pod[pod] = max(of_pod.get(pod, 0.0), of_claim.get(claim, 0.0))
-        return restores_s
+        workloads = sorted({workload_of(self.state, data.pod) for data in self._on_disks})
+        unknown = {workload_of(self.state, data.pod) for data in self._on_disks if data.restore_s is None}
+        return {workload: workload not in unknown for workload in workloads}
 
 
 def _likeness(failure: Failure) -> str:

@@ -11,7 +11,7 @@ NODE, DISK, ZONE, LINK, POD, CONTROL_PLANE = KINDS = ("node", "disk", "zone", "l
 TARGETS = {NODE: "node", DISK: "disk", ZONE: "zone", LINK: "region", POD: "pod", CONTROL_PLANE: "control-plane"}
 WHAT_FAILS = {
     NODE: "a node",
-    DISK: "the disk of a node with local volumes",
+    DISK: "the disk of a node with local volumes or hostPath data",
     ZONE: "a zone, a region or a failure domain",
     LINK: "a link between zones or regions",
     POD: "a pod",

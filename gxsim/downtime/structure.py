@@ -8,7 +8,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 
-from gxsim.dependencies.graph import CONTROL_PLANE, Dependency, Vertex, service_vertex
+from gxsim.dependencies.entry_nodes import entry_nodes
+from gxsim.dependencies.graph import CONTROL_PLANE, ENTRY, Dependency, Vertex, service_vertex
 from gxsim.dependencies.separate_databases import separate_databases
 from gxsim.dependencies.states import FAILS
 from gxsim.downtime import rates as kinds
@@ -30,6 +31,7 @@ from gxsim.reliability.system import FALSE, TRUE, Effect, System
 from gxsim.study.play import Start
 
 MOST_NODES, MOST_PODS = 200, 6000  # each node is a run of the whole cluster
+MOST_ENTRY_NODES = 6  # more are taken never to be down at once, unless by one failure; chosen
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -143,9 +145,11 @@ class _Combined:
         gates = given(obstacles).solve(list(self.played.subjects))
         for service, places in self._with_own_data():  # as in the score; callers have needs for these pods themselves
             gates[service] = self.events.formula.any_of([gates[service], self.replicas.too_few(places, 0, obstacles)])
-        of_product = [gates[vertex] for vertex in self.played.of_product() if vertex not in self.played.quiet.vertices]
-        working = [gate for gate in of_product if gate != TRUE]
-        product = self.events.formula.any_of(working) if working else TRUE
+        working = [
+            one for one in self.played.of_product() if one not in self.played.quiet.vertices and gates[one] != TRUE
+        ]
+        serves = any(vertex.kind != ENTRY for vertex in working)
+        product = self.events.formula.any_of(gates[vertex] for vertex in working) if serves else TRUE
         return {Subject(PRODUCT, PRODUCT): product} | {
             self.played.subjects[vertex]: gate for vertex, gate in gates.items()
         }
@@ -171,6 +175,20 @@ class _Combined:
         to_move = self.events.formula.any_of([by_nodes, *(self.events.event(Effect(part)) for part in parts)])
         return Obstacles(to_move, to_start=by_nodes if len(self.played.start.servers) < 3 else FALSE)
 
+    def _without_nodes(self, entry: Vertex) -> int:
+        """The gate that is true while all of a few nodes have stopped to which the users of *entry* can be sent."""
+        state, model, formula = self.played.state, self.played.model, self.events.formula
+        names = entry_nodes(model, state.cluster, next(one for one in model.populations if one.name == entry.name))
+        nodes = [row for row, node in enumerate(state.nodes) if node.name in names and not state.node_down[row]]
+        if not 0 < len(nodes) <= MOST_ENTRY_NODES:
+            return FALSE
+
+        def stopped(node: int) -> int:
+            parts = (one for one in self.replicas.refuges.parts_of(node) if self.replicas.parts[one].kind != kinds.LINK)
+            return formula.any_of(self.events.event(Effect(part)) for part in parts)
+
+        return formula.all_of(map(stopped, nodes))
+
     def _gates(
         self, obstacles: Callable[[int], Obstacles], *, frozen: int = FALSE, counts_uncertain: bool = False
     ) -> Gates:
@@ -186,7 +204,8 @@ class _Combined:
         def own(vertex: Vertex) -> int:
             if vertex in self.played.quiet.vertices:
                 return TRUE
-            return formula.any_of([of_replicas(vertex), *self.events.down(vertex)])
+            lost = self._without_nodes(vertex) if vertex.kind == ENTRY else of_replicas(vertex)
+            return formula.any_of([lost, *self.events.down(vertex)])
 
         def cut(need: Dependency) -> int:
             return TRUE if need in refused and refused[need].states[-1] == FAILS else of_replicas(need)

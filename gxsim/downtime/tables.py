@@ -4,7 +4,7 @@ from gxsim.observe.table import Column, TableSchema
 
 _BY = ("gxsim availability",)
 _SUBJECT = (
-    Column("kind", str, "product, Service, path, consensus group or channel", "Kind"),
+    Column("kind", str, "product, Service, path, entry of a population, consensus group or channel", "Kind"),
     Column("subject", str, "Its name", "Subject"),
 )
 _PART = Column("part", str, "Kind and name of the part that fails", "Part")

@@ -132,6 +132,10 @@ class Backup:
     def __post_init__(self) -> None:
         _lower_end_first(self)
 
+    def is_about(self, namespace: str, workload: str) -> bool:
+        """Whether the entry is about this workload."""
+        return self.namespace == namespace and fnmatchcase(workload, self.workload)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Store:

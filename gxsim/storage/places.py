@@ -56,7 +56,7 @@ class Place:
 
     def backups(self, backups: Sequence[Backup]) -> list[Backup]:
         """Those that save this place, the one that counts for a restore first."""
-        return [b for b in backups if b.namespace == self.namespace and fnmatchcase(self.workload, b.workload)]
+        return [backup for backup in backups if backup.is_about(self.namespace, self.workload)]
 
 
 def places(state: ClusterState, *, network: bool = False) -> list[Place]:

@@ -7,8 +7,9 @@ from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any
 
+from gxsim.dependencies.graph import ENTRY
 from gxsim.downtime.availability import BOUNDS, EXACT, Availability
-from gxsim.downtime.played import PRODUCT
+from gxsim.downtime.played import PRODUCT, SUBJECT_KINDS
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
@@ -29,7 +30,7 @@ def availability_answer(answer: Availability) -> Answer:
     """How long the product is down, why, and what to fix first; then each subject."""
     return Answer(
         sentences=[*_verdict(answer), *_left_out_as_asked(answer), *on_rates(answer)],
-        lines=[*_causes(answer), *_first_fix(answer), *_doubts(answer)],
+        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_doubts(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
         details=lambda: [
             _commands(answer),
@@ -80,9 +81,17 @@ def _verdict(answer: Availability) -> Iterator[str]:
 
 def _members(answer: Availability) -> str:
     """What has to work for the product to: ``Service shop/web``, ``12 Services, all at once``."""
-    first, *others = answer.product
+    entries = [one.name for one in answer.product if one.kind == SUBJECT_KINDS[ENTRY]]
+    first, *others = members = [one for one in answer.product if one.kind != SUBJECT_KINDS[ENTRY]]
     noun = first.kind.replace("path", "request path") if all(one.kind == first.kind for one in others) else "subject"
-    return f"{counted(len(answer.product), noun)}, all at once" if others else first.key
+    users = f" for the users of {listed(entries, 3)}" if entries else ""
+    return (counted(len(members), noun) if others else first.key) + users + ", all at once" * (len(answer.product) > 1)
+
+
+def _entries(answer: Availability) -> Iterator[str]:
+    rows = (one for one in answer.availability.rows() if one["kind"] == SUBJECT_KINDS[ENTRY] and one["down_minutes"])
+    if times := [f"{one['subject']} {minutes_text(one['down_minutes'])}" for one in rows]:
+        yield f"Time a year in which users have no way in: {listed(times, 3)}. A path counts as up while any have one."
 
 
 def _left_out_as_asked(answer: Availability) -> Iterator[str]:
