@@ -8,8 +8,8 @@ import numpy as np
 
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
-from gxsim.downtime.played import SUBJECT_KINDS, Subject
 from gxsim.downtime.structure import Structure
+from gxsim.downtime.subjects import SUBJECT_KINDS, Subject
 from gxsim.plan.damage import without_some_data
 from gxsim.plan.loss import horizon_s
 from gxsim.study.play import Loss, play

@@ -19,10 +19,10 @@ from gxsim.dependencies.graph import Vertex
 from gxsim.dependencies.single_points import SinglePoints
 from gxsim.downtime import structure as module
 from gxsim.downtime.gates import strong_components
-from gxsim.downtime.played import Subject
 from gxsim.downtime.rates import rates_of
 from gxsim.downtime.replay import named_scenario
 from gxsim.downtime.structure import Structure, structure_of
+from gxsim.downtime.subjects import Subject
 from gxsim.errors import ScenarioError
 from gxsim.reliability.system import Effect
 from gxsim.study.case import load

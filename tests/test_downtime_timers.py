@@ -135,10 +135,47 @@ def on_longhorn(copies: str) -> tuple[list[Object], Object]:
     return [*NODES, storage, *stateful("db", 1)], {}
 
 
+def calling_agent(policy: str) -> tuple[list[Object], Object]:
+    agent, service = app("db", kind="DaemonSet")
+    service["spec"]["internalTrafficPolicy"] = policy
+    return [*NODES, agent, service, *app("web", 1)], probing("answer")
+
+
+def calling_host(kind: str) -> tuple[list[Object], Object]:
+    return THREE_WEBS, {"needs": [need("Deployment/web", "External/db.example.com", kind=kind)]}
+
+
+def in_one_region(*, has_servers: bool) -> tuple[list[Object], Object]:
+    nodes = [node(zone, server=has_servers, zone=zone, region="eu") for zone in "abc"]
+    rate = {"target": "region", "mtbf": "365d", "mttr": ["1h", "1h"], "source": "test"}
+    return [*nodes, *app("web", 3)], {"failureRates": [rate]}
+
+
+def entering(*nodes: str) -> Object:
+    """The Model of a path to web, with a population at each of *nodes*."""
+    own = {"source": "chosen"}
+    users = [
+        own | {"name": f"u{i}", "edge": at, "rate": 1, "latitude": 0, "longitude": 0} for i, at in enumerate(nodes)
+    ]
+    path = own | {"name": "home", "steps": ["default/web"], "share": 1}
+    return {"populations": users, "edges": [own | {"name": "nginx", "nodes": [*nodes]}], "paths": [path]}
+
+
+POSTGRES = [*NODES, LOCAL, *with_container(stateful("db", 2), image="postgres:16")]
+THREE_WEBS = [*NODES, *app("web", 3)]
+TRAEFIK = [one | {"metadata": {"name": "traefik", "namespace": "kube-system"}} for one in app("traefik", 1)]
+INGRESS = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"}}
+INGRESS |= {"spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}}
 HOST_PATH = {"hostPath": {"path": "/data"}}
 PINNED = keeping(HOST_PATH, nodeSelector={HOST: "n1"})
 DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
     "hostPath does not move": (keeping(HOST_PATH), PINNED),
+    "internalTrafficPolicy": (calling_agent("Local"), calling_agent("Cluster")),
+    "is not found in the input": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),
+    "but no user": (in_one_region(has_servers=True), in_one_region(has_servers=False)),
+    "has no Ingress": (([*THREE_WEBS, *TRAEFIK], {}), (THREE_WEBS, {})),
+    "outside the cluster": (calling_host("answer"), calling_host("telemetry")),
+    "whether each has all data": ((POSTGRES, {}), (POSTGRES, {"stores": [STORE]})),
     "start empty": (keeping({"emptyDir": {}}), keeping({"hostPath": {"path": "/var/log"}})),
     "may take all their copies": (on_longhorn("1"), on_longhorn("2")),
     "wait for what needs them in turn": (admitting("hook"), admitting("web")),
@@ -177,27 +214,34 @@ def test_data_in_a_host_path_fail_with_their_disk_and_are_restored(tmp_path: Pat
 
 
 def with_users(tmp_path: Path, **model: object):
-    """Two populations come in through n0 and n1."""
-    own = {"source": "chosen"}
-    users = [own | {"name": f"u{i}", "edge": f"n{i}", "rate": 1, "latitude": 0, "longitude": 0} for i in range(2)]
-    edges, path = (
-        [own | {"name": "nginx", "nodes": ["n0", "n1"]}],
-        {"name": "home", "steps": ["default/web"], "share": 1},
-    )
-    return built(tmp_path, [*NODES, *app("web", 3)], populations=users, edges=edges, paths=[own | path], **model)
+    return built(tmp_path, THREE_WEBS, **entering("n0", "n1") | model)
 
 
-def test_the_product_is_down_while_some_users_have_no_way_in(tmp_path: Path):
-    structure = with_users(tmp_path)
+@pytest.mark.parametrize("model", [{}, {"paths": []}])
+def test_the_product_is_down_while_some_users_have_no_way_in(tmp_path: Path, model: Object):
+    structure = with_users(tmp_path, **model)
     (part,) = parts_of(structure, "node n0")
     lasts_s = structure.failures[part].duration_s
     assert by_formula(structure, {part: 0.0}) == {"product": lasts_s, "entry u0": lasts_s}
 
 
-def test_dns_does_not_help_users_while_all_their_nodes_are_down(tmp_path: Path):
-    structure = with_users(tmp_path, dns={"name": "a.example", "ttl": "60s", "change": "5m", "source": "chosen"})
+def test_dns_moves_users_after_half_a_ttl_if_they_have_another_node(tmp_path: Path):
+    structure = with_users(tmp_path, dns={"name": "a.example", "ttl": "1h", "change": "5m", "source": "chosen"})
     both = dict.fromkeys(parts_of(structure, "node n0", "node n1"), 0.0)
+    assert by_formula(structure, {min(both): 0.0})["entry u0"] == 300 + 1800
     assert by_formula(structure, both)["entry u0"] == pytest.approx(by_simulation(structure, both)["entry u0"], abs=10)
+
+
+def test_the_controller_of_an_ingress_is_part_of_the_product(tmp_path: Path):
+    structure = built(tmp_path, [*THREE_WEBS, INGRESS, *TRAEFIK])
+    assert [one.name for one in structure.product] == ["default/web", "kube-system/traefik"]
+
+
+def test_a_stated_rate_cuts_off_the_only_region(tmp_path: Path):
+    objects, model = in_one_region(has_servers=False)
+    structure = built(tmp_path, objects, **model)
+    (part,) = parts_of(structure, "link of region eu")
+    assert by_formula(structure, {part: 0.0})[WEB] == pytest.approx(HOUR_S, abs=30)
 
 
 def test_a_service_whose_probe_asks_for_what_never_works_is_set_apart(tmp_path: Path):

@@ -9,7 +9,7 @@ from gxsim.consensus.members import member_nodes
 from gxsim.dependencies.calls import Calls
 from gxsim.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
 from gxsim.dependencies.cluster_names import host_vertex, named_service
-from gxsim.dependencies.entry_nodes import entry_dependencies
+from gxsim.dependencies.entry_nodes import entry_dependencies, entry_vertices
 from gxsim.dependencies.graph import (
     ALL_STATED,
     CONTROL_PLANE,
@@ -162,7 +162,16 @@ def _build(
     zones += [Vertex(DOMAIN, "", domain.name) for domain in model.failure_domains if any(map(domain.has, state.nodes))]
     volumes = [Vertex(VOLUME, claim.namespace, claim.name) for claim in state.storage.claims.values()]
     return Graph(
-        [*workloads.backends, *workloads.owners, *groups, *volumes, *hosts, *zones, CONTROL_PLANE],
+        [
+            *workloads.backends,
+            *workloads.owners,
+            *groups,
+            *volumes,
+            *hosts,
+            *zones,
+            CONTROL_PLANE,
+            *entry_vertices(model),
+        ],
         dependencies,
         workloads=workloads.owners,
         backends=workloads.backends,

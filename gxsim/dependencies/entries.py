@@ -60,9 +60,13 @@ class Entries:
         rows = [self.graph.workloads[one] if one.kind != "DaemonSet" else () for one in self.workloads(service)]
         return sum(sum(self.state.owners[row].replicas for row in own) if own else 1 for own in rows)
 
+    def routed(self) -> list[Entry]:
+        """One for each route to a Service with pods."""
+        return [self._routed(backend) for backend in self.backends if backend.service in self.services]
+
     def found(self) -> list[Entry]:
         """Backends of routes and exposed Services; uncalled ones without these, or where a controller lacks routes."""
-        routed = [self._routed(backend) for backend in self.backends if backend.service in self.services]
+        routed = self.routed()
         proxies = {*self.products, *(entry.proxy for entry in routed), *DNS_SERVICES}
         running = [key for key in self.services if key not in proxies and self.replicas(key)]
         kinds = {key: self.services[key].type for key in running}

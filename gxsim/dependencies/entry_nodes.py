@@ -23,12 +23,17 @@ def senders(model: Model) -> list[Population]:
     return [one for one in model.populations if one.rate or one.users or one.trace is not None]
 
 
+def entry_vertices(model: Model) -> list[Vertex]:
+    """One for each population that sends its requests to a node."""
+    return [Vertex(ENTRY, "", users.name) for users in senders(model) if users.edge]
+
+
 def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) -> Iterator[Dependency]:
     """Each of *paths* needs the entry of some users; an entry needs its node, unless something moves its users."""
     populations = senders(model)
     entering = [one for one in populations if one.edge]
     are_all = len(entering) == len(populations)
-    for users in entering if paths else ():
+    for users in entering:
         entry, why = Vertex(ENTRY, "", users.name), f"users come in through {users.edge}"
         kind, group = (ANSWER, "entries") if are_all else (DEGRADES, "")
         for path in paths:
@@ -43,6 +48,13 @@ def entry_nodes(model: Model, cluster: Cluster, users: Population) -> set[str]:
         return {users.edge, *(balancer[1] or (node.name for node in cluster.nodes))}
     edges = model.edges if model.dns and changes(model.dns) else ()
     return {users.edge, *(name for edge in edges for name in edge.nodes)}
+
+
+def mean_cached_s(model: Model, cluster: Cluster, users: Population) -> float:
+    """How long one of *users* keeps an old answer of the name servers: half of its TTL, as in ``traffic.arrivals``."""
+    if (dns := model.dns) is None or _balancer(model, cluster, users):
+        return 0.0
+    return (dns.ttl_s + dns.overstaying * max(dns.overstay_s - dns.ttl_s, 0.0)) / 2
 
 
 def _balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:

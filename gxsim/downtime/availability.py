@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.dependencies.build import graph_of
-from gxsim.downtime.played import PRODUCT, Subject
+from gxsim.dependencies.failover import changes
 from gxsim.downtime.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
 from gxsim.downtime.recovery_times import recovery_rows
 from gxsim.downtime.replay import AND, scenario_of
 from gxsim.downtime.structure import Structure, structure_of
+from gxsim.downtime.subjects import PRODUCT, Subject
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
@@ -292,6 +293,9 @@ class _Solved:
             for kind in (kind for kind, target in TARGETS.items() if target == rate.target and kind not in used):
                 reason = f"nothing here depends on {WHAT_FAILS[kind]}"
                 yield Note(category=NO_EFFECT, subject=f"failureRates of {rate.target}", reason=reason, first=True)
+        model = self.structure.rest.start.case.model
+        if model.dns and changes(model.dns) and not model.edges:
+            yield Note(category=NO_EFFECT, subject="dns", reason="no edges name other nodes for users", first=True)
         if keys := [key for key in self.causes if key not in self.exact]:
             subject = f"cut sets of {listed(keys)} are never down at once"
             yield Note(category=ASSUMED, subject=subject, reason="too large to solve exactly")

@@ -3,16 +3,18 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from gxsim.dependencies.graph import GROUP, service_vertex
+from gxsim.dependencies.graph import ENTRY, EXTERNAL, GROUP, PATH, service_vertex
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.data import has_data_in_host_path
 from gxsim.downtime.drift import drifts
 from gxsim.downtime.gates import waiting_in_cycles
+from gxsim.downtime.parts import Failure
 from gxsim.downtime.played import Played
 from gxsim.downtime.recoveries import needed
 from gxsim.downtime.words import minutes_text
-from gxsim.model.needs import ALIVE
+from gxsim.model.needs import ALIVE, ANSWER
 from gxsim.model.storage import store_in_force
+from gxsim.nodes.datastores import keeps_data
 from gxsim.nodes.empty_dirs import data_directories, empty_dirs
 from gxsim.nodes.host_paths import required_paths
 from gxsim.plan.copies import only_nodes
@@ -26,7 +28,7 @@ from gxsim.units import counted, human_duration, listed
 ASSUMED = (
     "Parts fail independently.",
     "Pods return to today's nodes after each failure.",
-    "A region with zones fails only zone by zone.",
+    "A region with zones stops only zone by zone. One with all nodes is cut off only at a rate that the Model states.",
     "Of the two sides of a link that fails, the one that loses the control plane is down.",
     "Room is tried after each two losses of nodes, and after three in small clusters only.",
     "A replica that a second failure keeps from moving or from coming back is down for the mean over all ways in "
@@ -43,11 +45,13 @@ def notes(played: Played) -> Iterator[str]:
     if played.start.case.scenario.faults:
         yield "The faults of the Scenario do not happen."
     yield from ASSUMED
-    product = played.of_product()
+    if played.model.dns and played.graph.of_kind(ENTRY):
+        yield "Users that name servers send to another node come there after half the time that caches keep an answer."
+    product = played.subjects.product
     names = listed([vertex.key for vertex in product], 3)
     yield f"The product is down while any of these is, apart from what fails without a fault: {names}."
     services = (service_vertex(service.key) for service in played.state.cluster.services)
-    if others := sorted(vertex.key for vertex in services if vertex not in played.with_availability):
+    if others := sorted(vertex.key for vertex in services if vertex not in played.subjects.all):
         yield f"Services without lasting pods in the input have no row: {listed(others)}."
     lasting = (played.failures[part] for part in played.never_back)
     if disks := [failure.title for failure in lasting if failure.part.kind == kinds.DISK]:
@@ -70,6 +74,9 @@ def doubts(played: Played) -> Iterator[str]:
         _doubts_of_return,
         _doubts_of_runs,
         _doubts_of_needs,
+        _doubts_of_routes,
+        _doubts_of_outside,
+        _doubts_of_replicas,
         _doubts_of_room,
         _doubts_of_data,
         _doubts_of_moves,
@@ -77,6 +84,14 @@ def doubts(played: Played) -> Iterator[str]:
         _doubts_of_drift,
     ):
         yield from of_one_kind(played)
+
+
+def _share_down(failure: Failure) -> float:
+    return failure.part.mean_repair_s / (failure.part.mtbf_s + failure.part.mean_repair_s)
+
+
+def _a_year(share: float) -> str:
+    return f"{minutes_text(share * YEAR_S / 60)} a year"
 
 
 def _doubts_of_return(played: Played) -> Iterator[str]:
@@ -105,7 +120,7 @@ def _doubts_of_return(played: Played) -> Iterator[str]:
 def _doubts_of_runs(played: Played) -> Iterator[str]:
     longest_s = max((failure.duration_s + failure.starts_s for failure in played.failures), default=0.0)
     later = played.beyond_quiet(played.recoveries.read(played.recoveries.health((), longest_s), 0.0))
-    if names := [vertex.key for vertex in played.subjects if vertex in later.vertices]:
+    if names := [vertex.key for vertex in played.subjects.asked if vertex in later.vertices]:
         yield f"outages of {listed(names)} also come without any failure, and are counted only after one"
 
 
@@ -118,16 +133,56 @@ def _doubts_of_needs(played: Played) -> Iterator[str]:
             f"what failing probes do to {listed(names)} is played for single failures only; after several it "
             "depends on restarts and the control plane, and may also be better"
         )
+
+
+def _doubts_of_routes(played: Played) -> Iterator[str]:
+    graph, services = played.graph, played.state.cluster.services
+    local = (service_vertex(one.key) for one in services if one.internal_traffic_policy == "Local")
+    called = {need.target for need in graph.dependencies if need.kind == ANSWER or need.acts_on_pods}
+    if names := sorted(service.key for service in local if service in called):
+        yield f"any pod of {listed(names, 2)} counts as enough, in spite of internalTrafficPolicy: Local"
+    subjects, entries = played.subjects, played.subjects.entries
+    if names := sorted({route.service for route in subjects.routes if not route.proxy} - entries.products.keys()):
+        yield f"the ingress controller before {listed(names, 2)} is not found in the input, and counts as never failing"
+    others = [key for key in entries.products if service_vertex(key) not in subjects.product]
+    if others and not entries.backends and subjects.product[0].kind != PATH:
+        yield f"the ingress controller {others[0]} is no part of the product, as the input has no Ingress or HTTPRoute"
+
+
+def _doubts_of_outside(played: Played) -> Iterator[str]:
+    graph, services = played.graph, played.state.cluster.services
+    without_pods = {service_vertex(one.key) for one in services if not one.selector}.difference(played.subjects.all)
+    needs = (need for vertex in needed(graph, played.subjects.asked) for need in graph.needs(vertex))
+    called = {need.target for need in needs if need.is_certain and (need.kind == ANSWER or need.acts_on_pods)}
+    outside = (one for one in called if one.kind == EXTERNAL or (one in without_pods and not graph.needs(one)))
+    if names := sorted(one.key for one in outside):
+        yield f"what is needed outside the cluster counts as never failing: {listed(names, 3)}"
+    for part, lost in played.replicas.refuges.lost.items():
+        failure, has_all = played.failures[part], len(lost) == (played.state.node_down == 0).sum()
+        if failure.part.kind == kinds.LINK and has_all and not played.seen[part].vertices:
+            yield (
+                f"Services count as up while the {failure.title} is down, for about "
+                f"{_a_year(_share_down(failure))}: they answer each other, but no user"
+            )
+
+
+def _doubts_of_replicas(played: Played) -> Iterator[str]:
+    state, promoted, unknown = played.state, list[str](), list[str]()
     voters = {place.pod for group in played.graph.of_kind(GROUP) for place in played.places.get(group, ())}
-    if names := sorted(
-        workload.key
-        for workload in played.graph.workloads
-        if len(places := played.places.get(workload, [])) > 1
-        and (store := store_in_force(played.model.stores, workload.namespace, workload.name))
-        and store.replicas
-        and (store.failover_s[1] if store.failover_s else places[0].pod not in voters)
-    ):
-        yield f"any replica of {listed(names)} counts as enough; the time until one is promoted is not counted"
+    for workload in sorted(one for one in played.graph.workloads if len(played.places.get(one, ())) > 1):
+        pod = played.places[workload][0].pod
+        store = store_in_force(played.model.stores, workload.namespace, workload.name)
+        if store and store.replicas and (store.failover_s[1] if store.failover_s else pod not in voters):
+            promoted.append(workload.key)
+        elif not store and pod not in voters and keeps_data(state.templates[state.pod_template[pod]]):
+            unknown.append(workload.key)
+    if promoted:
+        yield f"any replica of {listed(promoted)} counts as enough; the time until one is promoted is not counted"
+    if unknown:
+        yield (
+            f"any pod of {listed(unknown, 2)} counts as enough, though it is unknown whether each has all data and "
+            "takes writes; the stores of a Model say that"
+        )
 
 
 def _doubts_of_room(played: Played) -> Iterator[str]:
@@ -145,7 +200,7 @@ def _doubts_of_room(played: Played) -> Iterator[str]:
     if untried := played.replicas.crowding.untried:
         yield (
             "room may be short after pairs of failures that were too many to try, which last "
-            f"{minutes_text(min(untried, 1.0) * YEAR_S / 60)} a year"
+            f"{_a_year(min(untried, 1.0))}"
         )
 
 
@@ -158,7 +213,7 @@ def _doubts_of_moves(played: Played) -> Iterator[str]:
     state, away = played.state, defaultdict[int, float](float)  # by pod, the share of the time on another node
     for failure, recovery in zip(played.failures, played.seen, strict=True):
         for pod in (pod for pod, node in recovery.moved.items() if node not in (PENDING, state.pod_node[pod])):
-            away[pod] += failure.part.mean_repair_s / (failure.part.mtbf_s + failure.part.mean_repair_s)
+            away[pod] += _share_down(failure)
 
     def names(pods: Iterable[int]) -> str:
         return listed(sorted({workload_of(state, pod) for pod in pods}), 2)
@@ -166,7 +221,7 @@ def _doubts_of_moves(played: Played) -> Iterator[str]:
     if pods := [pod for pod in away if has_data_in_host_path(state, pod) or required_paths(state, pod)]:
         yield (
             f"pods of {names(pods)} count as back on another node, but their hostPath does not move with them and is "
-            f"away for about {minutes_text(max(away[pod] for pod in pods) * YEAR_S / 60)} a year"
+            f"away for about {_a_year(max(away[pod] for pod in pods))}"
         )
     replaced = {pod for recovery in played.seen for pod in recovery.moved}
     if pods := [pod for pod in replaced if data_directories(state, pod, empty_dirs(state, pod))]:
@@ -188,12 +243,12 @@ def _doubts_of_copies(played: Played) -> Iterator[str]:
 
 
 def _doubts_of_drift(played: Played) -> Iterator[str]:
-    asked = set(needed(played.graph, played.subjects))
+    asked = set(needed(played.graph, played.subjects.asked))
     felt = (drift for drift in drifts(played) if drift.vertex in asked and drift.share * YEAR_S >= 1)
     if found := sorted(felt, key=lambda drift: -drift.share):
         names = list(dict.fromkeys(drift.vertex.key for drift in found))
         yield (
             f"replicas of {listed(names, 2)} stay in one node or zone once a failure has moved them there; after that "
             f"of {played.failures[found[0].part].title}, {names[0]} is down about "
-            f"{minutes_text(found[0].share * YEAR_S / 60)} a year more until they are spread again"
+            f"{_a_year(found[0].share)} more until they are spread again"
         )

@@ -24,7 +24,7 @@ def drifts(played: Played) -> Iterator[Drift]:
         counts = Counter(part for node in nodes for part in refuges.parts_of(node))
         return {part for part, count in counts.items() if count > spare}
 
-    for vertex in played.with_availability:
+    for vertex in played.subjects.all:
         places, spare = played.steady(vertex) if vertex in played.places else ([], 0)
         nodes = {place.pod: int(played.state.pod_node[place.pod]) for place in places}
         today = fatal(nodes.values(), spare)

@@ -53,6 +53,11 @@ class Events:
                 self.moving[place].append(part)
                 self.moved_s[part] = max(self.moved_s[part], gaps[0].to_s)
 
+    def prolong(self, vertex: Vertex, more_s: float) -> None:
+        """Let what takes *vertex* down last *more_s* longer, unless the repair ends it."""
+        if vertex in self.on:
+            self.on[vertex] = [effect._replace(until_s=effect.until_s + round(more_s)) for effect in self.on[vertex]]
+
     def event(self, effect: Effect) -> int:
         """The gate of *effect*."""
         if effect not in self._gates:

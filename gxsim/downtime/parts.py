@@ -48,7 +48,7 @@ def failures_of(rest: Rest, rates: Mapping[str, Rate], pods: Sequence[int], *, t
         timed = replace(fault, name=title, at_s=rest.at_s, duration_s=float(duration_s))
         return Failure(part=part, title=title, fault=timed, duration_s=duration_s, starts_s=timers.starts_s, pod=pod)
 
-    parts = (*_of_nodes(state, pods), *_of_areas(state, model), *_of_links(rest.then), *_of_components())
+    parts = (*_of_nodes(state, pods), *_of_areas(state, model), *_of_links(rest.then, rates), *_of_components())
     failures = [failure(*described) for described in parts if described[0] in rates]
     for pod in pods if POD in rates else ():
         key = state.pod_key(pod)
@@ -83,8 +83,11 @@ def _of_areas(state: ClusterState, model: Model) -> Iterator[Described]:
             yield ZONE, name, f"failure domain {name}", replace(_stop(()), selector=selector)
 
 
-def _of_links(start: Start) -> Iterator[Described]:
-    """The side of a link that loses the control plane is the one that is cut off; equal cuts are one link."""
+def _of_links(start: Start, rates: Mapping[str, Rate]) -> Iterator[Described]:
+    """The side of a link that loses the control plane is the one that is cut off; equal cuts are one link.
+
+    A region with all nodes has a link, to its users, only where the Model says how often that fails.
+    """
     state, links = start.state, dict[tuple[str, ...], Target]()
     members = [state.node_index[name] for name in start.etcd or start.servers]
     outside = start.etcd_outside if start.etcd else len(members)
@@ -95,6 +98,8 @@ def _of_links(start: Start) -> Iterator[Described]:
             names = _names_up(state, sorted(lost))
             if names not in links or {*links[names].nodes} != lost == {*area.nodes}:
                 links[names] = area
+        elif area.kind == "Region" and LINK in rates and not rates[LINK].is_default:
+            links[_names_up(state, area.nodes)] = area
     for names, area in links.items():
         cut = replace(_stop(names), kind="NetworkChaos", action=PARTITION)
         yield from [(LINK, area.name, f"link of {area.kind.lower()} {area.name}", cut)] if names else []

@@ -1,18 +1,15 @@
-"""What has an availability, its replicas, and what the failure of each part alone does to them."""
+"""The replicas of what has an availability, and what the failure of each part alone does to them."""
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
-from gxsim.dependencies.entry_nodes import senders
+from gxsim.dependencies.entries import Entries
+from gxsim.dependencies.entry_nodes import mean_cached_s
 from gxsim.dependencies.graph import (
-    CHANNEL,
     CONTROL_PLANE,
     ENTRY,
     GROUP,
-    PATH,
-    SERVICE,
     Dependency,
     Vertex,
     service_vertex,
@@ -27,50 +24,27 @@ from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recoveries, Recovery, independent_sets, needed, of_one_pod
 from gxsim.downtime.replicas import Replicas
 from gxsim.downtime.rest import Rest
+from gxsim.downtime.subjects import Subjects
 from gxsim.downtime.timers import Timers
-from gxsim.errors import ScenarioError
+from gxsim.loader.ingresses import backends_of
 from gxsim.model.needs import ALIVE, READY
 from gxsim.observe.scope import Scope
 from gxsim.state import workload_of
 from gxsim.study.each_loss import for_each_loss
-
-PRODUCT = "product"
-SUBJECT_KINDS = {PATH: "path", ENTRY: "entry", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
-
-
-class Subject(NamedTuple):
-    """What has an availability: its *kind* is ``PRODUCT`` or one of ``SUBJECT_KINDS``, its *name* ``shop/cart``."""
-
-    kind: str
-    name: str
-
-    @property
-    def key(self) -> str:
-        """Its name in a System: ``Service shop/cart``, ``product``."""
-        return PRODUCT if self.kind == PRODUCT else f"{self.kind} {self.name}"
 
 
 class Played:
     """The failures of all parts of the cluster at *rest*, each played alone, as ``events``."""
 
     def __init__(self, rest: Rest, rates: Mapping[str, Rate], scope: Scope, *, not_in_product: Collection[str] = ()):
-        self._not_in_product = not_in_product
         self.rest, start = rest, rest.then
         self.start, self.state, self.model = start, start.state, start.case.model
         self.points = SinglePoints(self.state, self.model)
         self.graph = self.points.graph
-        self.with_availability = subjects = {
-            vertex: Subject(kind, vertex.key)
-            for vertex_kind, kind in SUBJECT_KINDS.items()
-            for vertex in sorted(self.graph.of_kind(vertex_kind))
-            if self._has_availability(vertex)
-        }
-        self.subjects = {vertex: one for vertex, one in subjects.items() if scope.has(vertex.key, vertex.kind)}
-        if all(vertex.kind == ENTRY for vertex in self.subjects):
-            where = scope.namespace or "the input"
-            raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
+        entries = Entries(self.state, self.graph, backends_of(start.case.objects))
+        self.subjects = Subjects(self.points, entries, scope, left_out=not_in_product)
         admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
-        vertices = needed(self.graph, [*subjects, CONTROL_PLANE, *admitting])
+        vertices = needed(self.graph, [*self.subjects.all, CONTROL_PLANE, *admitting])
         services = self.state.cluster.services
         self.unready_too = {service_vertex(one.key) for one in services if one.publish_not_ready_addresses}
         self.probing = [need for vertex in vertices for need in self.graph.needs(vertex) if need.kind in (READY, ALIVE)]
@@ -86,6 +60,8 @@ class Played:
         self.seen = [self.beyond_quiet(recovery) for recovery in self._play()]
         for part, (failure, recovery) in enumerate(zip(self.failures, self.seen, strict=True)):
             self._add(part, failure, recovery)
+        for users in self.model.populations:  # the graph takes an entry to be back with the first of its users
+            self.events.prolong(Vertex(ENTRY, "", users.name), mean_cached_s(self.model, self.state.cluster, users))
         self.replicas = Replicas(start, self.events, self.failures, self.seen)
         self.probes = Probes(self.events, timers, self.failures, self.seen)
 
@@ -94,24 +70,6 @@ class Played:
         places = [place for place in self.places[owner] if place not in self.quiet.places]
         return places, self.points.members[owner].spare - (len(self.places[owner]) - len(places))
 
-    def of_product(self) -> list[Vertex]:
-        """What it consists of, without what was asked to be left out unless that is all."""
-        members = self._of_whole_product()
-        kept = [vertex for vertex in members if self.subjects[vertex].key not in self._not_in_product]
-        return kept if any(vertex.kind != ENTRY for vertex in kept) else members
-
-    def not_in_product(self) -> tuple[str, ...]:
-        """The keys of the subjects that are left out of it."""
-        return tuple(self.subjects[vertex].key for vertex in sorted({*self._of_whole_product()} - {*self.of_product()}))
-
-    def _of_whole_product(self) -> list[Vertex]:
-        """The request paths and entries that users take, else the Services outside kube-system, else all subjects."""
-        taken = {path.name for path in self.model.paths if path.share > 0}
-        paths = [vertex for vertex in self.subjects if vertex.kind == PATH and vertex.name in taken]
-        services = [vertex for vertex in self.subjects if vertex.kind == SERVICE and vertex.namespace != "kube-system"]
-        entries = [vertex for vertex in self.subjects if vertex.kind == ENTRY]
-        return [*paths, *entries] if paths else services or list(self.subjects)
-
     def webhooks(self, pod: int) -> Iterator[Dependency]:
         """The Services of the webhooks that admit a successor of *pod*."""
         workload, cluster = self.points.workloads[pod], self.state.cluster
@@ -119,19 +77,6 @@ class Played:
         for webhook in cluster.webhooks:
             if webhook.matches(template.namespace, template.labels, cluster.namespaces):
                 yield Dependency(source=workload, target=service_vertex(webhook.service), start=True)
-
-    def _has_availability(self, vertex: Vertex) -> bool:
-        """Not a Service that is only a name for something outside, or whose pods run to an end.
-
-        Nor the entry of all users, with which the paths fail.
-        """
-        if vertex.kind == ENTRY:
-            return len(senders(self.model)) > 1
-        if vertex.kind != SERVICE or vertex in self.points.members:
-            return True
-        return any(
-            need.target.kind == SERVICE and need.target in self.points.members for need in self.graph.needs(vertex)
-        )
 
     def _places_of(self, vertices: Sequence[Vertex]) -> dict[Vertex | Dependency, list[Place]]:
         """The replicas of each of *vertices* that has pods, and of each of their needs for named pods."""

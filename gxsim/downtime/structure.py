@@ -16,11 +16,12 @@ from gxsim.downtime import rates as kinds
 from gxsim.downtime.caveats import doubts, notes
 from gxsim.downtime.gates import Gates
 from gxsim.downtime.parts import Failure
-from gxsim.downtime.played import PRODUCT, Played, Subject
+from gxsim.downtime.played import Played
 from gxsim.downtime.rates import Rate
 from gxsim.downtime.recoveries import Place, Recovery
 from gxsim.downtime.replicas import Obstacles
 from gxsim.downtime.rest import Rest, at_rest
+from gxsim.downtime.subjects import PRODUCT, Subject
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.node_shape import EXAMPLE
@@ -88,8 +89,8 @@ def structure_of(
         restores=played.restores(),
         recoveries=tuple(played.seen),
         effects_on=played.events.on,
-        product=tuple(played.subjects[vertex] for vertex in played.of_product()),
-        not_in_product=played.not_in_product(),
+        product=tuple(played.subjects.asked[vertex] for vertex in played.subjects.product),
+        not_in_product=played.subjects.not_in_product,
         rest=played.rest,
     )
 
@@ -142,22 +143,22 @@ class _Combined:
             to_start = self.events.formula.any_of([of_all.to_start, first.of_start(needs)])
             return Obstacles(of_all.to_move, first.of_start(self.played.webhooks(pod)), to_start)
 
-        gates = given(obstacles).solve(list(self.played.subjects))
+        gates = given(obstacles).solve(list(self.played.subjects.asked))
         for service, places in self._with_own_data():  # as in the score; callers have needs for these pods themselves
             gates[service] = self.events.formula.any_of([gates[service], self.replicas.too_few(places, 0, obstacles)])
         working = [
-            one for one in self.played.of_product() if one not in self.played.quiet.vertices and gates[one] != TRUE
+            one for one in self.played.subjects.product if one not in self.played.quiet.vertices and gates[one] != TRUE
         ]
         serves = any(vertex.kind != ENTRY for vertex in working)
         product = self.events.formula.any_of(gates[vertex] for vertex in working) if serves else TRUE
         return {Subject(PRODUCT, PRODUCT): product} | {
-            self.played.subjects[vertex]: gate for vertex, gate in gates.items()
+            self.played.subjects.asked[vertex]: gate for vertex, gate in gates.items()
         }
 
     def _with_own_data(self) -> Iterator[tuple[Vertex, list[Place]]]:
         """Each Service with those of its replicas whose data the Model states to be on no other."""
         for databases in separate_databases(self.played.state, self.played.model, lambda: self.played.graph):
-            if databases.is_stated and (service := service_vertex(databases.service)) in self.played.subjects:
+            if databases.is_stated and (service := service_vertex(databases.service)) in self.played.subjects.asked:
                 pods = (
                     pod
                     for pod, _ in self.played.places[service]

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from gxsim.downtime.availability import Availability, availability
-from gxsim.downtime.played import PRODUCT, Subject
+from gxsim.downtime.subjects import PRODUCT, Subject
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.reliability.histories import YEAR_S
@@ -26,7 +26,7 @@ class Basis(NamedTuple):
 
     @property
     def rates_text(self) -> str:
-        return self.rates or "stated failure rates only"
+        return self.rates or "no default or chosen failure rate"
 
 
 def long_run(case: Case, left_out: Collection[str]) -> Availability:

@@ -9,7 +9,7 @@ from typing import Any
 
 from gxsim.dependencies.graph import ENTRY
 from gxsim.downtime.availability import BOUNDS, EXACT, Availability
-from gxsim.downtime.played import PRODUCT, SUBJECT_KINDS
+from gxsim.downtime.subjects import PRODUCT, SUBJECT_KINDS
 from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.downtime.words import minutes_text, percent_text
 from gxsim.model.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
@@ -91,7 +91,7 @@ def _members(answer: Availability) -> str:
 def _entries(answer: Availability) -> Iterator[str]:
     rows = (one for one in answer.availability.rows() if one["kind"] == SUBJECT_KINDS[ENTRY] and one["down_minutes"])
     if times := [f"{one['subject']} {minutes_text(one['down_minutes'])}" for one in rows]:
-        yield f"Time a year in which users have no way in: {listed(times, 3)}. A path counts as up while any have one."
+        yield f"Time a year in which users have no way in: {listed(times, 3)}."
 
 
 def _left_out_as_asked(answer: Availability) -> Iterator[str]:
@@ -127,7 +127,9 @@ def _first_fix(answer: Availability) -> Iterator[str]:
 def _doubts(answer: Availability) -> Iterator[str]:
     product = _product(answer)
     if product and product["may_be_down_minutes"] is not None:
-        yield f"If the inferred needs hold too, it is down {minutes_text(product['may_be_down_minutes'])} a year."
+        longer = minutes_text(product["may_be_down_minutes"])
+        if longer != minutes_text(product["down_minutes"]):
+            yield f"If the inferred needs hold too, it is down {longer} a year."
     if names := [_name(one) for one in answer.availability.rows() if one["method"] == BOUNDS]:
         yield f"Too large to solve exactly, so bounded, with approximate causes and gains: {listed(names)}."
     if names := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:

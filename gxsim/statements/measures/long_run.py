@@ -6,10 +6,10 @@ from fnmatch import fnmatchcase
 
 from gxsim.dependencies.graph import SERVICE
 from gxsim.downtime.availability import YEAR_MINUTES, exact_results, parts_below
-from gxsim.downtime.played import SUBJECT_KINDS
 from gxsim.downtime.rates import KINDS, TARGETS, chosen_kinds, rates_of
 from gxsim.downtime.recovery_times import BEFORE_REPAIR, NOT_BY_ITSELF, recovery_rows
 from gxsim.downtime.structure import Structure, structure_of
+from gxsim.downtime.subjects import SUBJECT_KINDS
 from gxsim.downtime.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
