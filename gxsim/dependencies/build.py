@@ -10,6 +10,7 @@ from gxsim.dependencies.calls import Calls
 from gxsim.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
 from gxsim.dependencies.cluster_names import host_vertex, named_service
 from gxsim.dependencies.entry_nodes import entry_dependencies, entry_vertices
+from gxsim.dependencies.file_servers import file_server_dependencies
 from gxsim.dependencies.graph import (
     ALL_STATED,
     CONTROL_PLANE,
@@ -153,6 +154,7 @@ def _build(
         *on_pods_with_data(named, list(behind_one_name(state, model))),
         *of_groups,
         *_of_objects(workloads),
+        *file_server_dependencies(state, workloads),
         *_of_aliases(state.cluster, workloads),
         *_of_webhooks(state.cluster),
         *(lookup for lookup in _of_dns(workloads, named, dns) if lookup not in removed),

@@ -66,7 +66,7 @@ class Calls:
             needs = (
                 n for n in graph.needs(workload) if n.target.kind == SERVICE and n.as_need_to_answer().kind == ANSWER
             )
-            for group in grouped(needs):
+            for group in grouped(need for need in needs if need.is_direct or need.certain):  # a mount is no call
                 for need in group:
                     target, pods = graph.called(need)
                     replicas = self.services.replicas(target.key)

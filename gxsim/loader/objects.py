@@ -328,6 +328,7 @@ def service(obj: Object, source: str = "") -> Service:
         name=metadata.name,
         type=spec.type,
         headless=spec.cluster_ip == "None",
+        cluster_ip=spec.cluster_ip or "",
         selector=equal_labels(spec.selector) if spec.selector else None,
         ports=tuple(
             ServicePort(

@@ -244,6 +244,7 @@ class Service:
     name: str
     type: str = "ClusterIP"
     headless: bool = False
+    cluster_ip: str = field(default="", compare=False)
     selector: LabelSelector | None = None
     endpoints: tuple[str, ...] | None = None
     outside_endpoints: tuple[str, ...] = ()
