@@ -164,6 +164,7 @@ def entering(*nodes: str) -> Object:
 POSTGRES = [*NODES, LOCAL, *with_container(stateful("db", 2), image="postgres:16")]
 THREE_WEBS = [*NODES, *app("web", 3)]
 TRAEFIK = [one | {"metadata": {"name": "traefik", "namespace": "kube-system"}} for one in app("traefik", 1)]
+ROUTE = {"apiVersion": "route.openshift.io/v1", "kind": "Route", "metadata": {"name": "web"}}
 INGRESS = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"}}
 INGRESS |= {"spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}}
 HOST_PATH = {"hostPath": {"path": "/data"}}
@@ -171,8 +172,10 @@ PINNED = keeping(HOST_PATH, nodeSelector={HOST: "n1"})
 DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
     "hostPath does not move": (keeping(HOST_PATH), PINNED),
     "internalTrafficPolicy": (calling_agent("Local"), calling_agent("Cluster")),
-    "is not found in the input": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),
+    "has no known Service": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),
     "but no user": (in_one_region(has_servers=True), in_one_region(has_servers=False)),
+    "NFS server": tuple(keeping({"nfs": {"server": host, "path": "/"}}) for host in ("nas.example.com", "n1")),
+    "reads no Route": (([*THREE_WEBS, *TRAEFIK, ROUTE], {}), ([*THREE_WEBS, ROUTE], {})),
     "has no Ingress": (([*THREE_WEBS, *TRAEFIK], {}), (THREE_WEBS, {})),
     "outside the cluster": (calling_host("answer"), calling_host("telemetry")),
     "whether each has all data": ((POSTGRES, {}), (POSTGRES, {"stores": [STORE]})),
@@ -232,9 +235,10 @@ def test_dns_moves_users_after_half_a_ttl_if_they_have_another_node(tmp_path: Pa
     assert by_formula(structure, both)["entry u0"] == pytest.approx(by_simulation(structure, both)["entry u0"], abs=10)
 
 
-def test_the_controller_of_an_ingress_is_part_of_the_product(tmp_path: Path):
-    structure = built(tmp_path, [*THREE_WEBS, INGRESS, *TRAEFIK])
-    assert [one.name for one in structure.product] == ["default/web", "kube-system/traefik"]
+@pytest.mark.parametrize(("paths", "served"), [([], "default/web"), (entering()["paths"], "home")])
+def test_the_controller_of_an_ingress_is_part_of_the_product(tmp_path: Path, paths: list[Object], served: str):
+    structure = built(tmp_path, [*THREE_WEBS, INGRESS, *TRAEFIK], paths=paths)
+    assert [one.name for one in structure.product] == [served, "kube-system/traefik"]
 
 
 def test_a_stated_rate_cuts_off_the_only_region(tmp_path: Path):

@@ -3,7 +3,9 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from gxsim.dependencies.graph import ENTRY, EXTERNAL, GROUP, PATH, service_vertex
+from gxsim.dependencies.entries import EXPOSED
+from gxsim.dependencies.file_servers import file_servers, server_in_cluster
+from gxsim.dependencies.graph import ENTRY, EXTERNAL, GROUP, service_vertex
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.data import has_data_in_host_path
 from gxsim.downtime.drift import drifts
@@ -25,6 +27,8 @@ from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.units import counted, human_duration, listed
 
+# Kinds that route to Services, of Istio, Traefik, OpenShift, Contour and the Gateway API.
+OTHER_ROUTES = frozenset("VirtualService IngressRoute Route HTTPProxy GRPCRoute TCPRoute TLSRoute".split())
 ASSUMED = (
     "Parts fail independently.",
     "Pods return to today's nodes after each failure.",
@@ -143,10 +147,14 @@ def _doubts_of_routes(played: Played) -> Iterator[str]:
         yield f"any pod of {listed(names, 2)} counts as enough, in spite of internalTrafficPolicy: Local"
     subjects, entries = played.subjects, played.subjects.entries
     if names := sorted({route.service for route in subjects.routes if not route.proxy} - entries.products.keys()):
-        yield f"the ingress controller before {listed(names, 2)} is not found in the input, and counts as never failing"
-    others = [key for key in entries.products if service_vertex(key) not in subjects.product]
-    if others and not entries.backends and subjects.product[0].kind != PATH:
-        yield f"the ingress controller {others[0]} is no part of the product, as the input has no Ingress or HTTPRoute"
+        yield f"the ingress controller before {listed(names, 2)} has no known Service, and counts as never failing"
+    unread = sorted({one.kind for one in played.state.cluster.unmodelled} & OTHER_ROUTES)
+    balanced = (key for key, service in entries.services.items() if unread and service.type in EXPOSED)
+    counted_in = set(needed(graph, subjects.product))
+    others = [key for key in (*entries.products, *balanced) if service_vertex(key) not in counted_in]
+    if others and (unread or not entries.backends):
+        why = f"gxsim reads no {unread[0]}" if unread else "the input has no Ingress or HTTPRoute"
+        yield f"users may come in through {others[0]}, which is no part of the product, as {why}"
 
 
 def _doubts_of_outside(played: Played) -> Iterator[str]:
@@ -155,7 +163,12 @@ def _doubts_of_outside(played: Played) -> Iterator[str]:
     needs = (need for vertex in needed(graph, played.subjects.asked) for need in graph.needs(vertex))
     called = {need.target for need in needs if need.is_certain and (need.kind == ANSWER or need.acts_on_pods)}
     outside = (one for one in called if one.kind == EXTERNAL or (one in without_pods and not graph.needs(one)))
-    if names := sorted(one.key for one in outside):
+    state = played.state
+    hosts = {host for pod in played.pods for host in file_servers(state, state.templates[state.pod_template[pod]])}
+    servers = (
+        f"NFS server {host or 'of unknown address'}" for host in hosts if not server_in_cluster(state.cluster, host)
+    )
+    if names := sorted([*(one.key for one in outside), *servers]):
         yield f"what is needed outside the cluster counts as never failing: {listed(names, 3)}"
     for part, lost in played.replicas.refuges.lost.items():
         failure, has_all = played.failures[part], len(lost) == (played.state.node_down == 0).sum()

@@ -177,18 +177,14 @@ class _Combined:
         return Obstacles(to_move, to_start=by_nodes if len(self.played.start.servers) < 3 else FALSE)
 
     def _without_nodes(self, entry: Vertex) -> int:
-        """The gate that is true while all of a few nodes have stopped to which the users of *entry* can be sent."""
+        """The gate that is true while all of a few nodes are away to which the users of *entry* can be sent."""
         state, model, formula = self.played.state, self.played.model, self.events.formula
         names = entry_nodes(model, state.cluster, next(one for one in model.populations if one.name == entry.name))
         nodes = [row for row, node in enumerate(state.nodes) if node.name in names and not state.node_down[row]]
         if not 0 < len(nodes) <= MOST_ENTRY_NODES:
             return FALSE
-
-        def stopped(node: int) -> int:
-            parts = (one for one in self.replicas.refuges.parts_of(node) if self.replicas.parts[one].kind != kinds.LINK)
-            return formula.any_of(self.events.event(Effect(part)) for part in parts)
-
-        return formula.all_of(map(stopped, nodes))
+        of_nodes = (self.replicas.refuges.parts_of(node) for node in nodes)
+        return formula.all_of(formula.any_of(self.events.event(Effect(part)) for part in parts) for parts in of_nodes)
 
     def _gates(
         self, obstacles: Callable[[int], Obstacles], *, frozen: int = FALSE, counts_uncertain: bool = False

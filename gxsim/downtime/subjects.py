@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from typing import NamedTuple
 
-from gxsim.dependencies.entries import Entries
+from gxsim.dependencies.entries import EXPOSED, Entries
 from gxsim.dependencies.entry_nodes import senders
 from gxsim.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH, SERVICE, Vertex, service_vertex
 from gxsim.dependencies.single_points import SinglePoints
@@ -29,9 +29,9 @@ class Subject(NamedTuple):
 class Subjects:
     """``all`` of a cluster, those that are ``asked`` for by *scope*, and the members of the ``product``.
 
-    These are the request paths that users take. Without any they are the Services outside kube-system, with the
-    ingress controllers of the ``routes`` to them. The entries of users count in both cases. ``not_in_product`` has the
-    keys of the members that are *left out*. Raises ScenarioError where nothing could be down.
+    These are the request paths that users take, or without any the Services outside kube-system; with the entries
+    of users, and the ingress controllers of the ``routes`` that lead there. ``not_in_product`` has the keys of the
+    members that are *left out*. Raises ScenarioError where nothing could be down.
     """
 
     def __init__(self, points: SinglePoints, entries: Entries, scope: Scope, *, left_out: Collection[str] = ()):
@@ -49,7 +49,9 @@ class Subjects:
             raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
         paths = {vertex for vertex in own if vertex.kind == PATH and vertex.name in self._taken}
         served = paths or {one for one in own if one.kind == SERVICE and one.namespace != "kube-system"} or {*own}
-        self.routes = [route for route in entries.routed() if service_vertex(route.service) in served]
+        firsts = {path.steps[0] for path in points.model.paths if Vertex(PATH, "", path.name) in paths}
+        inner = {key for key, service in entries.services.items() if key in firsts and service.type not in EXPOSED}
+        self.routes = [one for one in entries.routed() if one.service in inner or service_vertex(one.service) in served]
         whole = {*served, *points.graph.of_kind(ENTRY), *(service_vertex(r.proxy) for r in self.routes if r.proxy)}
         out = {vertex for vertex, one in self.all.items() if vertex in whole and one.key in left_out}
         kept, asked = whole if served <= out else whole - out, whole.union(own)

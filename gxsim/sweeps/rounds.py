@@ -95,7 +95,8 @@ class Rounds:
         if self._resume and not self._outcomes:
             _LOG.warning("%s has no run of this input, these measures and this gxsim; all are played", self._store.file)
         elif stored and not self._outcomes:
-            _LOG.warning("%s has %s of this study; --resume would keep them", self._store.file, counted(stored, "run"))
+            some = "at least " * bool(self._plan.precision) + counted(stored, "run")
+            _LOG.warning("%s has %s of this study; --resume would keep them", self._store.file, some)
         self._show_progress()
         return [task for tasks in by_start.values() for task in tasks]
 

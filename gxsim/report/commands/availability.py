@@ -4,7 +4,7 @@ import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby, islice
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Any
 
 from gxsim.dependencies.graph import ENTRY
@@ -30,7 +30,7 @@ def availability_answer(answer: Availability) -> Answer:
     """How long the product is down, why, and what to fix first; then each subject."""
     return Answer(
         sentences=[*_verdict(answer), *_left_out_as_asked(answer), *on_rates(answer)],
-        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_doubts(answer)],
+        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_inexact(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
         details=lambda: [
             _commands(answer),
@@ -72,6 +72,7 @@ def _verdict(answer: Availability) -> Iterator[str]:
             f"{percent_text(product['available_percent'])} of the time: down "
             f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
         )
+    yield from _may_fail(answer)
     if answer.lost_nodes:
         yield f"Down in the input, and counted as never repaired: node {listed(answer.lost_nodes)}."
     yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
@@ -82,10 +83,12 @@ def _verdict(answer: Availability) -> Iterator[str]:
 def _members(answer: Availability) -> str:
     """What has to work for the product to: ``Service shop/web``, ``12 Services, all at once``."""
     entries = [one.name for one in answer.product if one.kind == SUBJECT_KINDS[ENTRY]]
-    first, *others = members = [one for one in answer.product if one.kind != SUBJECT_KINDS[ENTRY]]
-    noun = first.kind.replace("path", "request path") if all(one.kind == first.kind for one in others) else "subject"
+    parts = []
+    for kind, alike in groupby((one for one in answer.product if one.kind != SUBJECT_KINDS[ENTRY]), attrgetter("kind")):
+        first, *others = alike
+        parts.append(counted(1 + len(others), kind.replace("path", "request path")) if others else first.key)
     users = f" for the users of {listed(entries, 3)}" if entries else ""
-    return (counted(len(members), noun) if others else first.key) + users + ", all at once" * (len(answer.product) > 1)
+    return listed(parts) + users + ", all at once" * (len(answer.product) > 1)
 
 
 def _entries(answer: Availability) -> Iterator[str]:
@@ -124,12 +127,15 @@ def _first_fix(answer: Availability) -> Iterator[str]:
             yield f"Changes against it: {fix['command']}"
 
 
-def _doubts(answer: Availability) -> Iterator[str]:
+def _may_fail(answer: Availability) -> Iterator[str]:
     product = _product(answer)
     if product and product["may_be_down_minutes"] is not None:
         longer = minutes_text(product["may_be_down_minutes"])
         if longer != minutes_text(product["down_minutes"]):
-            yield f"If the inferred needs hold too, it is down {longer} a year."
+            yield f"If the inferred and uncertain needs of gxsim graph -v hold too, it is down {longer} a year."
+
+
+def _inexact(answer: Availability) -> Iterator[str]:
     if names := [_name(one) for one in answer.availability.rows() if one["method"] == BOUNDS]:
         yield f"Too large to solve exactly, so bounded, with approximate causes and gains: {listed(names)}."
     if names := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:
@@ -191,8 +197,8 @@ def _subjects(answer: Availability) -> Grid:
         columns=(
             *headings(AVAILABILITY, "subject", "available_percent", "down_minutes"),
             Heading("Sampled, 95 %", numeric=True, least_width=WIDE),
-            *headings(AVAILABILITY, "outages_per_year"),
             heading(AVAILABILITY["method"], WIDE),
+            *headings(AVAILABILITY, "outages_per_year"),
         ),
         rows=tuple(
             row(
@@ -200,8 +206,8 @@ def _subjects(answer: Availability) -> Grid:
                 percent_text(one["available_percent"]),
                 _marked(one, "down_minutes"),
                 _interval(one),
-                "unknown" if one["outages_per_year"] is None else f"{one['outages_per_year']:.3g}",
                 one["method"],
+                "unknown" if one["outages_per_year"] is None else f"{one['outages_per_year']:.3g}",
             )
             for one in answer.availability.rows()
         ),
