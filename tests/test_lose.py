@@ -375,6 +375,11 @@ def test_a_quota_that_still_counts_the_lost_pods_is_named(shop: Path) -> None:
     assert why == "both replicas run on node-1; quota team refuses new pods"
 
 
+def test_a_quota_on_pod_objects_counts_the_lost_pods_until_their_node_is_back(shop: Path) -> None:
+    none_s, _ = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(**{"count/pods": "2"}), 1500.0)
+    assert 1400 < none_s < 2600  # the ReplicaSet backs off for up to 1000 s
+
+
 def test_a_quota_that_is_spent_for_good_is_named_in_the_same_words(shop: Path) -> None:
     text = NODES + deployment("cart", [1, 1]) + deployment("web", [0, 2]) + quota(pods="2")
     assert why_cart(shop, text)[1] == "both replicas run on node-1; quota team refuses new pods"

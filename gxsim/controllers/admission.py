@@ -43,6 +43,7 @@ from gxsim.state.control_plane import QuotaBounds
 Demands = Mapping[str, Quantities]  # by quota
 Combine = Callable[[Demands, Demands], dict[str, Quantities]]  # adds to what is used, or subtracts from it
 
+POD_OBJECTS = "count/pods"
 MOST_IN_LABEL = 63  # LabelValueMaxLength in apimachinery pkg/util/validation
 
 
@@ -96,6 +97,7 @@ class Admission:
         self._applied = state.records.take(AppliedObjects)
         self._read_policies(state.cluster)
         self._counted: dict[int, int] = {}  # pod: its template while it is charged
+        self._stored: dict[int, int] = {}  # the same for one that is charged as an object only
         self._stuck_s: dict[int, float] = {}  # charged pod that terminates: when it stops to count
         self._claims: dict[str, Claim] = {}  # charged claims by key
         self._pods, self._claim_keys = Log(), Log()
@@ -152,6 +154,7 @@ class Admission:
         self._judgements.of_template = {}
         self.used.clear()
         self._counted.clear()
+        self._stored.clear()
         self._stuck_s.clear()
         self._claims.clear()
         self._new_claims.clear()
@@ -352,6 +355,8 @@ class Admission:
         for pod, template in zip(pods, state.pod_template[pods].tolist(), strict=True):
             self._new_pods[templates[template].namespace][pod] = None
         for pod in self._new_pods.pop(namespace, ()):
+            if pod in self._stored:
+                self._change_objects(state.templates[self._stored.pop(pod)], subtract_usage)
             if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
                 self._discount(state, pod)
                 continue
@@ -397,6 +402,15 @@ class Admission:
         if index is not None:
             template = state.templates[index]
             self._change(template.namespace, self._judge(template).demands, subtract_usage)
+        if state.pod_exists[pod] and pod not in self._stored:
+            self._stored[pod] = int(state.pod_template[pod])
+            self._change_objects(state.templates[self._stored[pod]], add_usage)
+
+    def _change_objects(self, template: PodTemplate, combine: Combine) -> None:
+        """``count/pods`` counts a pod until it is gone (PodUsageFunc in pkg/quota/v1/evaluator/core/pods.go)."""
+        demands = self._judge(template).demands.items()
+        counts = {quota: {POD_OBJECTS: own[POD_OBJECTS]} for quota, own in demands if POD_OBJECTS in own}
+        self._change(template.namespace, counts, combine)
 
     def _change(self, namespace: str, amounts: Demands, combine: Combine) -> None:
         if any(amounts.values()):
