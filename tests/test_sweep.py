@@ -19,7 +19,9 @@ from gxsim.sweeps import sweep as module
 from gxsim.sweeps.designs import compared_points, influences
 from gxsim.sweeps.intervals import difference, estimate
 from gxsim.sweeps.plan import plan_of
+from tests import small_runs
 from tests.studies import CART, DOCS, GRACE, LOSS, REPLICAS, Serial, scenario, study, write
+from tests.test_downtime_structure import HOST
 
 SNAPSHOT = Path(__file__).parent / "truth" / "snapshot" / "healthy.json.gz"
 REQUESTS = "deploy/cart:spec.template.spec.containers[cart].resources.requests"
@@ -378,6 +380,21 @@ def test_pairs_say_when_a_change_moves_other_pods_under_the_fault():
         runs=2,
     )
     assert answer.other_places == ("a pod of shop/postgres runs on a node that fails",)
+
+
+@pytest.mark.usefixtures("one_process")
+def test_pairs_say_when_the_pods_of_a_stateful_set_swap_nodes(tmp_path_factory):
+    loss, files = LOSS | {"selector": {"nodes": ["n0"]}}, []
+    for name in ("n0", "n1"):
+        term = {"matchExpressions": [{"key": HOST, "operator": "In", "values": [name]}]}
+        apart = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": HOST}
+        affinity = {
+            "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]},
+            "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]},
+        }
+        objects = [*map(small_runs.node, ("n0", "n1")), *small_runs.app("db", kind="StatefulSet", affinity=affinity)]
+        files.append(small_runs.write(tmp_path_factory.mktemp(name), objects, [loss], "15m"))
+    assert "a pod of default/db with ordinal 1 runs on a node that fails" in gxsim.paired(*files, runs=2).other_places
 
 
 @pytest.mark.usefixtures("one_process")

@@ -8,12 +8,13 @@ import numpy as np
 
 from gxsim.engine.fault_injections import fault_name, step_name
 from gxsim.model.fault import Fault
-from gxsim.state import ORIGIN_SCHEDULER, ClusterState, workload_of
+from gxsim.state import ORIGIN_SCHEDULER, ClusterState, kind_of, workload_of
 from gxsim.study.simulate import LeanRun
 from gxsim.sweeps.intervals import FEWEST_RUNS
 from gxsim.units import counted, listed
 
 WorkloadsByNode = Mapping[str, set[str]]
+WITH_ORDINAL = " with ordinal "
 
 
 class Exposure(NamedTuple):
@@ -31,10 +32,13 @@ class Exposure(NamedTuple):
 
 
 def workloads_by_node(state: ClusterState) -> WorkloadsByNode:
-    """The workloads with a pod on each node that has any."""
+    """The workloads with a pod on each node that has any; the pods of a StatefulSet differ, and also count each."""
     workloads = defaultdict[str, set[str]](set)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
-        workloads[state.nodes[state.pod_node[pod]].name].add(workload_of(state, pod))
+        own, workload = workloads[state.nodes[state.pod_node[pod]].name], workload_of(state, pod)
+        own.add(workload)
+        if kind_of(state, pod) == "StatefulSet":
+            own.add(f"{workload}{WITH_ORDINAL}{state.pod_ordinal[pod]}")
     return dict(workloads)
 
 
@@ -88,10 +92,16 @@ def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure] = ())
     """The workloads that all *runs* of a point spare or expose, unless all do so *as given*, with the same seeds."""
     for field, pod in (("spared", "no pod"), ("exposed", "a pod")):
         own, usual = (_in_all([getattr(run, field) for run in side]) for side in (runs, as_given))
-        if names := sorted(own - usual):
+        if names := _each_once(own - usual):
             yield f"{pod} of {listed(names, 3)} runs on a node that fails"
-    if names := sorted({name for pair in zip(runs, as_given, strict=False) for name in _moved(*pair)}):
+    if names := _each_once({name for pair in zip(runs, as_given, strict=False) for name in _moved(*pair)}):
         yield f"part of the difference may be that pods of {listed(names, 3)} are placed on other nodes"
+
+
+def _each_once(names: set[str]) -> list[str]:
+    """*names* in order, without the single pods of a StatefulSet that is among them."""
+    wholes = tuple(f"{name}{WITH_ORDINAL}" for name in names)
+    return sorted(name for name in names if not name.startswith(wholes))
 
 
 def _moved(run: Exposure, as_given: Exposure) -> Iterator[str]:
