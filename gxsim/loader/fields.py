@@ -172,7 +172,9 @@ def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document
 
 def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
     if not isinstance(value, list):
-        raise document.error(path, f"expected a list, got {_quoted(value)}")
+        is_range = hints == (float, float) and isinstance(value, str | int | float)
+        hint = f"; write both ends, as in [{value}, {value}]" if is_range else ""
+        raise document.error(path, f"expected a list, got {_quoted(value)}{hint}")
     if len(hints) == 2 and hints[1] is Ellipsis:
         return tuple(_read_value(hints[0], v, field, document, (*path, i)) for i, v in enumerate(value))
     if len(value) != len(hints):
