@@ -169,7 +169,30 @@ INGRESS = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": 
 INGRESS |= {"spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}}
 HOST_PATH = {"hostPath": {"path": "/data"}}
 PINNED = keeping(HOST_PATH, nodeSelector={HOST: "n1"})
+
+
+def annotated(auth_url: str) -> list[Object]:
+    metadata = {"name": "web", "annotations": {"nginx.ingress.kubernetes.io/auth-url": auth_url}}
+    return [*THREE_WEBS, *TRAEFIK, INGRESS | {"metadata": metadata}]
+
+
+def web_with(**spec: object) -> list[Object]:
+    return [*THREE_WEBS[:-1], THREE_WEBS[-1] | {"spec": THREE_WEBS[-1]["spec"] | spec}]
+
+
+def two_workloads(*ports_of_second: str) -> list[Object]:
+    """Behind a Service with the ports a and b; the first has both."""
+    objects = [*NODES, web_with(ports=[{"name": one, "port": ord(one), "targetPort": one} for one in "ab"])[-1]]
+    for name, names in (("web", "ab"), ("second", ports_of_second)):
+        ports = [{"name": one, "containerPort": ord(one)} for one in names]
+        objects.append(with_container(app("web", kind="DaemonSet"), ports=ports)[0] | {"metadata": {"name": name}})
+    return objects
+
+
 DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
+    "for its auth-url": tuple((annotated(url), {}) for url in ("https://$host/auth", "http://web.default.svc/auth")),
+    "externalIPs": ((web_with(externalIPs=["10.0.0.1"]), {}), (THREE_WEBS, {})),
+    "only some have its port 98": ((two_workloads("a"), {}), (two_workloads("a", "b"), {})),
     "hostPath does not move": (keeping(HOST_PATH), PINNED),
     "internalTrafficPolicy": (calling_agent("Local"), calling_agent("Cluster")),
     "has no known Service": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),

@@ -1,13 +1,18 @@
 """Where requests of users come into a cluster, as far as its objects say."""
 
+import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from gxsim.dependencies.build import DNS_SERVICES
+from gxsim.dependencies.cluster_names import named_service
 from gxsim.dependencies.graph import SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.inferred import is_self_contained
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of
+from gxsim.loader.case import Case
+from gxsim.loader.ingress_annotations import AUTH_URL, NGINX
 from gxsim.loader.ingresses import HTTP_ROUTE, Backend
 from gxsim.model.cluster import WEB_PORTS, Service
 from gxsim.model.pod import PodTemplate
@@ -64,6 +69,12 @@ class Entries:
         """One for each route to a Service with pods."""
         return [self._routed(backend) for backend in self.backends if backend.service in self.services]
 
+    def authenticating(self, entry: Entry) -> Vertex | None:
+        """The Service that the ``auth-url`` of its route names; any error of that fails the request (auth_request)."""
+        url = dict(entry.route.annotations if entry.route else ()).get(f"{NGINX}/{AUTH_URL}", "")
+        service, _ = named_service(re.split("[:/?]", url.partition("://")[2])[0])
+        return service if service and service.key in self.services else None
+
     def found(self) -> list[Entry]:
         """Backends of routes and exposed Services; uncalled ones without these, or where a controller lacks routes."""
         routed = self.routed()
@@ -117,6 +128,16 @@ class Entries:
 
     def _templates(self, service: str) -> list[PodTemplate]:
         return [self.templates[workload] for workload in self.workloads(service)]
+
+
+def with_routes_read(case: Case, services: Entries) -> Case:
+    """*case* in which the Ingresses and HTTPRoutes that lead to its Services no longer count as not modelled."""
+    routes = (backend for backend in services.backends if backend.service in services.services)
+    read = {(route.kind, name) for route in routes for name in (route.name, route.name.partition("/")[2])}
+    followed = [one for one in case.cluster.unmodelled if (one.kind, one.name) in read]
+    followed_notes = [one.note for one in followed]
+    cluster = replace(case.cluster, unmodelled=tuple(one for one in case.cluster.unmodelled if one not in followed))
+    return replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note not in followed_notes))
 
 
 def product_of(image: str) -> str:

@@ -5,6 +5,7 @@ workload needs its files to answer is not known, so it *may* fail.
 """
 
 from collections.abc import Iterator
+from functools import cache, partial
 
 from gxsim.dependencies.cluster_names import named_service
 from gxsim.dependencies.graph import NODE, Dependency, Vertex, service_vertex
@@ -16,10 +17,11 @@ from gxsim.state import ClusterState
 
 def file_server_dependencies(state: ClusterState, workloads: Workloads) -> Iterator[Dependency]:
     """Those on servers that are a node or a Service; the kubelet connects to them, not the pod."""
+    server_of = cache(partial(server_in_cluster, state.cluster))
     for workload, templates in workloads.templates.items():
         hosts = dict.fromkeys(host for template in templates for host in file_servers(state, template))
         for host in hosts if workload.kind not in TO_AN_END else ():
-            if server := server_in_cluster(state.cluster, host):
+            if server := server_of(host):
                 why = f"it mounts an NFS export of {host}"
                 yield Dependency(source=workload, target=server, why=why, certain=False, is_direct=False)
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.entries import Entries, with_routes_read
 from gxsim.dependencies.failover import changes
 from gxsim.downtime.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
 from gxsim.downtime.recovery_times import recovery_rows
@@ -20,6 +21,7 @@ from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIR
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
+from gxsim.loader.ingresses import backends_of
 from gxsim.loader.targets import DOMAIN, Target, targets
 from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
@@ -55,7 +57,8 @@ class Availability(Answer):
     that play the likeliest cut sets of the product, by the names of their files. ``product`` names what that
     consists of, and ``doubts`` say why it may be down for longer. The ``lost_nodes`` are down in the input, and stay
     so. ``options`` give another command the same input. ``restores`` says of each workload whose data a failed disk
-    erases whether the time of its restore is known.
+    erases whether the time of its restore is known. ``shut_out`` says why users cannot reach subjects whose pods
+    work; ``unneeded`` are the workloads that the product is not known to need.
     """
 
     availability: Table
@@ -66,6 +69,8 @@ class Availability(Answer):
     recovery_times: Table
     product: tuple[Subject, ...]
     not_in_product: tuple[str, ...]
+    shut_out: tuple[str, ...]
+    unneeded: tuple[str, ...]
     doubts: tuple[str, ...]
     restores: Mapping[str, bool]
     failing: tuple[str, ...]
@@ -111,7 +116,8 @@ def availability(
     options = _options(paths, node_shapes, scheduler, variables or {})
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     state = structure.rest.start.state
-    start = beginning(case, state).with_needs(graph_of(state, case.model))
+    graph = graph_of(state, case.model)
+    start = beginning(with_routes_read(case, Entries(state, graph, backends_of(case.objects))), state).with_needs(graph)
     notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
     keys = [*structure.subjects, *(subject.key for subject in structure.failing)]
     for name in sorted(set(not_in_product).difference(keys)):
@@ -127,6 +133,8 @@ def availability(
         recovery_times=RECOVERIES.table(recovery_rows(structure)),
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
         not_in_product=structure.not_in_product,
+        shut_out=structure.shut_out,
+        unneeded=structure.unneeded,
         doubts=structure.doubts,
         restores=structure.restores,
         failing=tuple(subject.key for subject in structure.failing),
@@ -286,6 +294,12 @@ class _Solved:
         for sentence in self.structure.notes:
             subject = sentence[0].lower() + sentence[1:].removesuffix(".")
             yield Note(category=ASSUMED, subject=subject, reason="for availability")
+        for why in self.structure.shut_out:
+            yield Note(category=ASSUMED, subject="down without any failure", reason=why)
+        if names := self.structure.unneeded:
+            yield Note(
+                category=ASSUMED, subject=f"the product does not need {', '.join(names)}", reason="no need is known"
+            )
         for doubt in self.structure.doubts:
             yield Note(category=UNKNOWN, subject="further time down", reason=doubt)
         used = {self.system.parts[part].kind for part in parts_below(self.system, self.system.subjects.values())}

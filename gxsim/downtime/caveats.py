@@ -3,12 +3,12 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from gxsim.dependencies.entries import EXPOSED
 from gxsim.dependencies.file_servers import file_servers, server_in_cluster
 from gxsim.dependencies.graph import ENTRY, EXTERNAL, GROUP, service_vertex
 from gxsim.downtime import rates as kinds
 from gxsim.downtime.data import has_data_in_host_path
 from gxsim.downtime.drift import drifts
+from gxsim.downtime.entry_doubts import doubts_of_entries
 from gxsim.downtime.gates import waiting_in_cycles
 from gxsim.downtime.parts import Failure
 from gxsim.downtime.played import Played
@@ -27,8 +27,6 @@ from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.units import counted, human_duration, listed
 
-# Kinds that route to Services, of Istio, Traefik, OpenShift, Contour and the Gateway API.
-OTHER_ROUTES = frozenset("VirtualService IngressRoute Route HTTPProxy GRPCRoute TCPRoute TLSRoute".split())
 ASSUMED = (
     "Parts fail independently.",
     "Pods return to today's nodes after each failure.",
@@ -145,16 +143,7 @@ def _doubts_of_routes(played: Played) -> Iterator[str]:
     called = {need.target for need in graph.dependencies if need.kind == ANSWER or need.acts_on_pods}
     if names := sorted(service.key for service in local if service in called):
         yield f"any pod of {listed(names, 2)} counts as enough, in spite of internalTrafficPolicy: Local"
-    subjects, entries = played.subjects, played.subjects.entries
-    if names := sorted({route.service for route in subjects.routes if not route.proxy} - entries.products.keys()):
-        yield f"the ingress controller before {listed(names, 2)} has no known Service, and counts as never failing"
-    unread = sorted({one.kind for one in played.state.cluster.unmodelled} & OTHER_ROUTES)
-    balanced = (key for key, service in entries.services.items() if unread and service.type in EXPOSED)
-    counted_in = set(needed(graph, subjects.product))
-    others = [key for key in (*entries.products, *balanced) if service_vertex(key) not in counted_in]
-    if others and (unread or not entries.backends):
-        why = f"gxsim reads no {unread[0]}" if unread else "the input has no Ingress or HTTPRoute"
-        yield f"users may come in through {others[0]}, which is no part of the product, as {why}"
+    yield from doubts_of_entries(played.subjects)
 
 
 def _doubts_of_outside(played: Played) -> Iterator[str]:

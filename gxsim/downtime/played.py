@@ -4,7 +4,6 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.dependencies.entries import Entries
 from gxsim.dependencies.entry_nodes import mean_cached_s
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
@@ -26,9 +25,9 @@ from gxsim.downtime.replicas import Replicas
 from gxsim.downtime.rest import Rest
 from gxsim.downtime.subjects import Subjects
 from gxsim.downtime.timers import Timers
-from gxsim.loader.ingresses import backends_of
 from gxsim.model.needs import ALIVE, READY
 from gxsim.observe.scope import Scope
+from gxsim.plan.ways_in import WaysIn
 from gxsim.state import workload_of
 from gxsim.study.each_loss import for_each_loss
 
@@ -41,8 +40,7 @@ class Played:
         self.start, self.state, self.model = start, start.state, start.case.model
         self.points = SinglePoints(self.state, self.model)
         self.graph = self.points.graph
-        entries = Entries(self.state, self.graph, backends_of(start.case.objects))
-        self.subjects = Subjects(self.points, entries, scope, left_out=not_in_product)
+        self.subjects = Subjects(self.points, WaysIn(start.case, self.state), scope, left_out=not_in_product)
         admitting = (service_vertex(webhook.service) for webhook in self.state.cluster.webhooks)
         vertices = needed(self.graph, [*self.subjects.all, CONTROL_PLANE, *admitting])
         services = self.state.cluster.services

@@ -43,7 +43,8 @@ class Structure:
     formula for those that inferred needs may also take down. What is ``failing`` without any fault has no gate.
     ``failures`` has the title and the fault of each part; ``notes`` say what is assumed, ``doubts`` why this
     cluster may be down for longer. ``recoveries`` has what each failure did alone, ``effects_on`` the same for any
-    time of repair. The product is down with any subject in ``product``.
+    time of repair. The product is down with any subject in ``product``, and not known to need the workloads
+    ``unneeded``. ``shut_out`` says why users cannot reach members that work.
     """
 
     system: System
@@ -55,6 +56,8 @@ class Structure:
     effects_on: Mapping[Place | Vertex, Sequence[Effect]]
     product: tuple[Subject, ...]
     not_in_product: tuple[str, ...]
+    shut_out: tuple[str, ...]
+    unneeded: tuple[str, ...]
     notes: tuple[str, ...]
     doubts: tuple[str, ...]
     restores: Mapping[str, bool]
@@ -91,6 +94,8 @@ def structure_of(
         effects_on=played.events.on,
         product=tuple(played.subjects.asked[vertex] for vertex in played.subjects.product),
         not_in_product=played.subjects.not_in_product,
+        shut_out=tuple(dict.fromkeys(one.text for one in played.subjects.shut_out.values())),
+        unneeded=tuple(played.subjects.unneeded()),
         rest=played.rest,
     )
 
@@ -146,10 +151,11 @@ class _Combined:
         gates = given(obstacles).solve(list(self.played.subjects.asked))
         for service, places in self._with_own_data():  # as in the score; callers have needs for these pods themselves
             gates[service] = self.events.formula.any_of([gates[service], self.replicas.too_few(places, 0, obstacles)])
+        gates |= dict.fromkeys(self.played.subjects.shut_out, TRUE)
         working = [
             one for one in self.played.subjects.product if one not in self.played.quiet.vertices and gates[one] != TRUE
         ]
-        serves = any(vertex.kind != ENTRY for vertex in working)
+        serves = not self.played.subjects.served.isdisjoint(working)
         product = self.events.formula.any_of(gates[vertex] for vertex in working) if serves else TRUE
         return {Subject(PRODUCT, PRODUCT): product} | {
             self.played.subjects.asked[vertex]: gate for vertex, gate in gates.items()

@@ -29,13 +29,13 @@ from gxsim.gate.findings import ERROR, WARNING, Key
 from gxsim.gate.named_callers import closed_to_named
 from gxsim.gate.network_sides import NetworkSide, NetworkSides
 from gxsim.gate.placed_needs import placed_needs
-from gxsim.loader.ingresses import Backend, backends_of
+from gxsim.loader.ingresses import backends_of
 from gxsim.model.needs import TELEMETRY
-from gxsim.model.network_policy import INGRESS, NAMESPACED
 from gxsim.model.notes import UNKNOWN, Note
 from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE
 from gxsim.plan.one_connection import ALLOWED, DENIED
 from gxsim.plan.parties import OUTSIDE, Party
+from gxsim.plan.ways_in import is_shut, routed_ports
 from gxsim.security.connections import PortSet
 from gxsim.study.refused_connections import refused_links
 from gxsim.study.refused_paths import refused_among, with_all_paths
@@ -205,9 +205,9 @@ def _of_entries(sides: NetworkSides) -> Iterator[Cut]:
         assert entry.route is not None
         target, purpose = _party(new, service_vertex(entry.service)), f"the backend of {entry.why}"
         for controller in new.parties.backends(service_vertex(entry.proxy)):
-            yield from _if_closed(sides, (controller, target), _routed_ports(target, entry.route), purpose)
+            yield from _if_closed(sides, (controller, target), routed_ports(target, entry.route), purpose)
         before = sides.old.own(target)
-        if not entry.proxy and _is_shut(new, target) and not (before and _is_shut(sides.old, before)):
+        if not entry.proxy and is_shut(new.policies, target) and not (before and is_shut(sides.old.policies, before)):
             why = f"no rule admits another namespace or an address to {target.vertex.name}"
             source = Party(Vertex("", "", "the ingress controller"), OUTSIDE.ends)
             yield Cut(source=source, target=target, severity=ERROR, purpose=purpose, why=why)
@@ -215,20 +215,6 @@ def _of_entries(sides: NetworkSides) -> Iterator[Cut]:
         if target.service and target.service.type in EXPOSED:
             cuts = _if_closed(sides, (OUTSIDE, target), None, f"a Service of type {target.service.type}")
             yield from (cut for cut in cuts if not cut.may)  # a rule for some addresses is meant to leave out others
-
-
-def _routed_ports(target: Party, route: Backend) -> PortSet | None:
-    ports = (one for one in target.service.ports if route.port in (one.port, one.name)) if target.service else ()
-    return next((PortSet.of(one.protocol, one.port) for one in ports), None)
-
-
-def _is_shut(side: NetworkSide, target: Party) -> bool:
-    """Whether NetworkPolicies isolate all pods of *target*, and admit none but pods of their own namespace."""
-    selecting = [side.policies.selecting(end, INGRESS) for end in target.ends]
-    if not selecting or not all(own and all(one.tier == NAMESPACED for one in own) for own in selecting):
-        return False
-    peers = [rule.peers for own in selecting for policy in own for rule in policy.ingress or ()]
-    return all(one and not one.blocks and all(pods.namespace for pods in one.pods) for one in peers)
 
 
 def _if_closed(sides: NetworkSides, pair: tuple[Party, Party], asked: PortSet | None, purpose: str) -> Iterator[Cut]:

@@ -11,6 +11,7 @@ from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.loader.case import Case
 from gxsim.loader.endpoints import KINDS, written_endpoints
 from gxsim.loader.fields import nearest_name
+from gxsim.loader.ingresses import ACTION_PORT
 from gxsim.loader.precedence import identity_of
 from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.target_ports import declares, port_text, undeclared_ports
@@ -22,7 +23,6 @@ BACKENDS = {
     **dict.fromkeys(("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"), ("spec.rules.*.backendRefs.*",)),
     "Route": ("spec.to", "spec.alternateBackends.*"),
 }
-ACTION = "use-annotation"  # the port by which the AWS Load Balancer Controller names an action in place of a Service
 Services = Mapping[Key, Service]
 
 
@@ -181,7 +181,7 @@ def _links(case: Case) -> dict[Link, FieldPath]:
                 continue
             port = backend.get("port")
             port = (port.get("number") or port.get("name")) if isinstance(port, dict) else port
-            if port != ACTION and backend.get("weight") != 0:
+            if port != ACTION_PORT and backend.get("weight") != 0:
                 service = SERVICE, str(backend.get("namespace") or route[1] or DEFAULT_NAMESPACE), str(backend["name"])
                 links.setdefault(Link(route, service, port if isinstance(port, int | str) else None), path)
     return links

@@ -19,6 +19,9 @@ READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM = "proxy-read-timeout", "proxy-c
 CANARY = "canary"
 NAMES = (RPS, RPM, BURST_MULTIPLIER, NEXT_UPSTREAM, TRIES, TRY_FOR, READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM)
 WITH_VALUE = frozenset(f"{NGINX}/{name}" for name in (*NAMES, CANARY))
+# With these a controller may ask another server before it passes a request on: of ingress-nginx and Traefik.
+AUTH_URL = "auth-url"
+CALLING_OTHERS = (AUTH_URL, "router.middlewares")
 # The arguments of proxy_next_upstream (ngx_http_proxy_module).
 CONDITIONS = frozenset(
     "error timeout invalid_header non_idempotent off".split()

@@ -15,6 +15,7 @@ from gxsim.model.cluster import Cluster
 INGRESS, HTTP_ROUTE = "Ingress", "HTTPRoute"
 F5_CONTROLLER = "nginx.org/ingress-controller"  # of NGINX Ingress Controller, which is not ingress-nginx
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
+ACTION_PORT = "use-annotation"  # by it the AWS Load Balancer Controller names an action in place of a Service
 Object = Mapping[str, Any]
 
 

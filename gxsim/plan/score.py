@@ -2,12 +2,13 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from gxsim.model.limits import TIMES
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.standard_failures import KINDS, WORKLOAD, StandardFailure
 from gxsim.plan.stopped_services import FailureRuns, Played, Stopped
+from gxsim.plan.ways_in import Closed, WaysIn
 from gxsim.study.play import Start
 
 MOST_POD_RUNS = 250_000 * TIMES  # pods times the failures that get a run of their own, unless asked for; chosen
@@ -51,12 +52,14 @@ class Score:
     """The tables ``total`` and ``services``; they have no rows where ``why_none`` says why there is no score.
 
     ``not_judged`` are the Services that do not count, as no lasting pod of the cluster answers for them.
+    Ways of users that are ``closed`` do not lower it: it is about calls from within the cluster.
     ``avoidable`` estimates for each workload how many outages a change of it can avoid.
     """
 
     total: Table = field(default_factory=lambda: SCORE.table(()))
     services: Table = field(default_factory=lambda: SERVICE_SCORES.table(()))
     not_judged: tuple[str, ...] = ()
+    closed: tuple[Closed, ...] = ()
     why_none: str = ""
     is_too_large: bool = False
     work: int = 0  # pods times the failures that got a run of their own
@@ -104,7 +107,9 @@ def score_of(
         return Score(why_none="no Service has lasting pods in the input", not_judged=tuple(sorted(runs.not_judged)))
     if is_limited and pods * runs.whole_runs > MOST_POD_RUNS:
         return _too_large(runs.whole_runs, pods)
-    return _scored(runs, runs.stopped(jobs))
+    closed = () if before else WaysIn(start.case, state).closed.values()
+    own = tuple(one for one in closed if one.service in runs.working)
+    return replace(_scored(runs, runs.stopped(jobs)), closed=own)
 
 
 def score_text(percent: float) -> str:

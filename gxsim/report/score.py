@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.plan.score import SCORE, SERVICE_SCORES, Score, score_text
 from gxsim.plan.score_gains import BEST, ScoreGains
+from gxsim.plan.ways_in import closed_text
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.grid import Cell, Grid, headings, row
 from gxsim.report.words import counted, listed
@@ -30,7 +31,9 @@ def score_sentences(score: Score) -> list[str]:
 
 
 def score_lines(score: Score) -> list[str]:
-    """Why there is no score."""
+    """Why there is no score, or that users are shut out of Services that answer."""
+    if score.closed:
+        return [f"The score does not count that {closed_text(score.closed)}."]
     return [f"No score: {score.why_none}{'; --score plays them' * score.is_too_large}."] if score.why_none else []
 
 

@@ -30,7 +30,7 @@ def availability_answer(answer: Availability) -> Answer:
     """How long the product is down, why, and what to fix first; then each subject."""
     return Answer(
         sentences=[*_verdict(answer), *_left_out_as_asked(answer), *on_rates(answer)],
-        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_inexact(answer)],
+        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_unneeded(answer), *_inexact(answer)],
         grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
         details=lambda: [
             _commands(answer),
@@ -72,11 +72,12 @@ def _verdict(answer: Availability) -> Iterator[str]:
             f"{percent_text(product['available_percent'])} of the time: down "
             f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
         )
+    yield from (f"{why[0].upper()}{why[1:]}." for why in answer.shut_out[:MOST_CAUSES])
     yield from _may_fail(answer)
     if answer.lost_nodes:
         yield f"Down in the input, and counted as never repaired: node {listed(answer.lost_nodes)}."
     yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
-    if others := [key for key in answer.failing if key not in left_out]:
+    if others := [key for key in answer.failing if key not in (PRODUCT, *left_out)]:
         yield f"Left out, as down without any failure: {listed(others)}."
 
 
@@ -95,6 +96,11 @@ def _entries(answer: Availability) -> Iterator[str]:
     rows = (one for one in answer.availability.rows() if one["kind"] == SUBJECT_KINDS[ENTRY] and one["down_minutes"])
     if times := [f"{one['subject']} {minutes_text(one['down_minutes'])}" for one in rows]:
         yield f"Time a year in which users have no way in: {listed(times, 3)}."
+
+
+def _unneeded(answer: Availability) -> Iterator[str]:
+    if answer.unneeded and _product(answer):
+        yield f"Not counted against the product, which is not known to need them: {listed(answer.unneeded, 3)}."
 
 
 def _left_out_as_asked(answer: Availability) -> Iterator[str]:
