@@ -207,7 +207,8 @@ def _runs(answer: Sweep) -> str:
     plan, points = answer.plan, answer.of_measure()
     if plan.precision is None:
         one = "; times hang on chance, --runs 5 gives intervals" if plan.runs == 1 else "; intervals are of 95 %"
-        if are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
+        has_faults = not all(measure.is_yearly for measure in plan.measures)
+        if has_faults and are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
             one = f"; that is only {counted(plan.runs, 'draw')} of the random faults, --runs 30 meets more"
         return f"{answer.played} runs, each point with {seeds(plan.seed(0), plan.runs)}{one}."
     runs = {(one["point"], one["seed"]) for table in (answer.runs, answer.failed_runs) for one in table.rows()}
@@ -288,7 +289,7 @@ def _influences(answer: Sweep, index: int) -> Grid:
         yield from (
             one["axis"],
             _values(axes[one["axis"]]),
-            amount(one["effect"], one["unit"]) + error + _within_chance(one),
+            amount(one["effect"], one["unit"]) + (_within_chance(one) or error),
         )
         if one["total_percent"] is None:
             yield from ("–" for _ in shares)
