@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 import yaml
 
+from gxsim.errors import ScenarioError
 from gxsim.study.result import Result
 from tests.small_runs import Object, app, node, run, stop
 
@@ -116,6 +117,30 @@ def test_node_name_binds_replacements_to_the_node_that_evicts_them(tmp_path: Pat
     assert len(nodes) > 1
     assert set(nodes.tolist()) == {1}
     assert (ready(result, 16), ready(result, 59)) == (int(fault["action"] == "node-drain"), 1)
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_a_pod_that_tolerates_taints_for_no_time_comes_back_with_its_node(tmp_path, kind):
+    tolerations = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 0}]
+    stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n1"]}, "at": "1m", "duration": "10m"}
+    result = run(tmp_path, [node("n1"), *app("web", 1, kind=kind, tolerations=tolerations)], [stop], "15m")
+    assert (ready(result, 10), ready(result, 12)) == (0, 1)
+
+
+def test_a_pod_that_a_taint_evicts_from_the_start_is_replaced_once_a_second(tmp_path):
+    tainted = node("n1") | {"spec": {"taints": [{"key": "own", "effect": "NoExecute"}]}}
+    result = run(tmp_path, [tainted, *app("web", 1, nodeName="n1")], [], "1m")
+    assert len(result.state.pod_names) == pytest.approx(60, abs=2)
+
+
+def test_pods_that_node_name_brings_back_after_each_preemption_are_refused(tmp_path):
+    high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
+    apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
+    db = app("db", 1, priorityClassName="high", affinity=affinity)
+    stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n2"]}, "at": "1m"}
+    with pytest.raises(ScenarioError, match="default/web: its pods are preempted without end"):
+        run(tmp_path, [node("n1"), node("n2"), high, *app("web", 1, nodeName="n1"), *db], [stop], "15m")
 
 
 @pytest.mark.parametrize("kind", ["Deployment", "DaemonSet"])

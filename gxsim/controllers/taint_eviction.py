@@ -14,8 +14,8 @@ from gxsim.state import PENDING, ClusterState, Event
 from gxsim.state.control_plane import SeenTaints
 
 OVERDUE_S = 60.0  # a pod that should have left so long before the start is kept by something else
-# Chosen: the least life of a pod that nodeName binds to a node which evicts it. Its controller replaces it without end;
-# a real one does so as fast as its client may (--kube-api-qps), so that a run makes fewer pods than a cluster.
+# Chosen: the least life of a pod that comes to a node which evicts it, by nodeName or with tolerationSeconds: 0. Its
+# controller replaces it without end; a real one as fast as its client may (--kube-api-qps), so a run makes fewer pods.
 BOUND_LIVES_S = 1.0
 
 
@@ -102,7 +102,7 @@ class TaintEviction:
         elif not math.isinf(wait_s):
             state.details.pod_tolerates_s[pod] = since_s if wait_s > 0 else now
             evicted_s = float(state.details.pod_tolerates_s[pod]) + wait_s + self._evicting_s
-            if state.templates[state.pod_template[pod]].node_name and state.pod_created_s[pod] > 0:
+            if state.pod_created_s[pod] > 0 or not state.pod_running[pod]:
                 evicted_s = max(evicted_s, float(state.pod_created_s[pod]) + BOUND_LIVES_S)
             state.details.pod_evicted_s[pod] = evicted_s
             heapq.heappush(self._heap, (float(state.details.pod_evicted_s[pod]), self._order(pod), pod))

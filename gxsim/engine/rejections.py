@@ -4,18 +4,29 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from gxsim.controllers.taint_eviction import BOUND_LIVES_S
 from gxsim.errors import ScenarioError
 from gxsim.loader.bounds import MOST_PODS, at_most
 from gxsim.loader.costs import LONG_S, REJECTED_POD_S, warn_of_cost
 from gxsim.model.control_plane import Kubelet
 from gxsim.model.fault import Fault
-from gxsim.state import PHASE_FAILED, ClusterState, workload_of
+from gxsim.state import PHASE_FAILED, ClusterState, Event, workload_of
 
 PODS_PER_LOOK = 1_000
+LATE_ROUND = 500  # of the controllers within one instant; chosen
+
+
+def refuse_endless_preemption(state: ClusterState, events: Sequence[Event]) -> None:
+    """Raise ScenarioError where *events*, of a late round of one instant, preempt a pod that names its node."""
+    for event in (event for event in events if event.reason == "Preempted"):
+        pod = next(pod for pod in reversed(range(len(state.pod_names))) if state.pod_key(pod) == event.name)
+        if node := state.templates[state.pod_template[pod]].node_name:
+            problem = f"its pods are preempted without end, as nodeName binds each new one to {node} again"
+            raise ScenarioError(workload_of(state, pod), f"{problem}; choose the node by a nodeSelector")
 
 
 class Rejections:
-    """Counts the new pods of a run that have failed without a start."""
+    """Counts the new pods of a run that have failed without a start, or were evicted as soon as they came."""
 
     def __init__(self, state: ClusterState, faults: Sequence[Fault], start_s: float, kubelet: Kubelet):
         self._state = state
@@ -34,6 +45,8 @@ class Rejections:
         if made < PODS_PER_LOOK or now <= self._seen_s:
             return
         is_rejected = (state.pod_phase[new] == PHASE_FAILED) & np.isnan(state.pod_started_s[new])
+        lives_s = state.pod_deleted_s[new] - state.pod_created_s[new]
+        is_rejected |= state.pod_disrupted[new] & (lives_s < 2 * BOUND_LIVES_S)
         rejected = self._seen + np.flatnonzero(is_rejected)
         rate = len(rejected) / (now - self._seen_s)
         self._seen, self._seen_s, self._count = len(state.pod_names), now, self._count + len(rejected)

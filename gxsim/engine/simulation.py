@@ -14,7 +14,7 @@ from gxsim.engine.fault_kind import FaultContext, FaultKind
 from gxsim.engine.fault_kinds import kind_of
 from gxsim.engine.fault_parameters import read_parameters
 from gxsim.engine.faults import Faults
-from gxsim.engine.rejections import Rejections
+from gxsim.engine.rejections import LATE_ROUND, Rejections, refuse_endless_preemption
 from gxsim.engine.setup import Setup
 from gxsim.engine.stillness import Stillness
 from gxsim.errors import InvariantError
@@ -146,10 +146,13 @@ class Simulation:
         """
         now = float(self.env.now)
         self.components.follow(now)
-        for _ in range(MOST_ROUNDS):
+        for rounds in range(MOST_ROUNDS):
+            earlier = len(self.state.events)
             changes = [controller.reconcile(self.state, now) for controller in self.components.live(now)]
             if not any(changes):
                 break
+            if rounds >= LATE_ROUND:
+                refuse_endless_preemption(self.state, self.state.events[earlier:])
         else:
             raise InvariantError(f"the controllers do not come to rest at {now} s")
         self._checker.step()
