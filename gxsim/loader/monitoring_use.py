@@ -1,4 +1,4 @@
-"""What a run says of the objects of the Prometheus operator, which change no pod and which its monitoring reads."""
+"""What a run says of alerts and the objects of the Prometheus operator, which only its monitoring reads."""
 
 from dataclasses import replace
 
@@ -14,6 +14,9 @@ NO_PODS = "the operator that makes its pods; gxsim alerts and the dashboards of 
 
 def with_monitoring_read(case: Case) -> Case:
     """*case* in which the objects that its monitoring reads no longer count as of a kind that is not modelled."""
+    if case.model.alerts:
+        note = Note(category=NO_EFFECT, subject="the alerts of the Model", reason=ONLY_FOR_ALERTS)
+        case = replace(case, notes=(*case.notes, note))
     documents = [one for one in case.objects if is_of_operator(one)]
     if not documents:
         return case
