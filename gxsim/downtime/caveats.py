@@ -51,7 +51,7 @@ def notes(played: Played) -> Iterator[str]:
         yield "Users that name servers send to another node come there after half the time that caches keep an answer."
     product = played.subjects.product
     names = listed([vertex.key for vertex in product], 3)
-    yield f"The product is down while any of these is, apart from what fails without a fault: {names}."
+    yield f"The product is down while any of {names} is; what fails without a fault is set apart."
     services = (service_vertex(service.key) for service in played.state.cluster.services)
     if others := sorted(vertex.key for vertex in services if vertex not in played.subjects.all):
         yield f"Services without lasting pods in the input have no row: {listed(others)}."

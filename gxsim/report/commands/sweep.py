@@ -214,8 +214,9 @@ def _runs(answer: Sweep) -> str:
     runs = {(one["point"], one["seed"]) for table in (answer.runs, answer.failed_runs) for one in table.rows()}
     counts = sorted(Counter(point for point, _ in runs).values())
     each = " to ".join(dict.fromkeys(map(str, (counts[0], counts[-1]))))
-    missed = [one["point"] for one in points if not one["precise"]]
-    reached = f"not reached at {_numbers(missed)}" if missed else "reached at every point"
+    missed = [one["point"] for one in points if one["runs"] and not one["precise"]]
+    every = "every point" if all(one["runs"] for one in points) else "every point with a result"
+    reached = f"not reached at {_numbers(missed)}" if missed else f"reached at {every}"
     return f"{answer.played} runs, {each} a point from seed {plan.seed(0)} on; ±{plan.precision.text} is {reached}."
 
 
@@ -245,7 +246,7 @@ def _points(answer: Sweep, most_rows: int) -> Grid:
         yield Cell(marked(one), "good" if one["like_best"] else "")
         yield interval(one) or "–"
         yield from (marked(own[point]) for own in others)
-        yield f"{sum(holds[point] for holds in holding.values())} of {len(holding)}" if holding else "–"
+        yield f"{sum(holds[point] for holds in holding.values())} of {len(holding)}" if holding and one["runs"] else "–"
         yield str(one["runs"]) if plan.precision or len(answer.failed_runs) else "–"
 
     shown, beside = ordered[:most_rows], enumerate(others, max(len(plan.dimensions), 2))
