@@ -133,6 +133,14 @@ def test_a_pod_that_a_taint_evicts_from_the_start_is_replaced_once_a_second(tmp_
     assert len(result.state.pod_names) == pytest.approx(60, abs=2)
 
 
+def test_evictions_without_end_are_bounded(tmp_path, monkeypatch):
+    monkeypatch.setattr("gxsim.engine.rejections.PODS_PER_LOOK", 20)
+    monkeypatch.setattr("gxsim.engine.rejections.MOST_PODS", 50)
+    tainted = node("n1") | {"spec": {"taints": [{"key": "own", "effect": "NoExecute"}]}}
+    with pytest.raises(ScenarioError, match="replaced, the last of default/web"):
+        run(tmp_path, [tainted, *app("web", 1, nodeName="n1")], [], "5m")
+
+
 def test_pods_that_node_name_brings_back_after_each_preemption_are_refused(tmp_path):
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
     apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}

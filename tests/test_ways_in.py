@@ -69,4 +69,10 @@ def test_the_product_has_the_service_of_an_auth_url_and_names_what_it_does_not_n
     answer = gxsim.availability(write(tmp_path, objects, [], "1h", **HOME))
     assert [one.name for one in answer.product] == ["home", "default/login", "kube-system/traefik"]
     assert answer.unneeded == ("default/tunnel",)
-    assert not [note for note in answer.beginning.notes if "Ingress" in note.subject]
+
+
+def test_a_stated_need_for_its_service_makes_a_workload_count(tmp_path):
+    objects, needs = [*THREE_WEBS, *app("tunnel", 1)], [need("Deployment/web", "Service/tunnel")]
+    answer = gxsim.availability(write(tmp_path, objects, [], "1h", needs=needs, **HOME))
+    assert not answer.unneeded
+    assert [row for row in answer.cut_sets.rows() if row["kind"] == "product" and "tunnel" in row["parts"]]

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
@@ -11,7 +10,6 @@ from gxsim.dependencies.cluster_names import named_service
 from gxsim.dependencies.graph import SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.inferred import is_self_contained
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of
-from gxsim.loader.case import Case
 from gxsim.loader.ingress_annotations import AUTH_URL, NGINX
 from gxsim.loader.ingresses import HTTP_ROUTE, Backend
 from gxsim.model.cluster import WEB_PORTS, Service
@@ -128,16 +126,6 @@ class Entries:
 
     def _templates(self, service: str) -> list[PodTemplate]:
         return [self.templates[workload] for workload in self.workloads(service)]
-
-
-def with_routes_read(case: Case, services: Entries) -> Case:
-    """*case* in which the Ingresses and HTTPRoutes that lead to its Services no longer count as not modelled."""
-    routes = (backend for backend in services.backends if backend.service in services.services)
-    read = {(route.kind, name) for route in routes for name in (route.name, route.name.partition("/")[2])}
-    followed = [one for one in case.cluster.unmodelled if (one.kind, one.name) in read]
-    followed_notes = [one.note for one in followed]
-    cluster = replace(case.cluster, unmodelled=tuple(one for one in case.cluster.unmodelled if one not in followed))
-    return replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note not in followed_notes))
 
 
 def product_of(image: str) -> str:

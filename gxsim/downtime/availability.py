@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.dependencies.build import graph_of
-from gxsim.dependencies.entries import Entries, with_routes_read
 from gxsim.dependencies.failover import changes
 from gxsim.downtime.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
 from gxsim.downtime.recovery_times import recovery_rows
@@ -21,7 +20,6 @@ from gxsim.downtime.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIR
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
-from gxsim.loader.ingresses import backends_of
 from gxsim.loader.targets import DOMAIN, Target, targets
 from gxsim.model.model import FOR_AVAILABILITY
 from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
@@ -116,8 +114,7 @@ def availability(
     options = _options(paths, node_shapes, scheduler, variables or {})
     solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
     state = structure.rest.start.state
-    graph = graph_of(state, case.model)
-    start = beginning(with_routes_read(case, Entries(state, graph, backends_of(case.objects))), state).with_needs(graph)
+    start = beginning(case, state).with_needs(graph_of(state, case.model))
     notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
     keys = [*structure.subjects, *(subject.key for subject in structure.failing)]
     for name in sorted(set(not_in_product).difference(keys)):

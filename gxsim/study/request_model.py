@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.derived_paths import Calls
-from gxsim.dependencies.entries import EXPOSED, UNCALLED, Entries, Entry, with_routes_read
+from gxsim.dependencies.entries import EXPOSED, UNCALLED, Entries, Entry
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
@@ -100,7 +100,7 @@ def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, 
         model = replace(model, paths=(*(path for path in model.paths if path.name not in names), *derived))
         idle = [] if has_paths else [service for service in found if service not in names]
         notes = [*_notes_on_entries(services, entries, idle), *_notes_on_calls(derived, calls)]
-        case = with_routes_read(_noted(case, model, notes), services)
+        case = _with_routes_read(_noted(case, model, notes), services)
     proxies -= {entry.service for entry in entries}
     return case, entries, {name: _paths_of(name, model.paths, proxies) for name in rates.named}
 
@@ -110,6 +110,16 @@ def _paths_of(name: str, paths: Sequence[Path], proxies: Collection[str]) -> lis
     called = [next((step for step in path.steps if step not in proxies), path.steps[-1]) for path in paths]
     by_name = [number for number, path in enumerate(paths) if path.name == name]
     return by_name or [number for number, path in enumerate(paths) if called[number] == name and path.share > 0]
+
+
+def _with_routes_read(case: Case, services: Entries) -> Case:
+    """*case* in which the Ingresses and HTTPRoutes that lead to its Services no longer count as not modelled."""
+    routes = (backend for backend in services.backends if backend.service in services.services)
+    read = {(route.kind, name) for route in routes for name in (route.name, route.name.partition("/")[2])}
+    followed = [one for one in case.cluster.unmodelled if (one.kind, one.name) in read]
+    followed_notes = [one.note for one in followed]
+    cluster = replace(case.cluster, unmodelled=tuple(one for one in case.cluster.unmodelled if one not in followed))
+    return replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note not in followed_notes))
 
 
 def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequence[str]) -> Iterator[Note]:
