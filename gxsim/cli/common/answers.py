@@ -1,6 +1,9 @@
 """An Answer, printed as the user asked for it."""
 
+import os
+import sys
 from collections.abc import Iterable
+from dataclasses import replace
 from shutil import get_terminal_size
 from typing import Any
 
@@ -10,11 +13,14 @@ from gxsim.cli.common.output import echo, echo_text, show
 from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
 from gxsim.report.common import document
+from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.footer import footer, footer_document, input_lines, with_missing
 from gxsim.report.common.one_namespace import NamespaceFilter
 from gxsim.report.common.view import Answer
+from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines, verdict_lines
 from gxsim.report.text.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.text.grid import Grid
+from gxsim.report.text.terminal_table import line_text
 from gxsim.simulation.results.scope import unknown_namespace
 
 MOST_TITLES = 4  # of the details that a line names
@@ -28,6 +34,8 @@ def show_answer(answer: Answer, view: View) -> None:
     only = _namespace_filter(answer, view)
     if view.is_data:
         _show_data(answer, view, only)
+    elif answer.headline:
+        _show_report(answer, view, only)
     elif view.quiet:
         echo(*answer.sentences)
         if only and not answer.of_all_namespaces:
@@ -35,6 +43,51 @@ def show_answer(answer: Answer, view: View) -> None:
         _warn_of_input(answer)
     else:
         _show_text(answer, view, only)
+
+
+def _show_report(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
+    if only:
+        answer = _filtered(answer, only)
+    namespace = view.namespace if answer.of_all_namespaces or answer.is_of_namespace else ""
+    width = get_terminal_size((DEFAULT_WIDTH, SCREEN_LINES)).columns
+    if view.quiet:
+        echo_text(line_text(verdict_lines(answer, sys.maxsize)[0], colour=use_colour()) + "\n")
+        if only and not answer.of_all_namespaces:
+            echo(_of_all_namespaces(answer, only), err=True)
+        _warn_of_input(answer)
+    elif view.output == Format.markdown:
+        from gxsim.report.markdown import answer_markdown
+
+        text = answer_markdown(answer, verbose=view.verbose, namespace=namespace, input_options=view.input_options)
+        echo_text(text + "\n")
+    else:
+        screen = Screen(
+            width=width,
+            verbose=view.verbose,
+            wide=view.output == Format.wide,
+            colour=use_colour(),
+            namespace=namespace,
+            input_options=view.input_options,
+        )
+        echo_text("".join(f"{line}\n" for line in terminal_lines(answer, screen)))
+
+
+def use_colour() -> bool:
+    """Return True if standard output is a terminal and the user has not opted out (https://no-color.org)."""
+    if os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb":
+        return False
+    return sys.stdout is not None and sys.stdout.isatty()
+
+
+def _filtered(answer: Answer, only: NamespaceFilter) -> Answer:
+    """Drop the rows of other namespaces, and say which parts of the answer stay cluster-wide."""
+    details = answer.details
+    return replace(
+        answer,
+        table=answer.table and only.grid(answer.table),
+        details=lambda: map(only.grid, details()),
+        caveats=[_of_all_namespaces(answer, only), *answer.caveats],
+    )
 
 
 def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
@@ -49,25 +102,29 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
 
 def of_namespace_only(namespace: str, of_all_namespaces: str) -> str:
     """That an answer is about *namespace*, and what of it is not."""
-    return f"Of {namespace} only; {of_all_namespaces} are of the whole cluster."
+    return f"Showing {namespace} only; {of_all_namespaces} are cluster-wide."
 
 
 def _of_all_namespaces(answer: Answer, only: NamespaceFilter) -> str:
     """What ``-n`` does not narrow."""
     if answer.of_all_namespaces:
         return of_namespace_only(only.namespace, answer.of_all_namespaces)
-    return f"This answer is of the whole cluster; -n {only.namespace} only leaves out rows."
+    return f"The verdict is cluster-wide; -n {only.namespace} only filters rows."
 
 
 def _warn_of_input(answer: Answer) -> None:
     """Say on standard error what the input lacks, where the output has no place for it."""
-    for line in input_lines(answer.beginning, about=answer.about) if answer.beginning is not None else ():
-        echo(line, err=True)
+    if answer.beginning is not None:
+        gaps = input_gaps(answer.beginning, answer.about)
+        for caveat in dict.fromkeys((*gaps, *note_caveats(answer.beginning.notes))):
+            echo(caveat, err=True)
 
 
 def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
     whole = answer.document()
-    if answer.sentences:
+    if answer.headline:
+        whole = whole | {"answer": [answer.headline, *answer.facts]}
+    elif answer.sentences:
         whole = whole | {"answer": list(answer.sentences)}
     if answer.beginning is not None:
         notes = document.plain(footer_document(answer.beginning, about=answer.about))

@@ -8,6 +8,8 @@ from typing import Annotated, Any, NamedTuple, get_type_hints
 
 import typer
 
+from gxsim.util.shell_command import command_words
+
 Command = Callable[..., None]
 
 
@@ -31,6 +33,7 @@ class View(NamedTuple):
     namespace: str = ""
     quiet: bool = False
     verbose: bool = False
+    input_options: tuple[str, ...] = ()  # the options that selected the cluster, repeated in a suggested command
 
     def in_namespace(self, name: str) -> str:
         """The *name* of an object, as ``web`` or ``deploy/web``, with the namespace of ``-n`` before it."""
@@ -68,7 +71,24 @@ def with_view(
         option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
     ]
 
-    return lambda command: with_options(command, options, "view", _view)
+    def decorate(command: Command) -> Command:
+        @wraps(command)
+        def with_input_options(*, view: View, **arguments: Any) -> None:
+            command(**arguments, view=view._replace(input_options=_input_options(arguments)))
+
+        return with_options(with_input_options, options, "view", _view)
+
+    return decorate
+
+
+def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
+    options = {
+        "-f": [*filter(None, [arguments.get("scenario")]), *(arguments.get("filename") or ())],
+        "--node-shape": arguments.get("node_shape"),
+        "--scheduler-config": [arguments.get("scheduler_config")],
+        "--set-var": arguments.get("set_var"),
+    }
+    return command_words([], options)[1:]
 
 
 def with_options(

@@ -1,5 +1,8 @@
 """Times, amounts and counts as text."""
 
+import math
+from collections.abc import Collection
+
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.util.units import counted as counted
 from gxsim.util.units import human_duration, human_time
@@ -19,6 +22,39 @@ def time_of_day(time_s: float | None, start_s: float) -> str:
 def duration(seconds: float | None) -> str:
     """A duration, or a dash where there is none."""
     return "–" if seconds is None else human_duration(seconds)
+
+
+def approximate_duration(seconds: float) -> str:
+    """Round a simulated duration to the precision that it has: ``~45s``, ``~6m``, ``~1.5h``, ``~3d``."""
+    if seconds == math.inf:
+        return "until repair"
+    if seconds <= 0:
+        return "none"
+    if seconds < 1:
+        return "<1s"
+    if seconds < 87.5:
+        return f"~{round(seconds) if seconds < 20 else 5 * round(seconds / 5)}s"
+    if seconds < 57.5 * 60:
+        return f"~{max(2, round(seconds / 60))}m"
+    if seconds < 47.5 * 3600:
+        return f"~{seconds / 3600:.2g}h"
+    return f"~{seconds / DAY_S:.0f}d"
+
+
+def approximate_range(durations_s: Collection[float]) -> str:
+    """Summarise several durations as ``~6m`` or ``6-8m``."""
+    shortest, longest = approximate_duration(min(durations_s)), approximate_duration(max(durations_s))
+    if shortest == longest:
+        return longest
+    if not longest.startswith("~"):
+        return f"{shortest} or {longest}"
+    low = "0" if shortest == "none" else shortest.removeprefix("~")
+    return f"{low.removesuffix(longest[-1])}-{longest[1:]}"
+
+
+def plural(count: int, singular: str, several: str) -> str:
+    """Choose the form of a word for *count*: ``plural(2, "stays", "stay")``."""
+    return singular if count == 1 else several
 
 
 def latency(seconds: float | None) -> str:

@@ -21,7 +21,12 @@ def markdown(grid: Grid) -> str:
     lines = [f"### {escaped(grid.title)}"]
     for text in grid.paragraphs:
         lines += ["", escaped(text)]
-    lines += ["", _line([escaped(column.title) for column in grid.columns])]
+    return "\n".join([*lines, "", table_markdown(grid)])
+
+
+def table_markdown(grid: Grid) -> str:
+    """Return the rows of *grid* as a table. Signs replace the colours."""
+    lines = [_line([escaped(column.title) for column in grid.columns])]
     lines.append(_line(["---:" if column.numeric else "---" for column in grid.columns]))
     lines += [_line([f"{SIGNS.get(cell.tone, '')}{escaped(cell.text)}" for cell in cells]) for cells in grid.rows]
     return "\n".join(lines)

@@ -1,0 +1,173 @@
+"""Caveats about the input: a ranked short list for the default output, and a full table for ``-v``."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+
+from gxsim.analysis.core.external_controllers import OPERATOR_REASON
+from gxsim.analysis.core.input_summary import Beginning
+from gxsim.model.base.notes import (
+    ABOUT_START_UPS,
+    ASSUMED,
+    CATEGORIES,
+    LEFT_OUT,
+    NO_EFFECT,
+    NOT_MODELLED,
+    UNKNOWN,
+    Note,
+)
+from gxsim.model.k8s.export_command import EXPORTED_KINDS
+from gxsim.report.common.view import Answer
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.units import counted, listed
+
+MAX_CAVEAT_LENGTH = 100
+MAX_SUBJECTS = 5  # per row of the notes table
+TITLES = {
+    LEFT_OUT: "Skipped",
+    NOT_MODELLED: "Not simulated",
+    NO_EFFECT: "No effect",
+    ASSUMED: "Assumed",
+    UNKNOWN: "Unknown",
+}
+
+
+def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
+    """List the caveats that could change *answer*, most important first."""
+    if answer.beginning is None:
+        return list(answer.caveats)
+    beginning = answer.beginning.with_problems_of(namespace)
+    caveats = [
+        *input_gaps(beginning, answer.about),
+        *answer.caveats,
+        *note_caveats([note for note in beginning.notes if note.category != LEFT_OUT]),
+        *([] if answer.reports_baseline else _baseline_problems(beginning)),
+        *_uncertainties(beginning, answer.about),
+    ]
+    return list(dict.fromkeys(caveats))
+
+
+def input_gaps(beginning: Beginning, about: Collection[str] = ()) -> Iterator[str]:
+    """Yield a sentence on skipped objects, and one on the kinds that the input lacks."""
+    if skipped := [note for note in beginning.notes if note.category == LEFT_OUT]:
+        yield _summarise(LEFT_OUT, skipped)
+    relevant = (note for note in beginning.notes if not note.about or note.about in about)
+    if kinds := list(dict.fromkeys(kind for note in relevant for kind in note.missing)):
+        plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
+        yield f"The input lacks {listed([plurals.get(kind, kind) for kind in kinds], 3)}."
+
+
+def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
+    """Yield one sentence per category of the *notes* that belong beside the verdict."""
+    prominent = [note for note in notes if note.first and not note.missing]
+    operators = [note for note in prominent if note.reason == OPERATOR_REASON]
+    for category in CATEGORIES:
+        if others := [note for note in prominent if note.category == category and note not in operators]:
+            yield _summarise(category, others)
+        if category == NOT_MODELLED and operators:
+            kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
+            yield f"Not simulated: the {'operator' if len(kinds) == 1 else 'operators'} of {listed(kinds, 3)}."
+
+
+def _summarise(category: str, notes: Sequence[Note]) -> str:
+    """Return the most informative sentence about *notes* that fits one line."""
+    subjects = list(dict.fromkeys(_subject(note) for note in notes))
+    reasons = list(dict.fromkeys(note.reason.rstrip(".") for note in notes))
+    candidates = [listed(subjects, count) for count in (3, 2, 1)]
+    if len(reasons) == 1:
+        candidates = [*(f"{names} ({reasons[0]})" for names in candidates), *candidates]
+    sentences = [f"{TITLES[category]}: {text}." for text in candidates]
+    return next((text for text in sentences if len(text) <= MAX_CAVEAT_LENGTH), sentences[-1])
+
+
+def _subject(note: Note) -> str:
+    return note.subject if note.value is None else f"{note.subject} = {note.value}"
+
+
+def _baseline_problems(beginning: Beginning) -> Iterator[str]:
+    if beginning.taken_down:
+        yield f"The manifests take down {listed(beginning.taken_down, 2)}."
+    if denied := [need for need in beginning.refused_needs if need.fails]:
+        yield f"NetworkPolicies already deny {counted(len(denied), 'required connection')}."
+    if split := [databases.service for databases in beginning.separate_databases if databases.is_called]:
+        yield f"The replicas behind {listed(split, 1)} do not share their data."
+    unready = [name for name in beginning.unready_services if name not in beginning.taken_down]
+    if down := [*unready, *beginning.failing_services]:
+        yield f"Already down: {down[0] if len(down) == 1 else counted(len(down), 'Service')}."
+    if missing := len(beginning.pending) + sum(beginning.refused.columns["missing"]):
+        yield f"Already {'Pending or rejected' if len(beginning.refused) else 'Pending'}: {counted(missing, 'pod')}."
+
+
+def _uncertainties(beginning: Beginning, about: Collection[str]) -> Iterator[str]:
+    if ABOUT_START_UPS in about and beginning.placed and not (beginning.running or beginning.given):
+        yield "Pod placement is simulated and may differ in a real cluster."
+    unknown, workloads = beginning.unknown_needs
+    if unknown:
+        yield f"Dependencies of {unknown} of {counted(workloads, 'workload')} are unknown."
+
+
+def input_grid(beginning: Beginning) -> Grid:
+    """Tabulate everything that was skipped, assumed or already broken in the input."""
+    rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
+    return _notes_grid(rows)
+
+
+def notes_grid(notes: Sequence[Note]) -> Grid:
+    """Tabulate the *notes* of an answer that has no cluster."""
+    return _notes_grid([row(*cells) for cells in _note_rows(notes)])
+
+
+def _notes_grid(rows: Sequence[tuple[Cell, ...]]) -> Grid:
+    columns = (Heading("Note", stays=True), Heading("Subject", stays=True), Heading("Detail", stays=True))
+    return Grid(name="notes", title="Input and assumptions", columns=columns, rows=tuple(rows))
+
+
+def _note_rows(notes: Sequence[Note]) -> Iterator[tuple[str, str, str]]:
+    for category in CATEGORIES:
+        by_reason = defaultdict(list)
+        for note in notes:
+            if note.category == category:
+                by_reason["Missing" if note.missing else TITLES[category], note.reason.rstrip(".")].append(note)
+        for (title, reason), group in by_reason.items():
+            subjects = [f"{_subject(note)} ({note.source})" if note.source else _subject(note) for note in group]
+            yield title, listed(subjects, len(subjects) if category == LEFT_OUT else MAX_SUBJECTS), reason
+
+
+def _initial_state_rows(beginning: Beginning) -> Iterator[tuple[str, str, str]]:
+    origins = {
+        "running in the snapshot": beginning.running,
+        "from the Placement": beginning.given,
+        "placed by the simulated scheduler": beginning.placed,
+        "Pending": len(beginning.pending),
+    }
+    if beginning.pods:
+        detail = ", ".join(f"{count} {origin}" for origin, count in origins.items() if count)
+        yield "Pods", counted(beginning.pods, "pod"), detail
+    pending = defaultdict(list)
+    for pod in beginning.pending.rows():
+        pending[pod["why"]].append(pod["pod"])
+    yield from (("Pending", listed(pods, MAX_SUBJECTS), why) for why, pods in pending.items())
+    yield from (("Rejected", workload["workload"], workload["why"]) for workload in beginning.refused.rows())
+    for names, detail in (
+        (beginning.unready_services, "no ready endpoint"),
+        (beginning.failing_services, "depends on a Service that is down"),
+        (beginning.refused_services, "a NetworkPolicy denies a dependency"),
+    ):
+        if names:
+            yield "Already down", listed(names, len(names)), detail
+    yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
+    yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
+    if any(note.missing for note in beginning.notes):
+        yield "Missing", "object kinds", "gxsim snapshot saves every kind that gxsim reads"
+    unknown, workloads = beginning.unknown_needs
+    if unknown:
+        yield "Unknown", f"dependencies of {unknown} of {counted(workloads, 'workload')}", "see gxsim graph"
+    if beginning.one_run is not None:
+        yield "Random", f"seed {beginning.one_run.seed}", "timings vary between runs; use --runs 24 for ranges"
+
+
+def detail_grids(answer: Answer) -> list[Grid]:
+    """Return the tables that ``-v`` adds: the command's own, then the notes on the input."""
+    grids = list(answer.details())
+    if answer.beginning is not None:
+        grids.append(input_grid(answer.beginning))
+    return [grid for grid in grids if grid.rows]

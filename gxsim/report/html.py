@@ -1,0 +1,128 @@
+"""Show an Answer as HTML. Pages and notebook cells are built from the same fragments.
+
+Styles are inline, because notebook front ends drop style sheets. All text is escaped.
+"""
+
+from collections.abc import Iterable, Sequence
+from html import escape
+
+from gxsim.report.charts.palette import LIGHT
+from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.terminal import MAX_FIXES
+from gxsim.report.text.grid import Cell, Grid, telling
+from gxsim.report.text.printable import printable
+
+MAX_ROWS = 30  # in a notebook, where the DataFrame has all
+# The rule is a translucent grey, which suits light and dark themes.
+CELL_STYLE = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top;border-bottom:1px solid #8884"
+TABLE_STYLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
+SIGNS = {"bad": "✗", "warn": "!"}  # so that severity does not depend on colour alone
+NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # MathJax 2 and 3 leave dollar signs in these classes alone
+
+
+def answer_html(answer: Answer, *, figure: str = "", footer: str = "", max_rows: int | None = MAX_ROWS) -> str:
+    """Return all of *answer* with its details collapsed. *figure* and *footer* are HTML."""
+    return cell_html(
+        verdict_html(answer),
+        figure,
+        table_html(answer.table, max_rows) if answer.table is not None else "",
+        paragraph(answer.facts),
+        fixes_html(answer.fixes),
+        paragraph(ranked_caveats(answer), small=True),
+        details_html(answer, max_rows),
+        footer,
+    )
+
+
+def cell_html(*fragments: str) -> str:
+    """Wrap HTML *fragments* as the output of one notebook cell."""
+    return f'<div class="{NO_FORMULAS}" style="line-height:1.4">{"".join(fragments)}</div>'
+
+
+def verdict_html(answer: Answer) -> str:
+    """Return the status word as a coloured badge, followed by the headline."""
+    badge = ""
+    if answer.status_word:
+        colours = f"background:{LIGHT[answer.tone or 'faint']};color:{'#000' if answer.tone else '#fff'}"
+        style = f"{colours};padding:0.1em 0.5em;border-radius:0.25em;margin-right:0.3em;white-space:nowrap"
+        badge = f'<span class="status" style="{style}">{_text(answer.status_word)}</span> '
+    return f'<p class="verdict {answer.tone}"><strong>{badge}{_text(answer.headline)}</strong></p>'
+
+
+def table_html(grid: Grid, max_rows: int | None = None) -> str:
+    """Return the first *max_rows* rows of *grid* as a table, without its title."""
+    if not grid.rows:
+        return ""
+    sides = ["right" if column.numeric else "left" for column in grid.columns]
+
+    def table_row(tag: str, cells: Iterable[Cell]) -> str:
+        return f"<tr>{''.join(_table_cell(tag, cell, side) for cell, side in zip(cells, sides, strict=True))}</tr>"
+
+    shown = grid.rows[:max_rows]
+    head = table_row("th", (Cell(column.title) for column in grid.columns))
+    body = "".join(table_row("td", cells) for cells in shown)
+    table = f'<table style="{TABLE_STYLE}"><thead>{head}</thead><tbody>{body}</tbody></table>'
+    cut = [f"Showing {len(shown)} of {len(grid.rows)} rows."] if len(shown) < len(grid.rows) else []
+    region = f'style="overflow-x:auto" tabindex="0" role="group" aria-label="{_text(grid.title)}"'
+    return f"<div {region}>{table}</div>{paragraph(cut, small=True)}"
+
+
+def fixes_html(fixes: Sequence[Fix]) -> str:
+    """List *fixes*. Commands are collapsed, and so are the fixes after the first few."""
+    first = "".join(map(_fix_html, fixes[:MAX_FIXES]))
+    others = "".join(map(_fix_html, fixes[MAX_FIXES:]))
+    return first + (collapsed(f"More fixes ({len(fixes) - MAX_FIXES})", others) if others else "")
+
+
+def details_html(answer: Answer, max_rows: int | None = None) -> str:
+    """Return each table of ``-v`` collapsed under its title."""
+    sections = []
+    for grid in map(telling, detail_grids(answer)):
+        content = paragraph(grid.paragraphs, small=True) + table_html(grid, max_rows)
+        sections.append(collapsed(f"{grid.title} ({len(grid.rows)})", content))
+    return "".join(sections)
+
+
+def collapsed(title: str, content: str) -> str:
+    """Hide the HTML *content* behind *title*."""
+    return f'<details><summary style="cursor:pointer">{_text(title)}</summary>{content}</details>'
+
+
+def paragraph(lines: Sequence[str], *, small: bool = False) -> str:
+    """Return *lines* as one paragraph, or an empty string if there are none."""
+    if not lines:
+        return ""
+    text = "<br>".join(map(_text, lines))
+    return f"<p><small>{text}</small></p>" if small else f"<p>{text}</p>"
+
+
+def code(command: str) -> str:
+    """Return *command* so that one click selects it and no line breaks inside an option."""
+    words = [
+        f'<span style="white-space:pre">{_text(word)}</span>' if word.startswith("-") else _text(word)
+        for word in command.split(" ")
+    ]
+    return f'<code style="user-select:all;white-space:pre-wrap;overflow-wrap:anywhere">{" ".join(words)}</code>'
+
+
+def _fix_html(fix: Fix) -> str:
+    content = ""
+    if fix.safeguard:
+        content = f"<p>Run this first:<br>{'<br>'.join(map(code, fix.safeguard))}</p>"
+    if fix.commands:
+        commands = f"<p>{'<br>'.join(map(code, fix.commands))}</p>"
+        content += collapsed("Destructive commands" if fix.is_destructive else "Commands", commands)
+    sentence = f'<p style="margin:0.3em 0"><strong>Fix:</strong> {_text(fix.text)}</p>'
+    return f'<div class="fix">{sentence}<div style="margin-left:2em">{content}</div></div>'
+
+
+def _table_cell(tag: str, cell: Cell, side: str) -> str:
+    is_unbreakable = " " not in cell.text or (tag, side) == ("td", "right")  # a name, or an amount with its unit
+    style = f"text-align:{side};{CELL_STYLE}" + (";white-space:nowrap" if is_unbreakable else "")
+    sign = f'<b style="color:{LIGHT[cell.tone]}">{SIGNS[cell.tone]}</b>&nbsp;' if cell.tone in SIGNS else ""
+    return f'<{tag} style="{style}">{sign}{_text(cell.text)}</{tag}>'
+
+
+def _text(text: str) -> str:
+    return escape(printable(text))

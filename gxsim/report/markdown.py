@@ -1,0 +1,59 @@
+"""Show an Answer as GitHub Markdown, for a pull request comment or a job summary."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.terminal import next_command
+from gxsim.report.text.grid import Grid
+from gxsim.report.text.markdown import SIGNS, escaped, table_markdown
+from gxsim.report.text.printable import printable_line
+
+# GitHub drops the summary of a step above 1 MiB: docs.github.com/actions/reference/workflow-commands-for-github-actions
+MAX_BYTES = 2**20
+
+
+def answer_markdown(
+    answer: Answer, *, verbose: bool = False, namespace: str = "", input_options: Sequence[str] = ()
+) -> str:
+    """Return *answer* as Markdown. The longest tables lose rows until the text is below ``MAX_BYTES``."""
+    if answer.beginning is not None:
+        answer = replace(answer, beginning=answer.beginning.in_documents())
+    status = f"{SIGNS.get(answer.tone, '')}**{answer.status_word}** " if answer.status_word else ""
+    main = [answer.table] if answer.table is not None and answer.table.rows else []
+    details = detail_grids(answer) if verbose else []
+    closing = [
+        *map(escaped, answer.facts),
+        *(block for fix in answer.fixes for block in _fix_blocks(fix)),
+        *(["**Next:**", _code([next_command(answer, input_options)])] if answer.next_command else []),
+        *(f"> {escaped(caveat)}" for caveat in ranked_caveats(answer, namespace)),
+    ]
+    max_rows = max((len(grid.rows) for grid in (*main, *details)), default=0)
+    while True:
+        blocks = [status + escaped(answer.headline), *(_table(grid, max_rows) for grid in main), *closing]
+        for grid in details:
+            blocks += [f"### {escaped(grid.title)}", *map(escaped, grid.paragraphs), _table(grid, max_rows)]
+        text = "\n\n".join(blocks)
+        size_bytes = len(text.encode())
+        if size_bytes < MAX_BYTES or not max_rows:
+            return text
+        max_rows = int(max_rows * 0.95 * MAX_BYTES / size_bytes)
+
+
+def _table(grid: Grid, max_rows: int) -> str:
+    table = table_markdown(replace(grid, rows=grid.rows[:max_rows]))
+    if len(grid.rows) <= max_rows:
+        return table
+    return f"{table}\n\nShowing {max_rows} of {len(grid.rows)} rows. Use `-o json` for all."
+
+
+def _fix_blocks(fix: Fix) -> Iterator[str]:
+    yield f"**Fix:** {escaped(fix.text)}"
+    if fix.commands:
+        yield _code([*fix.safeguard, *(["# Destructive:"] if fix.is_destructive else []), *fix.commands])
+
+
+def _code(commands: Sequence[str]) -> str:
+    """Indent *commands* as a code block. Unlike a fence, no text in them can end it."""
+    return "\n".join(f"    {printable_line(' '.join(command.splitlines()))}" for command in commands)

@@ -1,0 +1,157 @@
+"""Show an Answer in a terminal: verdict, table, fix and caveats on one screen."""
+
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.grid import Grid, Tone, telling
+from gxsim.report.text.printable import printable_line
+from gxsim.report.text.terminal_table import Line, Span, lay_out, line_text
+from gxsim.report.text.wrapping import width_of, wrapped
+
+SCREEN_LINES = 24
+DEFAULT_WIDTH = 100  # when the output is not a terminal
+MAX_FIXES = 3
+MAX_CAVEAT_LINES = 2
+MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
+SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Screen:
+    """How to show an answer. ``input_options``, such as ``-f cluster.json``, complete the next command."""
+
+    width: int = DEFAULT_WIDTH
+    verbose: bool = False
+    wide: bool = False
+    colour: bool = False
+    namespace: str = ""
+    input_options: Sequence[str] = ()
+
+
+def terminal_lines(answer: Answer, screen: Screen = Screen()) -> list[str]:
+    """Return *answer* as lines of text. By default, the table is cut so that they fit ``SCREEN_LINES``."""
+    opening = verdict_lines(answer, screen.width)
+    closing = list(_closing(answer, screen))
+    blocks = [opening]
+    if answer.table is not None and answer.table.rows:
+        blank_lines = 2 if closing else 1
+        space = SCREEN_LINES - len(opening) - len(closing) - blank_lines
+        blocks.append(_table(answer.table, screen, None if screen.verbose or screen.wide else space))
+    blocks.append(closing)
+    if screen.verbose:
+        blocks += [_titled_table(grid, screen) for grid in detail_grids(answer)]
+    lines = [line for block in blocks if block for line in (*block, [])]
+    return [line_text(line, colour=screen.colour) for line in lines[:-1]]
+
+
+def verdict_lines(answer: Answer, width: int) -> list[Line]:
+    """Return the status word and the headline, wrapped to *width*."""
+    label = f"{answer.status_word}  " if answer.status_word else ""
+    return _labelled(label, answer.headline, width, answer.tone)
+
+
+def next_command(answer: Answer, input_options: Sequence[str]) -> str:
+    """Return the suggested command as it would be typed, or an empty string."""
+    return shlex.join(["gxsim", *answer.next_command, *input_options]) if answer.next_command else ""
+
+
+def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
+    header, rows = lay_out(grid, screen.width, wide=screen.wide)
+    shown = len(rows)
+    if max_lines is not None and len(header) + sum(map(len, rows)) > max_lines:
+        used, shown = len(header) + 1, 0  # one line counts the hidden rows
+        while shown < len(rows) and (shown < MIN_ROWS or used + len(rows[shown]) <= max_lines):
+            used += len(rows[shown])
+            shown += 1
+    lines = [*header, *(line for row in rows[:shown] for line in row)]
+    if shown < len(rows):
+        lines.append([Span(f"… {len(rows) - shown} more (-v)", "quiet")])
+    return lines
+
+
+def _titled_table(grid: Grid, screen: Screen) -> list[Line]:
+    grid = grid if screen.wide else telling(grid)
+    lines = [[Span(text, is_bold=True)] for text in wrapped(printable_line(grid.title), screen.width)]
+    for paragraph in grid.paragraphs:
+        lines += _paragraph(paragraph, screen.width, "quiet")
+    return lines + _table(grid, screen, None)
+
+
+def _closing(answer: Answer, screen: Screen) -> Iterator[Line]:
+    for fact in answer.facts:
+        yield from _paragraph(fact, screen.width)
+    fixes = answer.fixes if screen.verbose else answer.fixes[:MAX_FIXES]
+    for number, fix in enumerate(fixes):
+        yield from _labelled("     " if number else "Fix: ", fix.text, screen.width)
+        if screen.verbose:
+            yield from _fix_commands(fix, screen.width)
+    if command := next_command(answer, screen.input_options):
+        first, *continued = fold_command(command, screen.width - len("Next: "))
+        yield [Span("Next: ", is_bold=True), Span(first)]
+        yield from ([Span(f"      {text}")] for text in continued)
+    caveats = ranked_caveats(answer, screen.namespace)
+    if not screen.verbose:
+        has_more = len(answer.fixes) > MAX_FIXES or any(fix.commands for fix in answer.fixes)
+        caveats = _pack(caveats, screen.width, has_details=has_more or answer.details is not tuple)
+    for text in caveats:
+        yield from _paragraph(text, screen.width, "quiet")
+
+
+def _fix_commands(fix: Fix, width: int) -> Iterator[Line]:
+    indent = " " * 7
+    for command in fix.safeguard:
+        yield from ([Span(indent + text)] for text in fold_command(command, width - len(indent)))
+    if fix.is_destructive:
+        yield [Span(f"{indent}# Destructive:", "bad")]
+    for command in fix.commands:
+        yield from ([Span(indent + text)] for text in fold_command(command, width - len(indent)))
+
+
+def _pack(caveats: Sequence[str], width: int, *, has_details: bool) -> list[str]:
+    """Fit the leading *caveats* into ``MAX_CAVEAT_LINES``, and point to ``-v`` for the rest."""
+    for count in range(len(caveats), -1, -1):
+        hidden = len(caveats) - count
+        pointer = [f"{hidden} more: -v"] if hidden else ["Details: -v"] if has_details else []
+        lines: list[str] = []
+        for sentence in (*caveats[:count], *pointer):
+            if lines and width_of(f"{lines[-1]} {sentence}") <= width:
+                lines[-1] += f" {sentence}"
+            else:
+                lines += wrapped(sentence, width)
+        if len(lines) <= MAX_CAVEAT_LINES or count == 1:  # the most important caveat is never dropped
+            return lines
+    return []
+
+
+def _paragraph(text: str, width: int, tone: Tone = "") -> list[Line]:
+    return [[Span(line, tone)] for line in wrapped(printable_line(text), width)]
+
+
+def _labelled(label: str, text: str, width: int, tone: Tone = "") -> list[Line]:
+    """Wrap *text* with a hanging indent after *label*."""
+    first, *others = wrapped(printable_line(text), max(width - len(label), 20))
+    return [[Span(label, tone, is_bold=True), Span(first)], *([Span(" " * len(label) + line)] for line in others)]
+
+
+def fold_command(command: str, width: int) -> list[str]:
+    """Break *command* with backslashes so that it can be pasted. An option stays beside its value."""
+    parts: list[str] = []
+    for word in SHELL_WORD.findall(printable_line(command)):
+        awaits_value = bool(parts) and parts[-1].startswith("-") and not {" ", "="} & set(parts[-1])
+        if awaits_value and not word.startswith("-"):
+            parts[-1] += f" {word}"
+        else:
+            parts.append(word)
+    if width_of(" ".join(parts)) <= width:
+        return [" ".join(parts)]
+    lines = [parts[0]]
+    for part in parts[1:]:
+        if width_of(f"{lines[-1]} {part} \\") <= width:
+            lines[-1] += f" {part}"
+        else:
+            lines[-1:] = [f"{lines[-1]} \\", f"  {part}"]
+    return lines

@@ -1,0 +1,102 @@
+"""Lay out a Grid as lines of coloured text that fit a terminal."""
+
+import sys
+from collections.abc import Iterator, Sequence
+from itertools import zip_longest
+from typing import NamedTuple
+
+from gxsim.report.text.column_widths import MeasuredColumn, fits_well, folded, padded, shared_width
+from gxsim.report.text.grid import Cell, Grid, Tone
+from gxsim.report.text.printable import printable_line
+from gxsim.report.text.wrapping import is_command
+
+MIN_TABLE_WIDTH = 64  # in a narrower terminal each row becomes a record
+ANSI_CODES: dict[Tone, str] = {"good": "32", "warn": "33", "bad": "31", "quiet": "2"}
+
+
+class Span(NamedTuple):
+    """A run of text in one style."""
+
+    text: str
+    tone: Tone = ""
+    is_bold: bool = False
+
+
+Line = list[Span]
+
+
+class TableLayout(NamedTuple):
+    """The lines of a table's header, and those of each row."""
+
+    header: list[Line]
+    rows: list[list[Line]]
+
+
+def line_text(line: Line, *, colour: bool = False) -> str:
+    """Join *line*, with ANSI escape codes if *colour* is set."""
+    parts = []
+    for text, tone, is_bold in line:
+        codes = [code for code in ("1" if is_bold else "", ANSI_CODES.get(tone)) if code]
+        parts.append(f"\x1b[{';'.join(codes)}m{text}\x1b[0m" if colour and codes and text.strip() else text)
+    return "".join(parts).rstrip()
+
+
+def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
+    """Fit *grid* into *width* columns without cutting a word.
+
+    Optional columns are dropped first, then cells wrap. With *wide*, every row is one line of any length.
+    """
+    width = sys.maxsize if wide else width
+    rows = [[Cell(printable_line(text), tone) for text, tone in cells] for cells in grid.rows]
+    columns = {
+        index: MeasuredColumn(_header(heading.title), (cells[index].text for cells in rows), numeric=heading.numeric)
+        for index, heading in enumerate(grid.columns)
+    }
+    optional = [index for index, heading in enumerate(grid.columns) if heading.least_width > width]
+    optional.sort(key=lambda index: grid.columns[index].least_width)
+    while optional and not fits_well(list(columns.values()), width):
+        del columns[optional.pop()]
+    shown = list(columns.values())
+    if grid.narrow and not fits_well(shown, width):
+        return lay_out(grid.narrow, width)
+    rows = [[cells[index] for index in columns] for cells in rows]
+    layout = shared_width(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None
+    if layout is None:
+        return TableLayout([], [list(_record(shown, cells, width)) for cells in rows])
+    widths, gap = layout
+    header = _row_lines([Cell(column.title) for column in shown], shown, widths, gap)
+    return TableLayout(
+        [[Span(line_text(line), is_bold=True)] for line in header],
+        [_row_lines(cells, shown, widths, gap) for cells in rows],
+    )
+
+
+def _header(title: str) -> str:
+    """Capitalise *title* as kubectl does. A part in parentheses, such as a namespace or a unit, keeps its case."""
+    name, parenthesis, rest = printable_line(title).partition("(")
+    return name.upper() + parenthesis + rest
+
+
+def _row_lines(cells: Sequence[Cell], columns: Sequence[MeasuredColumn], widths: Sequence[int], gap: int) -> list[Line]:
+    wrapped_cells = [folded(cell.text, width) for cell, width in zip(cells, widths, strict=True)]
+    if len(wrapped_cells[-1]) > 1 and is_command(cells[-1].text):  # a wrapped command could not be pasted
+        wrapped_cells[-1] = [cells[-1].text]
+    lines = []
+    for parts in zip_longest(*wrapped_cells, fillvalue=""):
+        line = []
+        for part, cell, column, width in zip(parts, cells, columns, widths, strict=True):
+            text = padded(part, width, numeric=column.numeric).rstrip()
+            filler = padded(part, width, numeric=column.numeric)[len(text) :]
+            line += [Span(text, cell.tone), Span(filler + " " * gap)]
+        lines.append(line)
+    return lines
+
+
+def _record(columns: Sequence[MeasuredColumn], cells: Sequence[Cell], width: int) -> Iterator[Line]:
+    """Yield the first cell as a title, and the others indented below it."""
+    first, *others = cells
+    yield from ([Span(text, first.tone)] for text in folded(first.text, width) if text)
+    for column, cell in zip(columns[1:], others, strict=True):
+        texts = folded(f"{column.title}: {cell.text}", max(width - 4, 1)) if cell.text else []
+        for number, text in enumerate(texts):
+            yield [Span("    " if number else "  "), Span(text, cell.tone)]

@@ -1,0 +1,35 @@
+"""Inspect the Answer of a result, and compare terminal output with transcripts."""
+
+from gxsim.report.common.view import Answer
+from gxsim.report.render import render
+from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines
+from tests.support.paths import TESTS
+
+TRANSCRIPTS = TESTS / "testdata" / "transcripts"
+
+
+def screen(result, *, verbose=False, width=DEFAULT_WIDTH):
+    """Return the terminal output for a result or an Answer."""
+    answer = result if isinstance(result, Answer) else render(result)
+    return "\n".join(terminal_lines(answer, Screen(width=width, verbose=verbose))) + "\n"
+
+
+def grid_rows(grid):
+    """Return the rows of a Grid as dicts of column title to text."""
+    titles = [column.title for column in grid.columns]
+    return [{title: cell.text for title, cell in zip(titles, cells, strict=True)} for cells in grid.rows]
+
+
+def assert_fits_screen(text):
+    lines = text.splitlines()
+    assert len(lines) <= SCREEN_LINES, text
+    assert max(map(len, lines)) <= DEFAULT_WIDTH, text
+
+
+def assert_transcript(request, name, text):
+    """Compare text with testdata/transcripts/NAME.txt. `pytest --rewrite` updates the file."""
+    path = TRANSCRIPTS / f"{name}.txt"
+    if request.config.getoption("--rewrite"):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, encoding="utf-8")
+    assert text == path.read_text(encoding="utf-8")
