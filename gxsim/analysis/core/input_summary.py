@@ -362,7 +362,7 @@ def _missing_ports(state: ClusterState) -> Iterator[Note]:
         for undeclared in undeclared_ports(service, templates):
             reason = f"it {undeclared.what}; they are taken to listen on it, else its requests fail"
             subject = f"Service {service.key}"
-            yield Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, first=True)
+            yield Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, about=ABOUT_SERVICES)
         for port in service.ports if templates else ():
             if not any(port.is_port_of(template) for template in templates):
                 subject = f"port {port.port} of Service {service.key}"

@@ -44,17 +44,19 @@ ADVICE = TableSchema(
     (
         *SUBJECT,
         Column("is_tried", bool, "Whether changes were tried; --advise tries them for all outages"),
-        Column("workload", str, "The workload that is changed; empty: there is none to change"),
-        Column("change", str, "The change; empty: none that was tried helps"),
-        Column("none_s", float, "How long it is down; empty: it lasts"),
-        Column("none_with_change_s", float, "The same with the change; empty: there is no change, or it still lasts"),
-        Column("options", str, "What to add to the command to see the faults with the change"),
-        Column("caveat", str, "What the gain depends on, or what it leaves; or why nothing is tried"),
+        Column("workload", str, "The workload to change; empty if there is none"),
+        Column("change", str, "The fix; empty if no candidate helps"),
+        Column("none_s", float, "Downtime; empty if permanent"),
+        Column(
+            "none_with_change_s", float, "Downtime with the fix; empty if there is no fix, or if it is still permanent"
+        ),
+        Column("options", str, "The options that simulate the fix"),
+        Column("caveat", str, "Preconditions and side effects of the fix, or why none was tried"),
         Column("tried", str, "Other safe changes that were simulated, each with the reason against it"),
         Column(
             "lost_before",
             str,
-            "For an outage under way, the nodes that gxsim lose loses again; empty: the faults cause it",
+            "For an outage in the snapshot, the failed nodes; empty if the simulated faults cause it",
         ),
     ),
     given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from math import inf
 from typing import Any
 
@@ -23,30 +23,45 @@ from gxsim.analysis.remediation.more_control_plane_nodes import Servers, chosen_
 from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge, hpa_patches
 from gxsim.analysis.remediation.search import Advice, FixSearch, downtime_s
 from gxsim.loader.scenario.targets import Target, place_of
+from gxsim.model.base.table import Joined, TypedCell
 from gxsim.model.spec.storage import store_in_force
 from gxsim.util.units import human_duration, listed
 
 LABELS = {
     FixKind.REPLICA: "a second replica",
-    FixKind.SPREAD: "spread over nodes",
-    FixKind.ZONE_SPREAD: "spread over zones",
-    FixKind.STANDBY: "a standby with a volume of its own",
+    FixKind.SPREAD: "spread across nodes",
+    FixKind.ZONE_SPREAD: "spread across zones",
+    FixKind.STANDBY: "a standby with its own volume",
     FixKind.ANY_NODE: "a selector that allows other nodes",
     FixKind.TOLERATE_TAINT: "a toleration of the taint {argument}",
     FixKind.UNCORDON: "no cordon on {name}",
     FixKind.ADD_NODE: "one more node like {name}",
     FixKind.PDB: "a PodDisruptionBudget",
-    FixKind.FAST_EVICTION: f"a toleration of {TOLERATION_S}s",
+    FixKind.FAST_EVICTION: f"tolerationSeconds: {TOLERATION_S}",
     FixKind.MOVE_VOLUME: "the volume of {name} on {argument}",
     FixKind.NODE_UP: "{name} repaired",
 }
 CAVEATS = {
-    FixKind.ANY_NODE: "only if its pods do not depend on the nodes selected now",
-    FixKind.TOLERATE_TAINT: "only if its pods may use the tainted nodes",
-    FixKind.UNCORDON: "only if the reason for the cordon is gone",
-    FixKind.MOVE_VOLUME: "its data has to be copied there",
+    FixKind.ANY_NODE: "check that its pods do not depend on the nodes selected now",
+    FixKind.TOLERATE_TAINT: "check that its pods may use the tainted nodes",
+    FixKind.UNCORDON: "check that the reason for the cordon is gone",
+    FixKind.MOVE_VOLUME: "copy its data there first",
     FixKind.FAST_EVICTION: "short node outages will also evict its pods",
 }
+
+
+@dataclass(frozen=True, slots=True)
+class Change(TypedCell):
+    """The cell ``change``: the advised *fixes*, each with its label. A replica that is a standby counts as one."""
+
+    fixes: Fixes
+    labels: tuple[str, ...]
+
+    def __bool__(self) -> bool:
+        return bool(self.fixes)
+
+    def __str__(self) -> str:
+        return " and ".join(self.labels)
 
 
 def advice_row(search: FixSearch, advice: Advice) -> dict[str, Any]:
@@ -58,11 +73,11 @@ def advice_row(search: FixSearch, advice: Advice) -> dict[str, Any]:
         "kind": advice.subject.kind,
         "is_tried": advice.is_tried,
         "workload": target.key if target else "",
-        "change": describe_fixes(search, advice.fixes),
+        "change": describe_change(search, advice.fixes),
         "none_s": None if advice.downtime_s == inf else advice.downtime_s,
         "none_with_change_s": None if after_s == inf else after_s,
         "options": format_options(advice.fixes, search.case.cluster),
-        "caveat": "; ".join(list_caveats(search, advice)),
+        "caveat": Joined(tuple(list_caveats(search, advice)), "; "),
         "tried": describe_rejected(search, advice),
         "lost_before": "",
     }
@@ -82,6 +97,12 @@ def advice_patches(search: FixSearch, advice: Advice) -> list[Patch]:
     return [replace(patch, notes=notes) for patch in patches]
 
 
+def describe_change(search: FixSearch, fixes: Fixes) -> Change:
+    """Return *fixes* as a table cell."""
+    shown = tuple(fix._replace(kind=FixKind.STANDBY) if search.is_standby(fix) else fix for fix in fixes)
+    return Change(shown, tuple(_label(search, fix) for fix in fixes))
+
+
 def describe_fixes(search: FixSearch, fixes: Fixes) -> str:
     """Name *fixes* in a phrase."""
     return " and ".join(_label(search, fix) for fix in fixes)
@@ -95,7 +116,7 @@ def describe_rejected(search: FixSearch, advice: Advice) -> str:
 def list_caveats(search: FixSearch, advice: Advice) -> list[str]:
     """List what the fix depends on, or why there is none."""
     if advice.obstacle:
-        return [f"nothing tried, as {advice.obstacle}"]
+        return [str(advice.obstacle)]
     if not advice.is_tried:
         return []
     if advice.target:
@@ -122,16 +143,16 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
     kinds = {fix.kind for fix in advice.fixes}
     yield from (text for kind, text in CAVEATS.items() if kind in kinds)
     if any(map(search.is_standby, advice.fixes)) or (FixKind.REPLICA in kinds and workload.kind == "StatefulSet"):
-        yield "only if the application replicates its data and fails over"
+        yield "the application must replicate its data and fail over"
     if FixKind.REPLICA in kinds and any(hpa_patches(state.cluster, workload, 2)):
         yield "set it as minReplicas of its HPA"
     if kinds & {FixKind.FAST_EVICTION, *ROLLOUT_FIELDS}:
         if workload.kind in KINDS_WITHOUT_ROLLOUT:
-            yield f"delete its pods one by one, as a {workload.kind} does not replace them for a new template"
+            yield f"delete its pods one by one, because a {workload.kind} does not roll out a new template"
         if has_unsafe_surge(workload):
             yield "roll it out with strategy Recreate, so that its volume keeps a single writer"
     if FixKind.MOVE_VOLUME in kinds and len(search.before.nodes_before(subject)) == 1:
-        yield f"that only moves the risk: it then goes down with {advice.fixes[-1].argument}"
+        yield f"this only moves the risk: it then goes down with {advice.fixes[-1].argument}"
     if advice.fixes:
         after = search.simulate(advice.fixes)
         if subject in after.by_subject and not after.by_subject[subject].is_direct:
@@ -166,7 +187,7 @@ def _control_plane_caveats(search: FixSearch, advice: Advice) -> Iterator[str]:
         zones = Counter(place_of(node, "Zone") for node in start.state.nodes if node.name in start.etcd)
         for zone, count in zones.items():
             if zone and 2 * count >= len(start.etcd) + start.etcd_outside:
-                yield f"that only moves the risk: it then goes down with zone {zone}"
+                yield f"this only moves the risk: it then goes down with zone {zone}"
     if len(old.api) == 1:
-        yield "only if kubelets and clients reach all API servers, for example through a load balancer"
+        yield "kubelets and clients must reach all API servers, for example through a load balancer"
     yield "the CPU and memory of the new control-plane components are not counted"

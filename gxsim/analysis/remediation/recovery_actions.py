@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from math import inf
 from typing import Any, NamedTuple
 
@@ -17,7 +17,7 @@ from gxsim.kube.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, ki
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.lost_disks import lost_volumes_of
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Column, Joined, Table, TableSchema, TypedCell
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.storage import Backup
@@ -28,11 +28,13 @@ from gxsim.util.units import human_duration, listed
 TAINT, FORCE, RESTORE = "out-of-service taint", "forced deletion", "restore"  # by their risk, the least first
 RISKS = {
     # https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
-    TAINT: "make sure first that the node is off, else two pods may write to one volume; remove the taint when it "
-    "is back",
+    TAINT: (
+        "power the node off first, or two pods may write to one volume",
+        "remove the taint when the node is back",
+    ),
     # https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/
-    FORCE: "if the node still runs, so do the old pods, with the identity of the new ones",
-    RESTORE: "only if the node does not come back sooner, as what was written since the last backup stays on it",
+    FORCE: ("power the node off first, or two pods may run with the same identity",),
+    RESTORE: ("writes since the last backup stay on the failed node", "restore only if it cannot be repaired sooner"),
 }
 TAINT_VALUE = "nodeshutdown"  # as in the first of these pages
 RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
@@ -46,23 +48,35 @@ SUBJECT = (
 )
 RECOVERY_ACTIONS = TableSchema(
     "recovery_actions",
-    "What an operator can do once the nodes of an outage are marked NotReady, each played; a row for each outage and "
-    "action",
+    "Simulated operator actions once the failed nodes are NotReady, one row per outage and action",
     (
         *SUBJECT,
         Column("action", str, "out-of-service taint, forced deletion or restore"),
-        Column("nodes", str, "The nodes that are not Ready and have its pods"),
-        Column("is_under_way", bool, "Whether they were not Ready and it was down when the clock started"),
+        Column("nodes", str, "The NotReady nodes that host its pods"),
+        Column("is_under_way", bool, "Whether the snapshot already shows this outage"),
         Column("at_s", float, "When the operator acts"),
-        Column("left_s", float, "How long it is down from then on without the action; empty: it lasts"),
-        Column("left_with_action_s", float, "The same with the action, without copying a backup; empty: it lasts"),
-        Column("restore_s", float, "Longest time to copy the backup, by the Model; empty: no restore"),
-        Column("is_best", bool, "Whether this ends it soonest; of two within 30 s the one with less risk"),
-        Column("commands", str, "What to type, one command in each line"),
-        Column("risk", str, "What it may cost"),
+        Column("left_s", float, "Remaining downtime without the action; empty if permanent"),
+        Column(
+            "left_with_action_s", float, "Remaining downtime with the action, excluding restore_s; empty if permanent"
+        ),
+        Column("restore_s", float, "Longest time to restore the backup, from the Model; empty for other actions"),
+        Column("is_best", bool, "Whether this action ends the outage soonest; within 30 s, the safer one wins"),
+        Column("commands", str, "Shell commands, one per line"),
+        Column("risk", str, "Risks and precautions"),
     ),
     given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),
 )
+
+
+@dataclass(frozen=True, slots=True)
+class Script(TypedCell):
+    """The cell ``commands``. The *safeguard* keeps the data that the *commands* would otherwise delete."""
+
+    safeguard: tuple[str, ...]
+    commands: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return "\n".join((*self.safeguard, *self.commands))
 
 
 class Stranded(NamedTuple):
@@ -100,12 +114,13 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
                 "left_with_action_s": _finite(after.down_s(subject, at_s)),
                 "restore_s": max(backup.restore_s) if backup else None,
                 "commands": _script(action, before.state, one.pods),
-                "risk": "; ".join(
-                    [
-                        _risk(action, backup, is_lost=_is_lost(before.state, one)),
+                "risk": Joined(
+                    (
+                        *_risks(action, backup, is_lost=_is_lost(before.state, one)),
                         *_left_to_do(action, before.state, one),
                         *worse,
-                    ]
+                    ),
+                    "; ",
                 ),
             }
         return tried
@@ -182,8 +197,9 @@ def _pods(found: Mapping[Subject, Stranded]) -> dict[int, int]:
     return {pod: node for stranded in found.values() for pod, node in stranded.pods.items()}
 
 
-def _script(action: str, state: ClusterState, pods: Mapping[int, int]) -> str:
-    return "\n".join(_commands(action, state, pods))
+def _script(action: str, state: ClusterState, pods: Mapping[int, int]) -> Script:
+    safeguard = _retain_commands(state, pods) if action == RESTORE else ()
+    return Script(tuple(safeguard), tuple(_commands(action, state, pods)))
 
 
 def _finite(seconds: float) -> float | None:
@@ -211,17 +227,17 @@ def _is_lost(state: ClusterState, stranded: Stranded) -> bool:
     return all(lost_volumes_of(state, pod) for pod in stranded.pods)
 
 
-def _risk(action: str, backup: Backup | None, *, is_lost: bool) -> str:
+def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, ...]:
     if backup is None:
         return RISKS[action]
-    risk = "what was written since the last backup is lost with the disk" if is_lost else RISKS[action]
-    return f"{risk}: up to {human_duration(backup.every_s + max(backup.copy_s))}"
+    risk, *others = ("writes since the last backup are lost with the disk",) if is_lost else RISKS[action]
+    return f"{risk} (up to {human_duration(backup.every_s + max(backup.copy_s))})", *others
 
 
 def _left_to_do(action: str, state: ClusterState, stranded: Stranded) -> Iterator[str]:
     """What the commands of a restore leave to the operator."""
     if action == RESTORE and any(kind_of(state, pod) != "StatefulSet" for pod in stranded.pods):
-        yield "apply the manifests of the claims again once they are gone"
+        yield "reapply the PVC manifests once the old PVCs are deleted"
 
 
 def _node_names(state: ClusterState, pods: Mapping[int, int]) -> list[str]:
@@ -265,6 +281,18 @@ def _faults(action: str, before: Outages, pods: Mapping[int, int], at_s: float) 
     return [replace(delete, parameters={"claims": action == RESTORE})]
 
 
+def _retain_commands(state: ClusterState, pods: Mapping[int, int]) -> Iterator[str]:
+    """Yield the commands that keep the PVs of *pods* when their PVCs are deleted."""
+    for pod in pods:
+        kubectl = ["kubectl", "-n", state.templates[state.pod_template[pod]].namespace]
+        for claim, volume in zip(_claims(state, pod), _volumes(state, pod), strict=True):
+            if volume is None:
+                lookup = shlex.join([*kubectl, "get", "pvc", claim, "-o", "jsonpath={.spec.volumeName}"])
+                yield f"{lookup} | xargs kubectl patch pv -p {shlex.quote(RETAIN)}"
+            elif volume.reclaim_policy != "Retain":
+                yield shlex.join(["kubectl", "patch", "pv", volume.name, "-p", RETAIN])
+
+
 def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iterator[str]:
     """Yield the shell commands of *action*."""
     if action == TAINT:
@@ -273,12 +301,6 @@ def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iter
     for pod, node in pods.items():
         template = state.templates[state.pod_template[pod]]
         kubectl, claims = ["kubectl", "-n", template.namespace], _claims(state, pod) if action == RESTORE else ()
-        for claim, volume in zip(claims, _volumes(state, pod), strict=False):  # keep the data when its PVC goes
-            if volume is None:
-                lookup = shlex.join([*kubectl, "get", "pvc", claim, "-o", "jsonpath={.spec.volumeName}"])
-                yield f"{lookup} | xargs kubectl patch pv -p {shlex.quote(RETAIN)}"
-            elif volume.reclaim_policy != "Retain":
-                yield shlex.join(["kubectl", "patch", "pv", volume.name, "-p", RETAIN])
         if claims:
             yield shlex.join([*kubectl, "delete", "pvc", *claims, "--wait=false"])
         names = [state.pod_names[pod]]
