@@ -326,7 +326,7 @@ def _actions(rows: Sequence[Row], endless: str) -> Iterator[AdviceList]:
     if not rows:
         return
     items, ended = [], {_name(item) for item in rows if item["is_best"]}
-    best = sorted((item for item in rows if item["is_best"]), key=lambda row: list(RISKS).index(item["action"]))
+    best = sorted((item for item in rows if item["is_best"]), key=lambda item: list(RISKS).index(item["action"]))
     for group in _grouped(best, "action", "risk"):
         effects = "; ".join(_action_effect(item, endless) for item in group[:MOST_NAMES])
         more = f"; {len(group) - MOST_NAMES} more" if len(group) > MOST_NAMES else ""
