@@ -69,7 +69,7 @@ class Moves:
         run, state = self.run, self.run.state
         pod = self._successors.get(order.pod, order.pod)
         if not (run.components.api_up and state.pod_active[pod]):
-            return "it ends by itself before its turn" if run.components.api_up else "no API server answers"
+            return "it terminates before it can be evicted" if run.components.api_up else "the API server is down"
         others = np.flatnonzero(state.node_exists & ~state.unschedulable).tolist() if self.steers else []
         cordoned, was_ready = [node for node in others if node != order.target], bool(state.pod_ready[pod])
         self._cordon(cordoned)
@@ -83,7 +83,7 @@ class Moves:
             return [row for row in rows if root_of(state, row) == owner and state.pod_node[row] != PENDING]
 
         if not failure and not (yield from self._wait(lambda: bool(placed()), grace_s)):
-            failure = "its successor is refused or finds no node"
+            failure = "its replacement is rejected or stays Pending"
         for node in cordoned:
             state.uncordon(node)
         run.settle()
@@ -91,18 +91,18 @@ class Moves:
             return failure
         self._successors[order.pod] = successor = placed()[0]
         if (node := int(state.pod_node[successor])) != order.target:
-            return f"its successor goes to {state.nodes[node].name}"
+            return f"its replacement is scheduled on {state.nodes[node].name}"
         if was_ready and not (yield from self._wait(lambda: bool(state.pod_ready[successor]))):
-            return "its successor does not get ready"
+            return "its replacement does not become Ready"
         turn.ready_s = self._now if was_ready else None
-        return "" if (yield from self._wait(lambda: not state.pod_exists[pod], grace_s)) else "it does not end"
+        return "" if (yield from self._wait(lambda: not state.pod_exists[pod], grace_s)) else "it does not terminate"
 
     def _evict(self, pod: int) -> Process:
         """Ask again as kubectl drain does; returns the last refusal, or nothing."""
         run, until_s = self.run, self._now + TIMEOUT_S
         while refusal := run.components.evictions.evict(run.state, pod, self._now):
             if refusal.code != TOO_MANY_REQUESTS or self._now >= until_s:
-                return f"its eviction is refused: {refusal.message}"
+                return f"its eviction is rejected: {refusal.message}"
             yield run.env.timeout(run.control_plane.drain_retry_s)
         return ""
 

@@ -154,7 +154,7 @@ class Simulation:
             if rounds >= LATE_ROUND:
                 refuse_endless_preemption(self.state, self.state.events[earlier:])
         else:
-            raise InvariantError(f"the controllers do not come to rest at {now} s")
+            raise InvariantError(f"the controllers did not converge at {now} s")
         self._checker.step()
         self._stillness.note(now, is_disturbed=is_disturbed)
         self.timeline.record(now)
@@ -192,7 +192,7 @@ class Simulation:
             rounds = rounds + 1 if self.env.now == instant else 0
             instant = float(self.env.now)
             if rounds > MOST_ROUNDS:
-                raise InvariantError(f"a controller is due at {instant} s again and again")
+                raise InvariantError(f"a controller is repeatedly due at {instant} s")
             if rounds or not self._stillness.leap(instant, self.env.peek()):
                 self.settle(is_disturbed=turn_s <= instant + TOLERANCE_S)
                 self._rejections.look(instant, until_s)

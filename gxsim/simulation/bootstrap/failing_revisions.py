@@ -38,9 +38,9 @@ def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> N
     if reasons and not reasons & {"", *STARTING}:
         crashes = reasons == {BACK_OFF} and all(pod.phase == PHASES[PHASE_RUNNING] for pod in same.values())
         what = "crash" if crashes else "cannot start"
-        reason = f"all pods of its present template {what} ({sorted(reasons)[0]}); so do those that follow"
+        reason = f"all pods of the current revision {what} ({sorted(reasons)[0]}); new pods are assumed to fail too"
     elif state.details.pod_stuck[list(same)].any() and _is_unseen(state, row, same):
-        crashes, reason = False, "no pod of its present template has been ready yet; taken to stay so"
+        crashes, reason = False, "no pod of the current revision has become Ready; assumed to stay that way"
         state.details.pod_stuck[list(same)] = True
     else:
         _note_unpulled(state, [row for row, pod in same.items() if pod.waiting in UNPULLED])
@@ -107,5 +107,5 @@ def _note_unpulled(state: ClusterState, pods: list[int]) -> None:
     """
     if pods:
         subject = state.owners[root_of(state, pods[0])].subject
-        reason = f"new pods are taken to start, although {state.pod_names[pods[0]]} cannot pull its image"
+        reason = f"new pods are assumed to start, although {state.pod_names[pods[0]]} cannot pull its image"
         state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_START_UPS))

@@ -173,7 +173,7 @@ class Start:
             pods = np.flatnonzero(state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING))
             count = sum(is_overdue(state, pod) for pod in pods.tolist())
             if count:
-                reason = f"{count} pods are there that its taints should have evicted long before; they stay"
+                reason = f"its taints should already have evicted {counted(count, 'pod')}; they are assumed to stay"
                 state.notes.append(Note(category=ASSUMED, subject=f"Node {state.nodes[node].name}", reason=reason))
 
     # ---- pods of the input --------------------------------------------------------------------------------------
@@ -253,7 +253,9 @@ class Start:
         elif pod.phase in OVER:  # the node may be gone for long
             restore(state, row, pod)
         elif pod.node_name:
-            raise ScenarioError(pod.source, f"pod {pod.name} is bound to {pod.node_name!r}, which is no node here")
+            raise ScenarioError(
+                pod.source, f"pod {pod.name} is bound to node {pod.node_name!r}, which is not in the input"
+            )
         elif pod.terminating:  # kept by a finalizer
             state.terminate(row, 0.0)
         elif places:
@@ -376,7 +378,7 @@ class Start:
             return
         # Where only the number of pods is known, those that run show that their template is admitted.
         replaced = denial.exceeded_quota or not denial.problem
-        unknown = f"the cluster has created only {counted(present, 'pod')}; Events of the {controller.kind} say why"
+        unknown = f"the cluster created only {counted(present, 'pod')}; check the Events of the {controller.kind}"
         state.records.take(RefusedTemplates).owners[owner] = RefusedTemplate(
             namespace=controller.namespace,
             revision=controller.revision,
@@ -466,7 +468,9 @@ class Start:
             return
         refuse_as_before(self.state, pod, refusing)
         message = self.state.cluster.pods[pod].unschedulable.rstrip(".")
-        reason = f"nodes seem to have room, but the cluster refuses it; Pending until pods leave one: {message}"
+        reason = (
+            f"appears to fit, but the real scheduler rejects it; stays Pending until a pod leaves a node: {message}"
+        )
         self.state.notes.append(Note(category=ASSUMED, subject=f"Pod {self.state.pod_key(pod)}", reason=reason))
 
     def _settle_in(self) -> None:
@@ -484,7 +488,7 @@ class Start:
                     state.start(pod, LONG_AGO_S)
                     state.mark_pod_ready(pod, LONG_AGO_S)
                     continue
-                reason = f"it does not start: its ReadWriteOnce volume is attached to {state.nodes[holder].name}"
+                reason = f"cannot start: its ReadWriteOnce volume is attached to {state.nodes[holder].name}"
                 state.notes.append(
                     Note(category=ASSUMED, subject=f"Pod {state.pod_key(pod)}", reason=reason, first=True)
                 )
@@ -505,7 +509,7 @@ class Start:
             known = {owner.key for owner in state.owners if owner.kind == kind}
             known |= {state.pod_key(pod) for pod in range(len(state.pod_names) if kind == "Pod" else 0)}
             hint = "" if written in known else f"; {unknown_name(written, sorted(known))}"
-            problem = f"{kind} {written} is not in the manifests, or has fewer replicas{hint}"
+            problem = f"{kind} {written} is not in the manifests or has fewer replicas{hint}"
             raise ScenarioError(f"pods[{index}]", problem)
 
 

@@ -41,11 +41,11 @@ def run_time_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
             continue
         run_s = run_times.get(row)
         usual = human_duration(timings.parameters.run_s)
-        unknown = f"how long its pods run: no finished one shows it; taken as {usual}, podTimings in a Model give it"
+        unknown = f"no completed pod shows the run time; assuming {usual} (set podTimings in a Model)"
         yield Note(
             category=UNKNOWN if run_s is None else ASSUMED,
             subject=owner.subject,
-            reason=unknown if run_s is None else "until its pods end, as the longest of the snapshot",
+            reason=unknown if run_s is None else "longest pod run time in the snapshot",
             value=None if run_s is None else human_duration(run_s),
             about=ABOUT_RUN_TIMES,
         )
@@ -61,7 +61,7 @@ def _longer_than_usual(state: ClusterState, timings: Timings) -> Iterator[Note]:
             yield Note(
                 category=UNKNOWN,
                 subject=f"Job {state.owners[row].key}",
-                reason="how long it still runs: it has run for longer than those before it",
+                reason="remaining run time; it has already run longer than earlier Jobs",
                 about=ABOUT_RUN_TIMES,
             )
 

@@ -33,7 +33,7 @@ class LocalImages:
             unpullable = self.images.obstacle(state, container, node)
             is_always = container.image_pull_policy == "Always"
             if unpullable and (is_always or self.images.is_missing(state, node, container.image)):
-                subject, reason = f"Pod {state.pod_key(pod)}", f"it does not start: {unpullable.why}"
+                subject, reason = f"Pod {state.pod_key(pod)}", f"cannot start: {unpullable.why}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, first=True))
                 return False
             if unpullable:
@@ -49,15 +49,15 @@ class LocalImages:
         for image, nodes in self._taken_to_be.items():
             if not self.images.entry_of(image):  # an entry without nodes says that it is where it runs
                 reason = (
-                    f"may not be pulled, and is taken to be on {listed(sorted(nodes), 3)}, whose status.images is "
-                    f"empty or cut off at {MOST_LISTED}; without it, its pods there do not start"
+                    f"cannot be pulled; assumed present on {listed(sorted(nodes), 3)}, where status.images is empty "
+                    f"or truncated at {MOST_LISTED}"
                 )
                 state.notes.append(Note(category=ASSUMED, subject=f"Image {image}", reason=reason, first=True))
         for image in self._in_use:
             if count := sum(not self.images.is_known(state, node, image) for node in range(len(state.nodes))):
                 reason = (
-                    f"cannot be pulled, and is taken to be missing on {counted(count, 'node')} whose status.images is "
-                    f"empty or cut off at {MOST_LISTED}; name its nodes under localImages of a Model"
+                    f"cannot be pulled; assumed missing on {counted(count, 'node')} where status.images is empty or "
+                    f"truncated at {MOST_LISTED} (set localImages in a Model)"
                 )
                 state.notes.append(Note(category=ASSUMED, subject=f"Image {image}", reason=reason))
 

@@ -28,7 +28,7 @@ REPLICATED = ("ReplicaSet", "ReplicationController")  # whose pods have generate
 REPLICA_SETS = Note(
     category=ASSUMED,
     subject="ReplicaSets",
-    reason="pods are taken to be of the Deployments that their names say",
+    reason="pods are matched to Deployments by name",
     missing=("ReplicaSet",),
 )
 KNOWN = (*REPLICATED, "StatefulSet", "DaemonSet", "Job")  # controllers of pods whose rules gxsim has
@@ -129,7 +129,7 @@ class Owners:
             for pod in one_off
             if pod.owner and not pod.owner.returns_with_node
         ]
-        reason = "its pods run to completion; taken to make none in their place"
+        reason = "its pods run to completion and are assumed not to be recreated"
         notes = (Note(category=ASSUMED, subject=subject, reason=reason) for subject in dict.fromkeys(subjects))
         self.state.notes.extend(notes)
 
@@ -288,10 +288,10 @@ class Owners:
                 self._own(("Pod", namespace, pod.name), self._assumed(key, like, [pod]))
         else:
             self._own(key, self._assumed(key, like, live))
-        missing, reason = tuple[str, ...](), f"pods are replaced as those of a {like}"
+        missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {like}"
         if kind in KNOWN:
             missing = self.state.cluster.lacking(kind, CHILDREN.get(kind, kind), namespace=namespace)
-            reason = f"{'' if missing else 'not in the input; '}pods are replaced all the same"
+            reason = f"{'' if missing else 'not in the input; '}assumed to recreate its pods"
         subject = f"{kind} {namespace}/{name}"
         self.state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 

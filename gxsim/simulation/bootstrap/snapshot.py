@@ -43,8 +43,8 @@ from gxsim.util.units import human_duration
 STARTS_WITHIN_S = 300.0  # what has not started or become Ready by then does not do so by itself
 ENDS_WITHIN_S = 60.0  # after its grace period; what is still there is kept by a finalizer or a volume
 PROBES_S = 30.0  # three looks of a probe with the default period
-ATTACHED = "a disk of its zone that one node at a time has attached"
-LOCAL = "a disk of the node where the pod runs"
+ATTACHED = "a zonal disk that attaches to one node at a time"
+LOCAL = "a local disk on the pod's node"
 RESETS_AFTER_S = (
     600.0  # a container that ran longer begins its back-off anew (client-go util/flowcontrol/backoff.go, hasExpired)
 )
@@ -128,8 +128,8 @@ class ShownVolumes:
             if volume is None and claim.storage_class in classes and not is_lost:
                 provision(state, claim, node)
                 made_by = classes[claim.storage_class]
-                likely = f"made by {made_by.provisioner}"
-                taken = likely if made_by.missing or made_by.assumed else "reachable from where the StorageClass says"
+                likely = f"provisioned by {made_by.provisioner}"
+                taken = likely if made_by.missing or made_by.assumed else "reachable according to its StorageClass"
                 if is_exclusive(claim):
                     taken = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(made_by.provisioner, taken)
             elif volume is None:
@@ -153,7 +153,7 @@ class ShownVolumes:
                 state.storage.put_claim(replace(claim, volume=volume.name, bound=True, lost=claim.lost or is_lost))
             if taken and not is_lost:
                 missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=claim.namespace)
-                subject, reason = f"PersistentVolume of {key}", f"taken to be {taken}"
+                subject, reason = f"PersistentVolume of {key}", f"assumed to be {taken}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
     def _assumed_claim(self, pod: Pod, name: str) -> Claim:
@@ -216,7 +216,7 @@ class ShownVolumes:
 
 def _missing_claim(key: str) -> Note:
     """What stands in for the claim *key* of a running pod, where the volume is in the input."""
-    reason, missing = "taken to have the volumes that name them", ("PersistentVolumeClaim",)
+    reason, missing = "assumed to be bound to the PVs that reference them", ("PersistentVolumeClaim",)
     return Note(category=ASSUMED, subject=f"PersistentVolumeClaim {key}", reason=reason, missing=missing)
 
 
@@ -243,7 +243,7 @@ def note_drivers(state: ClusterState) -> None:
         for volume in state.storage.volumes.values()
         if volume.claim and _is_mobile(state, volume) and is_taken_to_attach(volume, state.cluster.csi_drivers)
     }
-    reason, missing = "taken to attach each volume to one node", state.cluster.lacking("CSIDriver")
+    reason, missing = "assumed to attach each volume to one node", state.cluster.lacking("CSIDriver")
     for name in sorted(unknown):
         subject = f"CSIDriver {name}"
         state.notes.append(
@@ -261,7 +261,7 @@ def note_reach(state: ClusterState) -> None:
             continue  # nothing was made for it, or its class is known
         if topology_keys(state, claim, storage_class.provisioner, state.nodes[:1]) == [None]:
             unknown.add(storage_class.name)
-    reason, missing = "taken to be reachable within their zone", state.cluster.lacking("CSINode")
+    reason, missing = "assumed to be reachable within their zone", state.cluster.lacking("CSINode")
     for name in sorted(unknown):
         subject = f"new volumes of StorageClass {name}"
         state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
@@ -275,12 +275,12 @@ def note_readiness(state: ClusterState) -> None:
         if not state.pod_running[row] or runs_s > STARTS_WITHIN_S or state.pod_owner[row] in failing:
             continue
         if pod.ready and _crashed_lately(state, pod):
-            reason = f"taken to stay ready, although its containers started again {pod.restarts} times"
+            reason = f"assumed to stay Ready despite {pod.restarts} restarts"
         elif pod.ready or state.node_ready[state.pod_node[row]] != READY:
             continue
         else:
-            will = "stay so" if state.details.pod_stuck[row] else "become ready"
-            reason = f"not ready {human_duration(round(runs_s))} after its start; taken to {will}"
+            will = "stay unready" if state.details.pod_stuck[row] else "become Ready"
+            reason = f"not Ready {human_duration(round(runs_s))} after starting; assumed to {will}"
         subject = f"Pod {state.pod_key(row)}"
         state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES))
 

@@ -41,20 +41,20 @@ def start_up_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
             0.0 if timings.gives_ready(owner.template) else start_up.ready_s,
         ]
         if any(part != 0.0 for part in parts):
-            yield _note(subject, parts, "until a new pod is ready", ABOUT_START_UPS)
+            yield _note(subject, parts, "pod startup time", ABOUT_START_UPS)
         if start_up.pull_s != 0.0 and not gives_start and not timings.gives_pull(owner.template):
-            yield _note(subject, [start_up.pull_s], "until images are pulled where a node lacks them", ABOUT_PULLS)
+            yield _note(subject, [start_up.pull_s], "image pull time", ABOUT_PULLS)
 
 
 def _note(subject: str, parts: Sequence[float | None], what: str, about: str) -> Note:
     """What is assumed of a time that consists of *parts*, of which None is not known."""
     known_s = sum(part or 0.0 for part in parts)
     if None not in parts:
-        reason = f"{what}, as those of the snapshot took"
+        reason = f"{what}, measured from the snapshot"
         return Note(category=ASSUMED, subject=subject, reason=reason, value=human_duration(known_s), about=about)
     reason = (
-        f"how long it takes {what}: those of the snapshot show a later change only; "
-        f"taken as {human_duration(known_s) if known_s else 'no time'}, podTimings in a Model give it"
+        f"the snapshot does not show the {what}; assuming {human_duration(known_s) if known_s else '0s'} (set "
+        "podTimings in a Model)"
     )
     return Note(category=UNKNOWN, subject=subject, reason=reason, about=about)
 

@@ -244,8 +244,8 @@ def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:
     """One note on the names of the cluster that are needed, and that no Service of the input has."""
     hosts = sorted({d.target.name for d in dependencies if d.target.kind == UNRESOLVED and d.kind != TELEMETRY})
     if hosts:
-        reason = f"no Service of the input has {'this name' if len(hosts) == 1 else 'these names'}"
-        yield Note(category=NOT_KNOWN, subject=f"whether {listed(hosts, 3)} can be reached", reason=reason)
+        reason = f"no Service in the input has {'this name' if len(hosts) == 1 else 'these names'}"
+        yield Note(category=NOT_KNOWN, subject=f"reachability of {listed(hosts, 3)}", reason=reason)
 
 
 def _ending(dependency: Dependency) -> Dependency:
@@ -285,24 +285,24 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
         groups += [vertex] if nodes or members else []
         dependencies += [Dependency(source=member, target=vertex, why="its pods are members") for member in members]
         enough = int(majority(len(nodes) + group.outside)) - group.outside
-        dependencies += _on_nodes(vertex, [state.nodes[node].name for node in nodes], enough, "a member runs there")
+        dependencies += _on_nodes(vertex, [state.nodes[node].name for node in nodes], enough, "hosts a member")
         if group.control_plane and (nodes or members):
-            dependencies.append(Dependency(source=CONTROL_PLANE, target=vertex, why="it stores all objects"))
+            dependencies.append(Dependency(source=CONTROL_PLANE, target=vertex, why="stores all API objects"))
     servers = () if model.control_plane.servers_outside else model.control_plane.servers
-    dependencies += _on_nodes(CONTROL_PLANE, servers, 1, "an API server runs there")
+    dependencies += _on_nodes(CONTROL_PLANE, servers, 1, "hosts an API server")
     by_row = {row: workload for workload, rows in workloads.owners.items() for row in rows}
     replicated = [store for store in stores(state) if has_several(state, store)]
     known = [store for store in replicated if not voting.intersection(map(by_row.get, store.voters))]
     for store in known:
         vertex, certain = group_vertex(store.name), store.quorum.stops_all  # else some of what callers ask goes on
-        why = f"without a majority of {store.kind} {store.quorum.effect}"
+        why = f"without {store.kind} quorum, {store.quorum.effect}"
         groups.append(vertex)
         members = [by_row[row] for row in store.voters if row in by_row]
         dependencies += [Dependency(source=member, target=vertex, why=why, certain=certain) for member in members]
     claims = claims_on(state, replicated)
     for workload, templates in workloads.templates.items() if claims else ():
         for store in dict.fromkeys(claims[key] for key in _claims(templates) if key in claims):
-            why = f"its volumes are those of {store.kind}"
+            why = f"its volumes are provided by {store.kind}"
             target = group_vertex(group_of(state, model, store))
             dependencies.append(Dependency(source=workload, target=target, why=why, is_direct=False))
     return groups, dependencies
@@ -321,18 +321,19 @@ def _of_objects(workloads: Workloads) -> Iterator[Dependency]:
     """What the objects say themselves: the workloads of Services, and the volumes of workloads."""
     for service, backends in workloads.backends.items():
         yield from (
-            Dependency(source=service, target=workload, why="it selects its pods", group="pods")
-            for workload in backends
+            Dependency(source=service, target=workload, why="selects its pods", group="pods") for workload in backends
         )
     for workload, templates in workloads.templates.items():
         for key in _claims(templates):
-            yield Dependency(source=workload, target=Vertex(VOLUME, *split_key(key)), kind=START, why="a pod mounts it")
+            yield Dependency(
+                source=workload, target=Vertex(VOLUME, *split_key(key)), kind=START, why="mounted by a pod"
+            )
 
 
 def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
     """A webhook needs its Service. Pods that run need no webhook; admission asks for each new one."""
     for webhook in cluster.webhooks:
-        why = f"{webhook.kind} {webhook.configuration} calls it for new pods"
+        why = f"called by {webhook.kind} {webhook.configuration} for new pods"
         yield Dependency(
             source=Vertex(WEBHOOK, "", webhook.name), target=service_vertex(webhook.service), why=why, port=webhook.port
         )
@@ -344,7 +345,7 @@ def _of_aliases(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:
         target, pods = named_service(service.external_name)
         if target is None or target not in workloads.backends:
             target, pods = host_vertex(service.external_name), ()
-        yield Dependency(source=service_vertex(service.key), target=target, why="it is its externalName", pods=pods)
+        yield Dependency(source=service_vertex(service.key), target=target, why="target of its externalName", pods=pods)
 
 
 def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Vertex]) -> Iterator[Dependency]:
@@ -353,15 +354,15 @@ def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Ver
     A pod that waits for a Service before it starts has neither, and waits for DNS, too.
     """
     for service in dns:
-        yield Dependency(source=DNS, target=service, why="it answers name lookups")
+        yield Dependency(source=DNS, target=service, why="serves DNS queries")
         asking = {workload for workload, templates in workloads.templates.items() if asks_cluster_dns(templates[0])}
         asking -= set(workloads.backends[service])
         by_name = [d for d in named if d.source in asking and d.target.kind in (SERVICE, *HOSTS)]
         for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY, ALIVE)):
-            yield Dependency(source=workload, target=DNS, why="it looks up the names that it calls", certain=False)
+            yield Dependency(source=workload, target=DNS, why="resolves the hosts that it calls", certain=False)
         stated = {d.source for d in by_name if d.is_at_start and d.is_certain}
         for workload in dict.fromkeys(d.source for d in by_name if d.is_at_start):
-            why = "it looks up what it waits for"
+            why = "resolves the hosts that it waits for"
             yield Dependency(source=workload, target=DNS, kind=START, why=why, certain=workload in stated)
 
 

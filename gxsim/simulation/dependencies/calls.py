@@ -149,7 +149,7 @@ class Calls:
         worst = max(judged, key=lambda one: one.state)
         if worst.state != FAILS or all(one.state == FAILS for one in judged):
             return worst
-        clause = (*worst.verdict.clause, ", and it is not known which port is called")
+        clause = (*worst.verdict.clause, ", and the target port is unknown")
         return worst._replace(verdict=replace(worst.verdict, allowed=True, is_certain=False, clause=clause))
 
     def states(
@@ -206,7 +206,7 @@ class Calls:
         target = dependency.target
         called = "DNS" if target == DNS else target.name if target.namespace in ("", caller.namespace) else target.key
         called += "" if port is None else f":{port}" if protocol == "TCP" else f":{port}/{protocol}"
-        verb = {FAILS: "cannot reach", MAY_FAIL: "may not reach", DEGRADED: "does not always reach"}[state]
+        verb = {FAILS: "cannot reach", MAY_FAIL: "may not reach", DEGRADED: "cannot always reach"}[state]
         policy = verdict.policies[0]
         return RefusedNeed(
             state,

@@ -69,10 +69,10 @@ def projection_vertex(ledger: Ledger) -> Vertex:
 def projection_dependencies(ledger: Ledger, model: Model, workloads: Iterable[Vertex]) -> Iterator[Dependency]:
     """What brings the projection of *ledger* its events: its projector, the channel, and one path that writes."""
     needs = partial(Dependency, source=projection_vertex(ledger), origin=FROM_CHANNELS)
-    yield from (needs(target=one, why="it saves the events") for one in workloads if one.key == ledger.projector)
-    yield needs(target=Vertex(CHANNEL, "", ledger.name), why="its commits are the events")
+    yield from (needs(target=one, why="stores the events") for one in workloads if one.key == ledger.projector)
+    yield needs(target=Vertex(CHANNEL, "", ledger.name), why="its commits produce the events")
     for path in writing_paths(model, ledger):
-        yield needs(target=Vertex(PATH, "", path.name), why="it writes commands", group="writes")
+        yield needs(target=Vertex(PATH, "", path.name), why="writes commands", group="writes")
 
 
 def quiet_projections(model: Model) -> set[Vertex]:
@@ -88,29 +88,31 @@ def _all_of(ledger: Ledger, workloads: Workloads) -> Iterator[Dependency]:
     gateway = event_peer if workloads.backends.get(event_peer) else None
     has_gateway = ledger.broadcast == GATEWAY
     sender = gateway if has_gateway else submitter
-    yield needs(source=channel, target=outbox, why="it has the outbox")
-    yield needs(source=channel, target=orderers, why="it orders the blocks", caller=sender)
+    yield needs(source=channel, target=outbox, why="holds the outbox")
+    yield needs(source=channel, target=orderers, why="orders the blocks", caller=sender)
     if gateway and not (has_gateway or ledger.gossip or ledger.state_transfer):
-        yield needs(source=channel, target=orderers, why="it delivers the blocks", caller=gateway)
-    yield needs(source=channel, target=chaincode, why="it runs the chaincode")
-    yield needs(
-        source=channel, target=event_peer, why="it is the event peer", caller=submitter if has_gateway else None
-    )
+        yield needs(source=channel, target=orderers, why="delivers the blocks", caller=gateway)
+    yield needs(source=channel, target=chaincode, why="runs the chaincode")
+    yield needs(source=channel, target=event_peer, why="event peer", caller=submitter if has_gateway else None)
     for name, peers in ledger.endorsers.items():
         organisation = Vertex(ORGANISATION, ledger.name, name)
         yield needs(
-            source=channel, target=organisation, why="it endorses", group="endorsers", enough=ledger.endorsements
+            source=channel,
+            target=organisation,
+            why="endorses transactions",
+            group="endorsers",
+            enough=ledger.endorsements,
         )
-        asks = partial(needs, source=organisation, why="it is one of its peers", group="peers", onward=chaincode)
+        asks = partial(needs, source=organisation, why="peer of the organisation", group="peers", onward=chaincode)
         for endorser in map(service_vertex, peers):
             yield asks(target=endorser, caller=None if endorser == sender else sender)
     why = f"channel {ledger.name}"
     for workload in workloads.owners:
         if workload.key == ledger.submitter:
-            yield needs(source=channel, target=workload, why="it submits")
+            yield needs(source=channel, target=workload, why="submits transactions")
             yield needs(source=workload, target=outbox, why=why)
         if workload.key == ledger.projector:
-            yield needs(source=channel, target=workload, kind=ASYNCHRONOUS, why="it projects")
+            yield needs(source=channel, target=workload, kind=ASYNCHRONOUS, why="projects events")
             yield needs(source=workload, target=event_peer, why=why)
     for peer in ledger.peers:
         for workload in workloads.backends.get(service_vertex(peer), ()):

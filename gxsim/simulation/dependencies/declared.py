@@ -120,7 +120,7 @@ def _target(need: Need, source: Vertex, targets: ByName, workloads: ByName, plac
     if kind == PROJECTION:
         projections = [vertex for vertices in targets.values() for vertex in vertices if vertex.kind == PROJECTION]
         if not projections:
-            raise ScenarioError(place, f"there is no {need.to}: the Model has no ledgers")
+            raise ScenarioError(place, f"cannot depend on {need.to}: the Model has no ledgers")
         return _find(need.to, _by_name(projections), place, "projection")
     kinds_of_workloads = {vertex.kind for vertices in workloads.values() for vertex in vertices}
     if need.older_than_s is not None and kinds_of_workloads.intersection(need.to.split("/")[-2:-1]):
@@ -135,12 +135,12 @@ def _find(text: str, known: ByName, place: str, what: str, namespace: str = "", 
     matches = [vertex for vertex in matches if vertex.namespace == near] or matches
     if len(matches) > 1:
         ways = " or ".join(vertex.written for vertex in matches[:4])
-        raise ScenarioError(place, f"{text!r} is the name of {len(matches)} objects; write {ways}")
+        raise ScenarioError(place, f"{text!r} matches {len(matches)} objects; use {ways}")
     if not matches:
         is_long = bool(namespace) or text.count("/") > 1
         names = [v.written if is_long else f"{v.kind}/{v.name}" for vertices in known.values() for v in vertices]
         name = f"{namespace}/{text}" if namespace else text
-        raise ScenarioError(place, f"there is no {what} {name!r}; {unknown_name(name, dict.fromkeys(names))}")
+        raise ScenarioError(place, f"{what} {name!r} not found; {unknown_name(name, dict.fromkeys(names))}")
     return matches[0]
 
 
@@ -175,8 +175,11 @@ def _check_groups(places: dict[Dependency, str]) -> None:
         first = firsts.setdefault(key, dependency)
         differing = [name for name in ("kind", "enough", "start") if getattr(first, name) != getattr(dependency, name)]
         if differing:
-            problem = f"the entries of group {dependency.group!r} differ in {listed(differing)}; write the same in all"
+            problem = (
+                f"the entries of group {dependency.group!r} differ in {listed(differing)}; use the same values in "
+                "all of them"
+            )
             raise ScenarioError(place, problem)
         if dependency.enough > sizes[key]:
-            problem = f"{dependency.enough} of {sizes[key]} entries of group {dependency.group!r}"
-            raise ScenarioError(f"{place}.enough", f"{problem}; write at most {sizes[key]}")
+            problem = f"group {dependency.group!r} requires {dependency.enough} entries but has only {sizes[key]}"
+            raise ScenarioError(f"{place}.enough", f"{problem}; use at most {sizes[key]}")

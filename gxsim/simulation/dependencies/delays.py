@@ -67,7 +67,9 @@ def _region_of(network: Network, node: Node) -> tuple[int, Region]:
     for index, region in enumerate(network.regions):
         if region.name == name:
             return index, region
-    problem = f"node {node.name} has the label {network.region_label}={name}; list that region here"
+    problem = f"node {node.name} has the label {network.region_label}={name}; add that region to this list"
     if not name:
-        problem = f"node {node.name} has no label {network.region_label}; give it one, or name another in regionLabel"
+        problem = (
+            f"node {node.name} has no label {network.region_label}; add the label, or set regionLabel to another one"
+        )
     raise ScenarioError("network.regions", problem)

@@ -31,7 +31,7 @@ class Calls:
         self.order = self._order(entries, stated)
         for caller, called in list(self.graph.edges):
             if self.order[called] < self.order[caller]:
-                self._leave_out(caller, called, "it closes a cycle")
+                self._leave_out(caller, called, "it would create a cycle")
                 self.graph.remove_edge(caller, called)
 
     def path(self, entry: Entry) -> Path:
@@ -73,9 +73,9 @@ class Calls:
                     if not set(workloads).isdisjoint(self.services.workloads(target.key)):
                         continue
                     if not self.services.workloads(target.key):
-                        self._leave_out(service, target.key, "the input has no pods of it")
+                        self._leave_out(service, target.key, "it has no pods in the input")
                     elif len(group) > need.enough or (pods and replicas > 1):
-                        self._leave_out(service, target.key, "one of several is enough, or certain pods are meant")
+                        self._leave_out(service, target.key, "the dependency has alternatives or targets specific pods")
                     else:
                         certain.setdefault(target.key, set()).update([workload] if need.is_certain else [])
         return {called: len(callers) == len(workloads) for called, callers in certain.items()}

@@ -34,7 +34,7 @@ def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) 
     entering = [one for one in populations if one.edge]
     are_all = len(entering) == len(populations)
     for users in entering:
-        entry, why = Vertex(ENTRY, "", users.name), f"users come in through {users.edge}"
+        entry, why = Vertex(ENTRY, "", users.name), f"traffic enters through {users.edge}"
         kind, group = (ANSWER, "entries") if are_all else (DEGRADES, "")
         for path in paths:
             yield Dependency(source=path, target=entry, kind=kind, origin=FROM_PATHS, why=why, group=group)

@@ -27,7 +27,7 @@ CONTROLLERS = {
 GATEWAY_LABELS = ("gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name")
 CLASS_FLAG = "--ingress-class="
 EXPOSED = ("LoadBalancer", "NodePort")
-UNCALLED = "not called by anything in the input"
+UNCALLED = "no callers in the input"
 
 
 class Entry(NamedTuple):

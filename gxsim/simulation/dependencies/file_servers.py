@@ -22,7 +22,7 @@ def file_server_dependencies(state: ClusterState, workloads: Workloads) -> Itera
         hosts = dict.fromkeys(host for template in templates for host in file_servers(state, template))
         for host in hosts if workload.kind not in TO_AN_END else ():
             if server := server_of(host):
-                why = f"it mounts an NFS export of {host}"
+                why = f"mounts an NFS export from {host}"
                 yield Dependency(source=workload, target=server, why=why, certain=False, is_direct=False)
 
 

@@ -247,7 +247,7 @@ class Graph:
         called = next((target for target in stated if target.kind in (SERVICE, *HOSTS)), None)
         if called is None or not self.looks_up(workload):
             return None
-        why = f"its pods have started without DNS, and cannot look up {called.title}"
+        why = f"its pods started while DNS was down and cannot resolve {called.title}"
         return Dependency(source=workload, target=DNS, origin=FROM_MODEL, why=why)
 
     def below(self, vertex: Vertex) -> list[Vertex]:

@@ -89,7 +89,7 @@ def _of_paths(graph: Graph, own: OwnStates, model: Model, dns: Steps) -> dict[De
             if need.kind == ANSWER and need.target.kind == SERVICE and keeps_connections(model, path, step):
                 pods = own.pods(service_vertex(caller_of(path, step)))
                 gaps = [unconnected(own, model, pod=pod, step=step, dns=dns) for pod in pods]
-                why = f"new connections to {step} look it up"
+                why = f"new connections resolve {step}"
                 lookup = Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why)
                 lacking[lookup] = _all_unconnected(own, pods, gaps)
     return lacking

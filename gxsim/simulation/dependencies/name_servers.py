@@ -47,6 +47,4 @@ def refused_lookup(policies: Policies, source: End, servers: list[NameServer]) -
         return None
     verdict = policies.verdict(source, servers[0].end, *servers[0].port)
     is_assumed = servers[0].end is USUAL_DNS
-    return (
-        replace(verdict, clause=(*verdict.clause, ", if the pods of DNS are the usual ones")) if is_assumed else verdict
-    )
+    return replace(verdict, clause=(*verdict.clause, ", assuming the standard DNS pods")) if is_assumed else verdict

@@ -63,7 +63,7 @@ def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -
     for name in dict.fromkeys(step for path in paths for step in path.steps if step in proxies):
         for node in proxies[name].nodes:
             source, target = Vertex(PROXY, "", name), Vertex(NODE, "", node)
-            yield Dependency(source=source, target=target, origin=FROM_PATHS, why="it runs there", group="nodes")
+            yield Dependency(source=source, target=target, origin=FROM_PATHS, why="runs on this node", group="nodes")
     for path in paths:
         yield from _of_path(model, path, has_dns=bool(dns))
     through = defaultdict[str, list[Path]](list)
@@ -91,19 +91,19 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
             target=_vertex(model, step),
             kind=ANSWER if step in needed else DEGRADES,
             origin=FROM_PATHS,
-            why="it is one of its steps",
+            why="step of the path",
             group=f"parallel {number}" if parallel else "",
             enough=parallel.wait_for if parallel else 1,
             certain=step not in path.inferred,
         )
     if has_dns and (looking := looked_up(model, path)):
         known = [step for step in looking if is_known_to_look_up(model, path, step)]
-        why = f"each call of {(known or looking)[0]} looks it up"
+        why = f"each call resolves {(known or looking)[0]}"
         yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why, certain=bool(known))
     for ledger in model.ledgers if path.writes else ():
         if ledger.outbox in ("", path.steps[-1]):
             target = Vertex(CHANNEL, "", ledger.name)
-            yield Dependency(source=source, target=target, kind=ASYNCHRONOUS, origin=FROM_PATHS, why="it writes")
+            yield Dependency(source=source, target=target, kind=ASYNCHRONOUS, origin=FROM_PATHS, why="writes to it")
 
 
 def _needed_steps(model: Model, path: Path) -> list[str]:
@@ -152,5 +152,5 @@ def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path
         )
     for other in always if not direct.keys() & always else ():
         yield Dependency(
-            source=workload, target=_vertex(model, other), origin=FROM_PATHS, why="all its paths", is_direct=False
+            source=workload, target=_vertex(model, other), origin=FROM_PATHS, why="on all of its paths", is_direct=False
         )

@@ -421,7 +421,9 @@ class NeedsOfPods:
         for pod in due:
             _, lacking = self.ends.pop(pod)
             if state.pod_running[pod]:
-                state.emit(Event(now, "Pod", state.pod_key(pod), ENDED, f"Its process ends without {lacking}"))
+                state.emit(
+                    Event(now, "Pod", state.pod_key(pod), ENDED, f"Container exited because {lacking} is unavailable")
+                )
                 state.crash(pod)
         return bool(due)
 

@@ -129,7 +129,7 @@ class References:
             if reference.kind != ANSWER or key in called or hands_on or (may_go_on and key not in awaited):
                 yield reference
             elif key not in awaited:
-                why, group = f"in its init container {container}, {reference.why}", reference.group
+                why, group = f"{reference.why} in init container {container}", reference.group
                 yield replace(reference, kind=START, why=why, group=group and f"{group} of {container}")
 
     def _of_probes(
@@ -140,7 +140,7 @@ class References:
             words = ((container.get(probe) or {}).get("exec") or {}).get("command") or ()
             command = with_shell_variables(" ".join(map(str, words)), settings.variables)
             for host in self._hosts_in(command, "", template.namespace) if command else ():
-                why = f"its {probe} asks {host.name}"
+                why = f"{probe} checks {host.name}"
                 yield from self._reference(host._replace(certain=False), template, probe, why)
 
     def _of_container(self, settings: Settings, template: PodTemplate) -> Iterator[Reference]:
@@ -149,12 +149,12 @@ class References:
         for name, value in variables.items():
             if value and not (off and self._words_of(name).startswith(off)):
                 hosts = self._hosts_in(with_shell_variables(value, variables), name, template.namespace)
-                verb = "is" if len(hosts) == 1 else "names"
+                verb = "is" if len(hosts) == 1 else "includes"
                 yield from _as_members(
-                    [own for h in hosts for own in self._reference(h, template, name, f"its {name} {verb} {h.name}")]
+                    [own for h in hosts for own in self._reference(h, template, name, f"{name} {verb} {h.name}")]
                 )
         for host in self._hosts_in(settings.command, "", template.namespace) if settings.command else ():
-            why = f"its {host.setting} is {host.name}" if host.setting[:2] == "--" else f"its command names {host.name}"
+            why = f"{host.setting} is {host.name}" if host.setting[:2] == "--" else f"command references {host.name}"
             yield from self._reference(host, template, COMMAND, why)
         for (_, key), text in settings.files.items():
             # A file that is one word is a setting, as in a mounted Secret.
@@ -162,7 +162,7 @@ class References:
             for host in self._hosts_in(with_shell_variables(text, variables), setting, template.namespace):
                 # Files are full of links to documentation: of other hosts only those of a cluster count.
                 own = host._replace(certain=host.certain and (".svc" in host.name or bool(host.port)))
-                yield from self._reference(own, template, key, f"its file {key} names {host.name}")
+                yield from self._reference(own, template, key, f"file {key} references {host.name}")
 
     def _hosts_in(self, text: str, setting: str, namespace: str) -> Sequence[Host]:
         if (text, setting) not in self._hosts:
@@ -247,7 +247,7 @@ class References:
                 # Only the names of headless Services and of pods cease to resolve without ready endpoints.
                 resolves = _has_cluster_ip(host, service) or service.publish_not_ready_addresses
                 name_only, pods = resolves and bool(_LOOKUP.search(wait)), _pods(host, service)
-                why = f"its init container {container} waits for {'the name ' if name_only else ''}{host.name}"
+                why = f"init container {container} waits for {'the DNS name ' if name_only else ''}{host.name}"
                 yield Reference(service.namespace, service.name, START, why, COMMAND, pods=pods, name_only=name_only)
 
     def _guessed(self, template: PodTemplate, owner: str) -> Iterator[Reference]:
@@ -270,7 +270,7 @@ def _has_cluster_ip(host: Host, service: Service) -> bool:
 
 def guess_why(service: str) -> str:
     """The reason of a reference that is guessed."""
-    return f"a guess: {service} is named after it"
+    return f"guessed from the name {service}"
 
 
 def _as_members(references: list[Reference]) -> list[Reference]:

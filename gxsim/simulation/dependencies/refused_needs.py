@@ -90,7 +90,7 @@ class RefusedNeeds:
             if need.source.kind == WEBHOOK and not self._calls.callers(need):
                 verdicts = (self._policies.verdict(End(), end, None) for end in self._ever(need.target))
                 if not all(verdict.allowed and verdict.is_certain for verdict in verdicts):
-                    reason = "network policies are taken to admit the API server, which runs on no node of the input"
+                    reason = "the API server runs outside the cluster; NetworkPolicies are assumed to allow its traffic"
                     yield Note(category=NOT_MODELLED, subject=need.source.title, reason=reason, about=ABOUT_SERVICES)
 
     def _behind(self, vertex: Vertex) -> list[Vertex]:
@@ -160,12 +160,12 @@ def refused_at_start(graph: Graph) -> list[RefusedAtStart]:
 def notes_on_refusals(refused: Mapping[Dependency, RefusedNeed], removed: Iterable[Dependency]) -> Iterator[Note]:
     """What is taken of the dependencies that are *refused* at the start, or may be, and of those *removed* for it."""
     for dependency in removed:
-        subject = f"{dependency.source.key} does not need {dependency.target.key}"
-        reason = "it is only inferred, and a network policy refuses it"
+        subject = f"{dependency.source.key} does not depend on {dependency.target.key}"
+        reason = "the dependency is only inferred, and a NetworkPolicy denies it"
         if dependency.kind != TELEMETRY and dependency.target != DNS:
             is_inside = dependency.target.kind == SERVICE
             yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES, first=is_inside)
     for dependency, one in refused.items():
         if one.state == MAY_FAIL and dependency.is_certain:
-            subject = f"whether {dependency.source.key} reaches {dependency.target.title}"
-            yield Note(category=UNKNOWN, subject=subject, reason=f"it is taken to; {one.why}", about=ABOUT_SERVICES)
+            subject = f"whether {dependency.source.key} can reach {dependency.target.title}"
+            yield Note(category=UNKNOWN, subject=subject, reason=f"assumed reachable; {one.why}", about=ABOUT_SERVICES)

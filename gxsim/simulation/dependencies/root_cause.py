@@ -147,9 +147,9 @@ class FirstCauses:
         time_s = max(chain[-2].since_s, chain[-1].since_s)
         if (severed := self.health.cut(need, time_s)) is None or severed.directly.at(time_s) != FAILS:
             return ""
-        target = f"a majority of {need.target.key}" if need.target.kind == GROUP else TITLES.get(need.target)
-        what = "fault" if first.kind == LINK else "network policy"
-        return f"the {what} {first.key} keeps {severed.caller.key} from {target or need.target.key}"
+        target = f"a quorum of {need.target.key}" if need.target.kind == GROUP else TITLES.get(need.target)
+        what = "fault" if first.kind == LINK else "NetworkPolicy"
+        return f"{what} {first.key} blocks {severed.caller.key} from reaching {target or need.target.key}"
 
     def by_needs_of_pods(self, pods: Sequence[int], time_s: float) -> Reason | None:
         """The need for whose lack the last of *pods* ceased to answer until *time_s*; None where it was none."""
@@ -435,7 +435,7 @@ class FirstCauses:
             if dependency.older_than_s is not None:
                 if not self.state.records.take(Lags).was_too_old(dependency, event.time_s if event else stopped_s):
                     continue
-                target += f" and allows a lag of {human_duration(dependency.older_than_s)}"
+                target += f" with a maximum lag of {human_duration(dependency.older_than_s)}"
             if dependency.kind == READY and serves:
                 time_s, reason = stopped_s, Reason(ReasonCode.FAILS_READINESS_PROBE, target)
             elif dependency.kind == ALIVE and event and event.probe:

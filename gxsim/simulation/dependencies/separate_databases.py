@@ -63,28 +63,28 @@ class SeparateDatabases:
     @property
     def summary(self) -> str:
         """``shop/db leads to three databases that do not share their data``."""
-        share = "do not share" if self.is_stated else "seem not to share"
-        return f"{self.service} leads to {_number(len(self.pods))} databases that {share} their data"
+        share = "do not share" if self.is_stated else "do not appear to share"
+        return f"{self.service} routes to {_number(len(self.pods))} databases that {share} their data"
 
     @property
     def effect(self) -> str:
         """What follows for requests."""
         count, lacking = _number(len(self.pods)), self.without_data
-        which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} it" if lacking else ""
+        which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} the data" if lacking else ""
         if not self.is_called:
-            return f"{which or f'a write would be on one of {count}'}, but no known path or need calls it as a whole"
+            return f"{which or f'a write would reach only one of {count}'}, but nothing is known to call this Service"
         if lacking:
             return f"{which}, so {_number(len(lacking))} of {count} requests {'fail' if lacking[1:] else 'fails'}"
         others = len(self.pods) - 1
-        misses = f"{_number(others)} of {count} reads {'miss' if others > 1 else 'misses'} it"
-        return f"each write is on one of {count}, {misses}"
+        misses = f"so {_number(others)} of {count} reads {'miss' if others > 1 else 'misses'} it"
+        return f"each write reaches only one of {count}, {misses}"
 
     @property
     def remedy(self) -> str:
         if self.is_stated:
-            return "Select one pod, or replicate"
+            return "Select a single pod, or set up replication"
         names = listed([workload.key for workload in self.workloads], MOST_NAMES)
-        return f"Nothing in {names} sets up replication; if they replicate, state replicas in a Model's stores"
+        return f"No replication is configured in {names}. If they do replicate, set replicas under stores in a Model"
 
     @property
     def sentences(self) -> str:

@@ -127,9 +127,10 @@ def notes_on_removed_members(state: ClusterState, model: Model) -> Iterator[Note
             if 0 < left < most:
                 yield Note(
                     category=ASSUMED,
-                    subject=f"members of {store.kind} {store.name} that are scaled away",
-                    value="removed from it first",
-                    reason=f"a majority is that of {left}, not of {most}; with consensusGroups they keep their votes",
+                    subject=f"members removed by scaling down {store.kind} {store.name}",
+                    value="deregistered first",
+                    reason=f"quorum is based on {left} members, not {most}; declare the group in consensusGroups to "
+                    "keep their votes",
                 )
 
 

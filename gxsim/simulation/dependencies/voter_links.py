@@ -74,7 +74,7 @@ class VoterLinks:
             for port in self.ports if runs[caller] and runs[target] else ():
                 for from_s, _, verdict in self._refusals.between(caller, target, port):
                     if from_s == time_s and not verdict.allowed:
-                        return f"{names[caller]} may not connect to {names[target]}, as {verdict.why_with_sources}"
+                        return f"{names[caller]} cannot connect to {names[target]} because {verdict.why_with_sources}"
         return self._why_not_found(time_s)
 
     def _why_not_found(self, time_s: float) -> str:
@@ -87,7 +87,7 @@ class VoterLinks:
         for row, column in np.argwhere(lacks)[:1].tolist():
             caller, target = self.pods[row], self.pods[column]
             verdict = next(one.verdict for one in self.without_dns[caller] if one.from_s <= time_s < one.to_s)
-            return f"{names[caller]} may not ask DNS for the address of {names[target]}, as {verdict.why_with_sources}"
+            return f"{names[caller]} cannot resolve {names[target]} because {verdict.why_with_sources}"
         return ""
 
     def refused(self) -> Iterator[Refused]:
@@ -102,8 +102,8 @@ class VoterLinks:
     def notes(self, name: str) -> Iterator[Note]:
         """What is taken for the group *name* where policies refuse its lookups, or leave its members some ports."""
         if self.without_dns:
-            reason = "a member that starts or comes back has no link to another while neither of them may ask DNS"
-            yield Note(category=ASSUMED, subject=f"peers of {name}", value="named by host names", reason=reason)
+            reason = "a restarted member cannot connect to a peer if neither can reach DNS"
+            yield Note(category=ASSUMED, subject=f"peers of {name}", value="addressed by hostname", reason=reason)
         if len(self.pods) < 2 or not self.peering.basis:
             return
         first, last = (self._refusals.end_of(pod) for pod in (self.pods[0], self.pods[-1]))
@@ -113,7 +113,7 @@ class VoterLinks:
             if ports:
                 yield Note(category=ASSUMED, subject=subject, value=ports, reason=self.peering.basis)
             else:
-                reason = "only a policy that refuses all ports counts; peerPort of a consensus group says which it is"
+                reason = "only policies that deny all ports are applied; set peerPort in consensusGroups"
                 yield Note(category=UNKNOWN, subject=subject, reason=reason)
 
     def _among_all(self, time_s: float) -> NDArray[np.bool_]:

@@ -23,6 +23,6 @@ def with_wrong_addresses(needs: Iterable[Dependency], inferred: Sequence[Depende
         hint = wrong.get((need.source, need.target.name))
         if hint and need.target.kind == SERVICE and need.origin != INFERRED and (need.source, need.target) not in right:
             target = Vertex(WRONG_ADDRESS, "", hint.target.name)
-            yield replace(need, target=target, why=f"{hint.why}, in place of {need.target.title}", pods=(), port=0)
+            yield replace(need, target=target, why=f"{hint.why} instead of {need.target.title}", pods=(), port=0)
         else:
             yield need

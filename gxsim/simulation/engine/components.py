@@ -222,7 +222,7 @@ class Components:
         *released* (tryAcquireOrRenew and isLeaseValid in client-go tools/leaderelection).
         """
         if self.down[name] < 1:
-            raise InvariantError(f"{name} is repaired but was not down")
+            raise InvariantError(f"{name} was repaired but was not down")
         self.down[name] -= 1
         if self.down[name] == 0 and name in (CONTROLLERS, SCHEDULER):
             waits = self.control_plane.leader_election and not released
@@ -356,7 +356,7 @@ class Components:
             if now >= self._exits_s() - TOLERANCE_S:
                 for name in filter(self._end, (CONTROLLERS, SCHEDULER)):
                     status.starts_s[name] = now
-                    self.state.emit(Event(now, "Lease", name, "LeaderElectionLost", "etcd commits too slowly"))
+                    self.state.emit(Event(now, "Lease", name, "LeaderElectionLost", "etcd commits are too slow"))
         elif status.unrenewed_s < math.inf:
             status.unrenewed_s = math.inf
             for name in status.starts_s.keys() & {CONTROLLERS, SCHEDULER}:

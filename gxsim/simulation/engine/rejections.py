@@ -21,8 +21,8 @@ def refuse_endless_preemption(state: ClusterState, events: Sequence[Event]) -> N
     for event in (event for event in events if event.reason == "Preempted"):
         pod = next(pod for pod in reversed(range(len(state.pod_names))) if state.pod_key(pod) == event.name)
         if node := state.templates[state.pod_template[pod]].node_name:
-            problem = f"its pods are preempted without end, as nodeName binds each new one to {node} again"
-            raise ScenarioError(workload_of(state, pod), f"{problem}; choose the node by a nodeSelector")
+            problem = f"its pods are preempted in an endless loop because nodeName binds each replacement to {node}"
+            raise ScenarioError(workload_of(state, pod), f"{problem}; use a nodeSelector instead")
 
 
 class Rejections:
@@ -54,12 +54,14 @@ class Rejections:
             return
         workload = workload_of(state, int(rejected[-1]))
         if self._count > MOST_PODS:
-            problem = f"{self._count:,} pods were rejected and replaced, the last of {workload}"
+            problem = f"{self._count:,} pods were rejected and recreated, most recently for {workload}"
             raise ScenarioError("horizon", f"{problem}; gxsim simulates {at_most(MOST_PODS)}")
         pods = rate * (min([until_s, *(end_s for end_s in self._ends_s if end_s > now)]) - now)
         if not self._is_said and pods * REJECTED_POD_S >= LONG_S:
             self._is_said = True
-            what = f"pods of {workload} are rejected and replaced, some {round(pods, -3):,.0f} more at this rate"
+            what = (
+                f"pods of {workload} keep being rejected and recreated (about {round(pods, -3):,.0f} more at this rate)"
+            )
             if self._count + pods > MOST_PODS:
-                what += f", and the run ends with an error at {MOST_PODS:,}"
+                what += f", and the run will fail at {MOST_PODS:,} pods"
             warn_of_cost(what, min(pods, MOST_PODS) * REJECTED_POD_S)

@@ -42,7 +42,7 @@ def _by_domain(
 ) -> dict[str, FaultSelector]:
     selector, here = fault.selector, f"{path}.selector"
     if fault.mode != "all":
-        problem = f"a failure domain fails as a whole; leave mode {fault.mode} out, or select nodes in place of it"
+        problem = f"a failure domain fails as a whole; remove mode {fault.mode}, or select nodes instead"
         raise ScenarioError(f"{path}.mode", problem)
     _with_nodes(state, selector, domains, here)  # for the position of a wrong name
     return {
@@ -63,7 +63,7 @@ def _with_nodes(
     selected = nodes_of(state, replace(selector, field_selectors={}))
     names = tuple(state.nodes[row].name for row in selected if row in rows)
     if not names:
-        raise ScenarioError(path, f"selects no node of {' or '.join(selector.failure_domains)}")
+        raise ScenarioError(path, f"matches no node in {' or '.join(selector.failure_domains)}")
     return replace(selector, nodes=names)
 
 

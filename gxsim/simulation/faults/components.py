@@ -11,7 +11,7 @@ from gxsim.simulation.faults.kind import FaultContext, FaultKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ComponentStop:
-    component: str = spec(doc="What stops", choices=COMPONENTS)
+    component: str = spec(doc="Component to stop", choices=COMPONENTS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +40,8 @@ QUORUM_LOSS = FaultKind(
     action="quorum-loss",
     targets="components",
     effect=Effect.STOPS_ETCD,
-    begins="{t}: no majority",
-    ends="{t}: majority possible again",
+    begins="{t}: quorum lost",
+    ends="{t}: quorum restored",
     parameters=EtcdStop,
     begin=stop_component,
     end=start_component,
@@ -63,8 +63,8 @@ KINDS = (
     replace(
         QUORUM_LOSS,
         action="etcd-nospace",
-        begins="{t}: over the quota, writes are refused",
-        ends="{t}: within the quota again",
+        begins="{t}: quota exceeded, writes rejected",
+        ends="{t}: quota alarm cleared",
         begin=raise_alarm,
         end=disarm_alarm,
     ),

@@ -21,8 +21,8 @@ from gxsim.model.spec.fault import Effect, Fault, FaultSelector
 from gxsim.simulation.faults.kind import FaultContext, FaultKind
 from gxsim.simulation.faults.targets import nodes_of, pods_of, selects_pods
 
-INDEPENDENT = "each message is drawn by itself"
-UNLIMITED = "each request takes the time of its own bytes and waits for no other"
+INDEPENDENT = "messages are simulated independently"
+UNLIMITED = "requests are not queued behind each other"
 
 # ---- parameters: each gives amount and spread of a Degradation ------------------------------------------------------
 
@@ -35,9 +35,9 @@ class Partition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delay:
-    latency_s: float = spec(doc="How long packets are held back, such as 80ms", ge=0)
-    jitter_s: float = spec(0.0, doc="By how much that varies", ge=0)
-    correlation_fraction: float = spec(0.0, doc="How much each packet depends on the last", no_effect=INDEPENDENT)
+    latency_s: float = spec(doc="Added packet delay, such as 80ms", ge=0)
+    jitter_s: float = spec(0.0, doc="Variation of the delay", ge=0)
+    correlation_fraction: float = spec(0.0, doc="Correlation between consecutive packets", no_effect=INDEPENDENT)
 
     def amounts(self) -> tuple[float, float]:
         return self.latency_s, self.jitter_s
@@ -45,8 +45,8 @@ class Delay:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loss:
-    loss_fraction: float = spec(doc="The share of packets that are lost, such as 5%")
-    correlation_fraction: float = spec(0.0, doc="How much each packet depends on the last", no_effect=INDEPENDENT)
+    loss_fraction: float = spec(doc="Percentage of packets dropped, such as 5%")
+    correlation_fraction: float = spec(0.0, doc="Correlation between consecutive packets", no_effect=INDEPENDENT)
 
     def amounts(self) -> tuple[float, float]:
         return self.loss_fraction, 0.0
@@ -54,9 +54,9 @@ class Loss:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bandwidth:
-    rate_bytes_per_s: float = spec(doc="The rate that is left, such as 10mbit", gt=0)
-    limit_bytes: float | None = spec(None, doc="Most bytes that wait in the queue", no_effect=UNLIMITED, small=True)
-    buffer_bytes: float | None = spec(None, doc="Bytes that pass at once", no_effect=UNLIMITED, small=True)
+    rate_bytes_per_s: float = spec(doc="Bandwidth limit, such as 10mbit", gt=0)
+    limit_bytes: float | None = spec(None, doc="Maximum number of queued bytes", no_effect=UNLIMITED, small=True)
+    buffer_bytes: float | None = spec(None, doc="Maximum burst size in bytes", no_effect=UNLIMITED, small=True)
 
     def amounts(self) -> tuple[float, float]:
         return self.rate_bytes_per_s, 0.0
@@ -64,7 +64,7 @@ class Bandwidth:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskSlow:
-    latency_s: float = spec(doc="How much longer each write takes, such as 50ms", ge=0)
+    latency_s: float = spec(doc="Added latency per write, such as 50ms", ge=0)
 
     def amounts(self) -> tuple[float, float]:
         return self.latency_s, 0.0
@@ -74,16 +74,16 @@ class DiskSlow:
 class CpuStress:
     """Either ``cores``, or ``workers`` and their load."""
 
-    cores_milli: int | None = spec(None, doc="How many cores are kept busy", ge=0)
-    workers: int | None = spec(None, doc="Number of threads; absent: 1", ge=1)
-    load_fraction: float | None = spec(None, doc="Of one core, by each of the workers; absent: 100%")
+    cores_milli: int | None = spec(None, doc="Number of cores to keep busy", ge=0)
+    workers: int | None = spec(None, doc="Number of threads. Defaults to 1", ge=1)
+    load_fraction: float | None = spec(None, doc="Load per worker, as a percentage of one core. Defaults to 100%")
 
     def __post_init__(self) -> None:
         of_workers = self.workers is not None or self.load_fraction is not None
         if self.cores_milli is not None and of_workers:
-            raise ValueError("cores, or workers and their load, not both")
+            raise ValueError("set either cores or workers and load, not both")
         if self.cores_milli is None and not of_workers:
-            raise ValueError("is empty; write cores, or workers and their load")
+            raise ValueError("must not be empty; set cores, or workers and load")
 
     def amounts(self) -> tuple[float, float]:
         workers = float(self.workers or 1)
@@ -94,7 +94,7 @@ class CpuStress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClockSkew:
-    offset_s: float = spec(doc="How far the clock is ahead, such as 5m or -5m")
+    offset_s: float = spec(doc="Clock offset, such as 5m (ahead) or -5m (behind)")
 
     def amounts(self) -> tuple[float, float]:
         return self.offset_s, 0.0
@@ -142,7 +142,7 @@ def _far(context: FaultContext, target: FaultSelector, near: Ends, *, severs: bo
     nodes = tuple(nodes_of(context.state, target))
     others = tuple(node for node in nodes if node not in near.nodes)
     if len(nodes) > 1 and not others and severs:
-        problem = "a partition of nodes needs two sides; let `target` name nodes that `selector` does not"
+        problem = "a partition needs two sides; `target` must include nodes that `selector` does not"
         raise ScenarioError(f"fault {context.fault.name}", problem)
     return Ends(nodes=others if others or severs else nodes)
 
@@ -159,7 +159,7 @@ PARTITIONS = FaultKind(
     aliases=("pod-network-partition",),
     targets="nodes or pods",
     effect=Effect.CUTS_OFF,
-    begins="{t}: cut off",
+    begins="{t}: partitioned",
     ends="{t}: reachable again",
     parameters=Partition,
     begin=degrade,
@@ -171,8 +171,8 @@ DELAYS = replace(
     action=DELAY,
     aliases=("pod-network-latency",),
     effect=Effect.SLOWS_DOWN,
-    begins="{t}: packets take {amount} longer",
-    ends="{t}: packets pass as before",
+    begins="{t}: network delayed by {amount}",
+    ends="{t}: network restored",
     parameters=Delay,
 )
 KINDS = (
@@ -182,15 +182,15 @@ KINDS = (
         DELAYS,
         action=LOSS,
         aliases=("pod-network-loss",),
-        begins="{t}: {amount} of the packets are lost",
+        begins="{t}: {amount} packet loss",
         parameters=Loss,
     ),
     replace(
         DELAYS,
         action=BANDWIDTH,
         aliases=("pod-network-rate-limit",),
-        begins="{t}: at most {amount} a second",
-        ends="{t}: as much a second as before",
+        begins="{t}: bandwidth limited to {amount}/s",
+        ends="{t}: bandwidth restored",
         parameters=Bandwidth,
     ),
     replace(
@@ -198,8 +198,8 @@ KINDS = (
         kind="IOChaos",
         action=DISK_SLOW,
         aliases=("node-io-stress", "latency"),
-        begins="{t}: each write takes {amount} longer",
-        ends="{t}: writes are as fast as before",
+        begins="{t}: disk writes delayed by {amount}",
+        ends="{t}: disk latency back to normal",
         parameters=DiskSlow,
     ),
     replace(
@@ -207,8 +207,8 @@ KINDS = (
         kind="StressChaos",
         action=CPU_STRESS,
         aliases=("pod-cpu-hog", "node-cpu-hog"),
-        begins="{t}: {amount} cores are kept busy",
-        ends="{t}: cores are free again",
+        begins="{t}: CPU stress on {amount} cores",
+        ends="{t}: CPU stress ended",
         parameters=CpuStress,
     ),
     replace(
@@ -218,7 +218,7 @@ KINDS = (
         aliases=("time_skew",),
         targets="nodes",
         begins="{t}: clock {amount}",
-        ends="{t}: clock right again",
+        ends="{t}: clock corrected",
         parameters=ClockSkew,
     ),
 )

@@ -16,13 +16,13 @@ from gxsim.simulation.faults.kind import FaultContext, FaultKind
 class PodDiskFill:
     """``size`` is written, or as much as lets ``percent`` of the disk be used."""
 
-    size_bytes: float | None = spec(None, doc="How much is written, such as 900G", gt=0)
-    used_fraction: float | None = spec(None, doc="Up to which share of the disk, such as 97%", gt=0, name="percent")
-    rate_bytes_per_s: float | None = spec(None, doc="How much of it each second; absent: all at once", gt=0)
+    size_bytes: float | None = spec(None, doc="Amount of data to write, such as 900G", gt=0)
+    used_fraction: float | None = spec(None, doc="Disk usage to reach, such as 97%", gt=0, name="percent")
+    rate_bytes_per_s: float | None = spec(None, doc="Write rate per second. By default the disk fills at once", gt=0)
 
     def __post_init__(self) -> None:
         if (self.size_bytes is None) == (self.used_fraction is None):
-            raise ValueError("expected one of size (such as 900G) and percent (such as 97%)")
+            raise ValueError("set either size (such as 900G) or percent (such as 97%)")
 
     def fill(self, context: FaultContext, node: int, pod: int = HOST) -> None:
         """Begin to write to the disk of *node*."""
@@ -37,7 +37,7 @@ class PodDiskFill:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskFill(PodDiskFill):
-    inodes_fraction: float = spec(0.0, doc="Share of the disk's inodes that is taken", ge=0)
+    inodes_fraction: float = spec(0.0, doc="Percentage of the disk's inodes to consume", ge=0)
 
     def __post_init__(self) -> None:
         if not self.inodes_fraction:
@@ -83,7 +83,7 @@ def check_disks(state: ClusterState, _: Fault, __: PodDiskFill, nodes: Sequence[
     """Each of *nodes* has to say how large its disk is."""
     for node in (state.nodes[row] for row in nodes):
         if DISK not in node.capacity and DISK not in node.allocatable:
-            return "selector", f"node {node.name} does not say how much {DISK} it has"
+            return "selector", f"node {node.name} does not report its {DISK} capacity"
     return None
 
 
@@ -94,7 +94,7 @@ KINDS = (
         targets="nodes",
         effect=Effect.TAKES_SPACE,
         begins="{t}: disk fills up",
-        ends="{t}: room on the disk again",
+        ends="{t}: disk space freed",
         parameters=DiskFill,
         check=check_disks,
         begin=fill_disk,
@@ -106,7 +106,7 @@ KINDS = (
         targets="pods",
         effect=Effect.TAKES_SPACE,
         begins="{t}: fills the disk of its node",
-        ends="{t}: what was written would be removed",
+        ends="{t}: disk fill ended",
         parameters=PodDiskFill,
         # pods may come to any node
         check=lambda state, fault, parameters, _: check_disks(state, fault, parameters, range(len(state.nodes))),

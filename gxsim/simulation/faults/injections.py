@@ -85,7 +85,7 @@ def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[F
         path = f"faults[{i}]"
         name = fault_name(fault, i)
         if name in names:
-            raise ScenarioError(f"{path}.name", f"{name!r} is the name of faults[{names[name]}] already")
+            raise ScenarioError(f"{path}.name", f"{name!r} is already the name of faults[{names[name]}]")
         names[name] = i
         for injection in _of_causes(state, replace(fault, name=name), domains, path):
             _check_replicas(injection, replicas, path)
@@ -104,7 +104,7 @@ def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -
         replicas |= {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
         pods = sum(replicas.values())
         if pods > MOST_PODS:
-            problem = f"with it all workloads have {pods:,} pods; gxsim simulates {at_most(MOST_PODS)}"
+            problem = f"this would bring the cluster to {pods:,} pods; gxsim simulates {at_most(MOST_PODS)}"
             raise ScenarioError(f"{path}.parameters.replicas", problem)
 
 
@@ -137,7 +137,7 @@ def _of_causes(state: ClusterState, fault: Fault, domains: Sequence[FailureDomai
     check_times(fault, path)
     if fault.kind == WORKFLOW and fault.action in STEPS:
         if fault.action != "suspend" and not fault.steps:
-            raise ScenarioError(f"{path}.steps", f"is missing: what a {fault.action} {WORKFLOW} does")
+            raise ScenarioError(f"{path}.steps", f"required for a {fault.action} {WORKFLOW}")
         return [
             Injection(
                 fault, steps=[_step(state, fault, i, domains=domains, path=path) for i in range(len(fault.steps))]
@@ -153,7 +153,7 @@ def _of_causes(state: ClusterState, fault: Fault, domains: Sequence[FailureDomai
     _check_mode(fault, path)
     _check_link(fault, path)
     if fault.selector.failure_domains and kind.targets in ("components", "workloads", "the cluster"):
-        raise ScenarioError(f"{path}.selector.failureDomains", f"{kind.action} acts on {kind.targets}, not on nodes")
+        raise ScenarioError(f"{path}.selector.failureDomains", f"{kind.action} targets {kind.targets}, not nodes")
     return [_injection(state, part, kind, path) for part in by_cause(state, fault, domains, path)]
 
 
@@ -178,9 +178,7 @@ def _step(state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[Fai
     step, here = workflow.steps[i], f"{path}.steps[{i}]"
     for name in ("mtbf_s", "schedule_s", "trace", "trace_file"):
         if getattr(step, name):
-            raise ScenarioError(
-                f"{here}.{name.removesuffix('_s')}", "a step happens once; write it as a fault of its own"
-            )
+            raise ScenarioError(f"{here}.{name.removesuffix('_s')}", "a step cannot repeat; make it a separate fault")
     step = replace(step, name=step_name(workflow.name, step, i))
     parts = _of_causes(state, step, domains, here)
     if len(parts) == 1:
@@ -194,18 +192,18 @@ def _check_length(fault: Fault, kind: FaultKind, path: str) -> None:
     if kind.end is None:
         return
     if fault.trace and not any(duration_s for _, duration_s in fault.trace):
-        problem = "each occurrence lasts 0s, which changes nothing; write in seconds how long they last"
+        problem = "every occurrence lasts 0s and has no effect; give the durations in seconds"
         raise ScenarioError(f"{path}.trace", problem)
     if fault.schedule_s is not None and fault.duration_s is None:
-        raise ScenarioError(f"{path}.duration", "is missing: how long it lasts each time that the schedule begins it")
+        raise ScenarioError(f"{path}.duration", "required with a schedule; set how long each occurrence lasts")
     if fault.duration_s == 0 and not fault.trace and fault.mttr_s is None:
-        raise ScenarioError(f"{path}.duration", "0s changes nothing; say how long it lasts, or leave it out: for ever")
+        raise ScenarioError(f"{path}.duration", "0s has no effect; set a duration, or omit it for a permanent fault")
 
 
 def _check_link(fault: Fault, path: str) -> None:
     for name, is_set in (("direction", fault.direction != "both"), ("target", fault.target is not None)):
         if is_set and fault.kind != "NetworkChaos":
-            raise ScenarioError(f"{path}.{name}", f"only NetworkChaos has a {name}, {fault.kind} has none")
+            raise ScenarioError(f"{path}.{name}", f"{name} is only valid for NetworkChaos, not for {fault.kind}")
 
 
 def _check_mode(fault: Fault, path: str) -> None:
@@ -233,17 +231,19 @@ def _rows(state: ClusterState, fault: Fault, kind: FaultKind, parameters: Any, p
 def _node_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
     selector = fault.selector
     if not (selector.nodes or selector.node_selectors or selector.field_selectors) and fault.mode == "all":
-        raise ScenarioError(f"{path}.selector", "names no node; write nodes or nodeSelectors, or another mode than all")
+        raise ScenarioError(
+            f"{path}.selector", "must name a node; set nodes or nodeSelectors, or use a mode other than all"
+        )
     rows = nodes_of(state, selector)
     if not rows:
-        raise ScenarioError(f"{path}.selector", "selects no node")
+        raise ScenarioError(f"{path}.selector", "matches no node")
     return rows
 
 
 def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
     workloads = fault.selector.workloads
     if not workloads:
-        raise ScenarioError(f"{path}.selector.workloads", "is empty; name a workload such as Deployment/web")
+        raise ScenarioError(f"{path}.selector.workloads", "must not be empty; name a workload such as Deployment/web")
     return [
         row
         for row, owner in enumerate(state.owners)

@@ -35,14 +35,14 @@ def _lose_volumes(context: FaultContext, node: int, *, comes_back: bool) -> None
                 mount = mount_without_directory(state, volume)
                 lost = replace(lost, starts_empty=mount.starts_empty, is_assumed=mount.is_assumed)
             state.records.take(LostDisks).volumes.setdefault(volume.name, lost)
-            message = f"volume of claim {volume.claim} was on {name}"
+            message = f"the volume of PVC {volume.claim} was on {name}"
             state.emit(Event(context.now, "PersistentVolume", volume.name, DISK_LOST, message))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reinstall:
     rejoins_etcd: bool = spec(
-        False, doc="Whether its old member of etcd is removed and a new one added, which takes a majority of the others"
+        False, doc="Whether to replace the node's etcd member. Requires a quorum of the other members"
     )
 
 
@@ -83,7 +83,7 @@ KINDS = (
         aliases=("node_termination_scenario",),
         targets="nodes",
         effect=Effect.STOPS_NODES,
-        begins="{t}: gone for good, with all disks",
+        begins="{t}: destroyed with all its disks",
         begin=lose_node,
     ),
     FaultKind(
@@ -91,7 +91,7 @@ KINDS = (
         action="node-reinstall",
         targets="nodes",
         effect=Effect.STOPS_NODES,
-        begins="{t}: stopped to be installed anew; all disks are erased",
+        begins="{t}: stopped for reinstallation, disks erased",
         ends="{t}: back with empty disks",
         parameters=Reinstall,
         begin=empty_node,

@@ -16,10 +16,10 @@ from gxsim.simulation.faults.targets import selects_pods
 class MemoryStress:
     """Chaos Mesh's names."""
 
-    size_bytes: float = spec(doc="How much memory is taken, such as 512Mi")
-    time_s: float = spec(0.0, doc="How long it takes to fill; 0: all at once", ge=0)
+    size_bytes: float = spec(doc="Amount of memory to allocate, such as 512Mi")
+    time_s: float = spec(0.0, doc="Time to reach the full size. 0 allocates it at once", ge=0)
     oom_score_adj: int | None = spec(
-        None, doc="Of the process on a node; the kubelet sets that of a pod; absent: 0", ge=-1000, le=1000
+        None, doc="OOM score adjustment of the stress process. Only for node targets; defaults to 0", ge=-1000, le=1000
     )
 
 
@@ -56,7 +56,7 @@ def _level(fault: Fault) -> LevelKey:
 def check_process(_: ClusterState, fault: Fault, parameters: MemoryStress, __: Sequence[int]) -> tuple[str, str] | None:
     """Only a process on a node has an oomScoreAdj of its own."""
     if parameters.oom_score_adj is not None and selects_pods(fault.selector):
-        return "parameters.oomScoreAdj", "is of a process on a node; the kubelet sets that of a pod"
+        return "parameters.oomScoreAdj", "only valid for node targets; the kubelet sets it for pods"
     return None
 
 
@@ -68,7 +68,7 @@ KINDS = (
         targets="nodes or pods",
         effect=Effect.TAKES_SPACE,
         begins="{t}: memory fills up",
-        ends="{t}: memory given back",
+        ends="{t}: memory released",
         parameters=MemoryStress,
         check=check_process,
         begin=stress_memory,

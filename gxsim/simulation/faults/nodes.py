@@ -59,11 +59,11 @@ def end_drain(context: FaultContext, node: int) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaintParameters:
-    key: str = spec("gxsim/fault", doc="Key of the taint")
-    value: str = spec("", doc="Value of the taint")
+    key: str = spec("gxsim/fault", doc="Taint key")
+    value: str = spec("", doc="Taint value")
     effect: str = spec(
         NO_EXECUTE,
-        doc="What it does to pods without a toleration",
+        doc="Effect on pods that do not tolerate the taint",
         choices=(NO_SCHEDULE, "PreferNoSchedule", NO_EXECUTE),
     )
 
@@ -92,18 +92,18 @@ NODE_STOP = FaultKind(
     targets="nodes",
     effect=Effect.STOPS_NODES,
     begins="{t}: stopped",
-    ends="{t}: back",
+    ends="{t}: recovered",
     begin=stop_node,
     end=return_node,
 )
 KINDS = (
     NODE_STOP,
-    replace(NODE_STOP, action="node-crash", aliases=("node_crash_scenario",), begins="{t}: down by a crash"),
+    replace(NODE_STOP, action="node-crash", aliases=("node_crash_scenario",), begins="{t}: crashed"),
     replace(
         NODE_STOP,
         action="node-reboot",
         aliases=("node_reboot_scenario", "node-restart"),
-        begins="{t}: reboots",
+        begins="{t}: rebooting",
         begin=reboot_node,
     ),
     FaultKind(
@@ -117,8 +117,8 @@ KINDS = (
         ),
         targets="nodes",
         effect=Effect.STOPS_COMPONENTS,
-        begins="{t}: kubelet stopped; containers run on",
-        ends="{t}: kubelet runs again",
+        begins="{t}: kubelet stopped, containers keep running",
+        ends="{t}: kubelet restarted",
         begin=stop_kubelet,
         end=start_kubelet,
     ),
@@ -141,7 +141,7 @@ KINDS = (
         targets="nodes",
         effect=Effect.DRAINS_NODES,
         by_operator=True,
-        begins="{t}: cordoned, the drain begins",
+        begins="{t}: cordoned, drain started",
         ends="{t}: uncordoned",
         begin=drain,
         end=end_drain,
@@ -176,6 +176,6 @@ KINDS = (
         kind="ZoneChaos",
         action="zone-outage",
         aliases=("zone_outage", "region-outage"),
-        begins="{t}: stopped with the zone",
+        begins="{t}: down with its zone",
     ),
 )

@@ -33,9 +33,7 @@ RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scale:
-    replicas: int = spec(
-        doc="How many pods the workload is to have; the bounds of its autoscaler hold, but for 0", ge=0
-    )
+    replicas: int = spec(doc="Desired number of replicas. HPA limits still apply, except for 0", ge=0)
 
 
 def scale_workload(context: FaultContext, owner: int) -> None:
@@ -60,13 +58,13 @@ def _record_resize(context: FaultContext, owner: int, before: int) -> None:
 class Rollout:
     new_pods: str | None = spec(
         None,
-        doc="A bad release: what pods of the new templates do, on every node; absent: they work, unless a bad release "
-        "is restarted or applied again",
+        doc="Behaviour of the new pods, to simulate a bad release. By default they work, unless a bad release is "
+        "restarted or reapplied",
         choices=(WORK, CRASH, NEVER_READY),
     )
 
     def remark(self) -> str:
-        return {CRASH: "; the new pods crash", NEVER_READY: "; the new pods never get Ready"}.get(
+        return {CRASH: "; the new pods crash", NEVER_READY: "; the new pods never become Ready"}.get(
             self.new_pods or "", ""
         )
 
@@ -95,7 +93,7 @@ def roll_back(state: ClusterState, owner: int, now: float) -> None:
     """Give *owner* its earlier template, or leave an Event if none is kept."""
     controller, template = state.owners[owner], _earlier_template(state, owner)
     if template is None:
-        name, message = controller.key, "no earlier revision is kept"
+        name, message = controller.key, "no previous revision exists"
         state.emit(Event(now, controller.kind, name, "DeploymentRollbackRevisionNotFound", message))
     else:
         _roll(state, owner, template)
@@ -123,8 +121,8 @@ def _roll(state: ClusterState, owner: int, template: PodTemplate) -> None:
 class ForceDelete:
     claims: bool = spec(
         False,
-        doc="Whether their claims are deleted and made anew, too, also of pods that wait for a lost volume: the new "
-        "pods start empty",
+        doc="Whether to also delete and recreate the PVCs, including those of pods waiting for a lost volume. The "
+        "new pods start empty",
     )
 
 
@@ -146,10 +144,10 @@ def force_delete(context: FaultContext, owner: int) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quota:
-    name: str = spec(doc="Name of the ResourceQuota that is written")
-    namespace: str = spec("default", doc="Its namespace")
+    name: str = spec(doc="Name of the ResourceQuota to create or update")
+    namespace: str = spec("default", doc="Namespace of the ResourceQuota")
     hard: Mapping[str, str | int | float] = spec(
-        doc="The bound of that resource, such as pods or requests.cpu", factory=dict, name=OTHERS
+        doc="Hard limit for the named resource, such as pods or requests.cpu", factory=dict, name=OTHERS
     )
 
 
@@ -162,13 +160,13 @@ def set_quota(context: FaultContext, _: int) -> None:
 def _check_namespace(state: ClusterState, fault: Fault, quota: Quota, rows: Sequence[int]) -> tuple[str, str] | None:
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({DEFAULT_NAMESPACE, *(name for cluster in clusters for name in cluster.namespaces)})
-    problem = f"there is no namespace {quota.namespace!r}; {unknown_name(quota.namespace, known)}"
+    problem = f"namespace {quota.namespace!r} not found; {unknown_name(quota.namespace, known)}"
     return None if quota.namespace in known else ("parameters.namespace", problem)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Apply(Rollout):
-    file: str = spec(doc="File or folder of manifests, from the scenario's folder")
+    file: str = spec(doc="File or folder of manifests, relative to the scenario file")
 
 
 def apply_manifests(context: FaultContext, _: int) -> None:
@@ -197,7 +195,7 @@ def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> Fau
     relabels = any(one.namespaces.get(name, own) != own for one in others for name, own in objects.namespaces.items())
     if not (objects.network_policies or relabels):
         return kind
-    ends = "the network policies and namespace labels that were applied are taken back"
+    ends = "the applied network policies and namespace labels are reverted"
     return replace(kind, begin=_apply_for_a_while, end=_take_back, ends=ends)
 
 
@@ -215,10 +213,10 @@ def _take_back(context: FaultContext, _: int) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeletePolicy:
-    name: str = spec(doc="The network policy: namespace/name, or the name of one of the whole cluster")
+    name: str = spec(doc="Network policy to delete, as namespace/name or a cluster-scoped name")
 
     def remark(self) -> str:
-        return f" {self.name} is deleted"
+        return f" {self.name} deleted"
 
 
 def delete_policy(context: FaultContext, _: int) -> None:
@@ -232,7 +230,7 @@ def _check_policy(
 ) -> tuple[str, str] | None:
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({one.key for cluster in clusters for one in cluster.network_policies})
-    problem = f"there is no network policy {policy.name!r}; {unknown_name(policy.name, known)}"
+    problem = f"network policy {policy.name!r} not found; {unknown_name(policy.name, known)}"
     return None if policy.name in known else ("parameters.name", problem)
 
 
@@ -309,7 +307,7 @@ def _reported(context: FaultContext, kind: str, name: str) -> Iterator[None]:
 
 def _check_file(state: ClusterState, fault: Fault, parameters: Apply, rows: Sequence[int]) -> tuple[str, str] | None:
     is_read = parameters.file in state.cluster.later_manifests
-    return None if is_read else ("parameters.file", "expected a file of manifests that a scenario names")
+    return None if is_read else ("parameters.file", "expected a manifest file referenced from a scenario file")
 
 
 KINDS = (
@@ -356,7 +354,7 @@ KINDS = (
         targets="workloads",
         effect=Effect.CHANGES_OBJECTS,
         by_operator=True,
-        begins="{t}: rolled out anew",
+        begins="{t}: rollout restarted",
         parameters=Rollout,
         remark=Rollout.remark,
         begin=restart_rollout,
@@ -377,9 +375,9 @@ KINDS = (
         targets="workloads",
         effect=Effect.CHANGES_OBJECTS,
         by_operator=True,
-        begins="{t}: pods on nodes that are not Ready are deleted by force",
+        begins="{t}: pods on NotReady nodes force-deleted",
         parameters=ForceDelete,
-        remark=lambda parameters: ", as are those that wait for a lost volume, with their claims" * parameters.claims,
+        remark=lambda parameters: ", along with their PVCs and pods waiting for a lost volume" * parameters.claims,
         begin=force_delete,
     ),
     FaultKind(
@@ -388,7 +386,7 @@ KINDS = (
         targets="the cluster",
         effect=Effect.CHANGES_OBJECTS,
         by_operator=True,
-        begins="a ResourceQuota is written",
+        begins="ResourceQuota applied",
         parameters=Quota,
         check=_check_namespace,
         begin=set_quota,

@@ -62,7 +62,7 @@ def parameters_without_effect(
             if getattr(fault, name) is not None:
                 place = (*path, index, file_name(name))
                 source = document.at(("spec", *place))
-                reason = f"{kind.action} happens at once"
+                reason = f"{kind.action} is instantaneous"
                 yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
         yield from notes_without_effect(document, parameters, (*path, index, "parameters"))
 

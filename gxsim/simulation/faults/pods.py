@@ -15,7 +15,7 @@ from gxsim.simulation.faults.targets import owners_of, selects_pods
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodKill:
-    grace_period_seconds: float | None = spec(None, doc="Time to stop; absent: that of the pod", ge=0)
+    grace_period_seconds: float | None = spec(None, doc="Termination grace period. Defaults to the pod's own", ge=0)
 
 
 def kill_pod(context: FaultContext, pod: int) -> None:
@@ -37,7 +37,7 @@ def unstall_pod(context: FaultContext, pod: int) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodFailure:
-    successors: bool = spec(False, doc="Whether a pod that takes the place of the failed one fails as well")
+    successors: bool = spec(False, doc="Whether replacement pods fail too")
 
 
 def break_pod(context: FaultContext, pod: int) -> None:
@@ -64,9 +64,10 @@ def mend_pod(context: FaultContext, pod: int) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CrashLoop:
-    after_seconds: float = spec(1.0, doc="How long the containers run after each start", ge=0)
+    after_seconds: float = spec(1.0, doc="Time that the containers run before each crash", ge=0)
     successors: bool = spec(
-        True, doc="Whether new pods of the same templates crash as well; not where pods, nodes, fields or a mode select"
+        True,
+        doc="Whether new pods from the same template crash too. Ignored when selecting by pod, node, field or mode",
     )
 
 
@@ -111,8 +112,8 @@ KINDS = (
         action="pod-failure",
         targets="pods",
         effect=Effect.FAILS_PODS,
-        begins="{t}: no answer any more",
-        ends="{t}: would answer again",
+        begins="{t}: stopped responding",
+        ends="{t}: fault ended",
         parameters=PodFailure,
         begin=break_pod,
         end=mend_pod,
@@ -123,8 +124,8 @@ KINDS = (
         aliases=("unresponsive",),
         targets="pods",
         effect=Effect.FAILS_PODS,
-        begins="{t}: hangs",
-        ends="{t}: would answer again",
+        begins="{t}: hung",
+        ends="{t}: fault ended",
         begin=stall_pod,
         end=unstall_pod,
     ),
@@ -141,8 +142,8 @@ KINDS = (
         action="crash-loop",
         targets="pods",
         effect=Effect.FAILS_PODS,
-        begins="{t}: containers end whenever they start",
-        ends="{t}: containers would stay up again",
+        begins="{t}: crash loop started",
+        ends="{t}: crash loop ended",
         parameters=CrashLoop,
         begin=loop_pods,
         end=unloop_pods,

@@ -44,7 +44,7 @@ class Faults:
         """Let come what the state has open or due, in the order in which it was entered, and plan new faults."""
         for key, run in sorted(self.runs.by_key.items(), key=lambda item: item[1].turn):
             if math.isfinite(run.due_s) and key[0] not in self.injections:
-                raise InvariantError(f"the state has a fault {key[0]!r} under way that this run does not know")
+                raise InvariantError(f"fault {key[0]!r} is active in the state but unknown to this run")
             self._await(key, run)
         for name, injection in self.injections.items():
             if name not in self.runs.planned:

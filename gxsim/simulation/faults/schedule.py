@@ -22,12 +22,12 @@ def check_times(fault: Fault, path: str) -> None:
     fields = {"trace": bool(fault.trace or fault.trace_file), "mtbf": fault.mtbf_s, "schedule": fault.schedule_s}
     stated = [name for name, value in fields.items() if value]
     if len(stated) > 1:
-        raise ScenarioError(f"{path}.{stated[1]}", f"{stated[0]} says already when it happens; keep one of the two")
+        raise ScenarioError(f"{path}.{stated[1]}", f"conflicts with {stated[0]}; set only one of them")
     if fault.mttr_s is not None and fault.mtbf_s is None:
-        raise ScenarioError(f"{path}.mttr", "only a fault with an mtbf has one; write a duration, or add the mtbf")
+        raise ScenarioError(f"{path}.mttr", "requires mtbf; add mtbf, or use duration instead")
     for i, moment in enumerate(fault.trace):
         if not all(0 <= value < math.inf for value in moment):
-            problem = f"expected a begin and a duration of at least 0 s, got {', '.join(f'{v:g}' for v in moment)}"
+            problem = f"expected a non-negative start time and duration, got {', '.join(f'{v:g}' for v in moment)}"
             raise ScenarioError(f"{path}.trace[{i}]", problem)
 
 

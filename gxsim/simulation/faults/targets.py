@@ -135,9 +135,9 @@ def mode_number(fault: Fault) -> float:
     except ValueError:
         number = -1.0
     if is_count and not (number >= 0 and number.is_integer()):
-        raise ValueError(f"mode {fault.mode} needs a number of targets such as 2, got {fault.value!r}")
+        raise ValueError(f"mode {fault.mode} requires a number of targets such as 2, got {fault.value!r}")
     if not is_count and not 0 <= number <= 100:
-        raise ValueError(f"mode {fault.mode} needs a percentage from 0 to 100, got {fault.value!r}")
+        raise ValueError(f"mode {fault.mode} requires a percentage from 0 to 100, got {fault.value!r}")
     return number
 
 
@@ -158,7 +158,7 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
         templates = (*state.templates, *(owner.template for owner in state.owners if owner.template is not None))
         if not any(_selects(selector, template) for template in templates):
             field = "labelSelectors" if selector.label_selectors else "expressionSelectors"
-            raise ScenarioError(f"{path}.{field}", "selects no pod: no workload of these namespaces makes such pods")
+            raise ScenarioError(f"{path}.{field}", "matches no pod of any workload in these namespaces")
     for i, name in enumerate(selector.workloads):
         if not any(names_workload(name, owner) for owner in state.owners):
             refuse_if_left_out(state.cluster.notes, name)
@@ -175,4 +175,4 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
 
 def _require(name: str, names: Sequence[str], path: str, what: str) -> None:
     if name not in names:
-        raise ScenarioError(path, f"there is no {what} {name!r}; {unknown_name(name, names)}")
+        raise ScenarioError(path, f"{what} {name!r} not found; {unknown_name(name, names)}")

@@ -153,7 +153,7 @@ class Group:
         """Let a steady group pass *duration_s*, a whole number of ticks, in which only heartbeats would be sent."""
         ticks = round(duration_s / self.profile.tick_s)
         if not math.isclose(ticks * self.profile.tick_s, duration_s, rel_tol=1e-9, abs_tol=1e-9):
-            raise InvariantError(f"a leap of {duration_s} s is not a whole number of ticks")
+            raise InvariantError(f"cannot skip {duration_s} s: not a whole number of ticks")
         self.now_s += duration_s
         self._queue = [(t + duration_s, number, member, message) for t, number, member, message in self._queue]
         self._ticked = [count + ticks for count in self._ticked]

@@ -20,7 +20,7 @@ from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.voter_names import EndedMembers, voter_of
 
 VOTER_LOST = "VoterLost"  # the reason of the Event
-EMPTIED = "the log was on a disk that has been erased"
+EMPTIED = "its log was on an erased disk"
 
 
 class LogPlace(NamedTuple):
@@ -98,11 +98,11 @@ def _log_place(state: ClusterState, pod: int, *, rebooted: bool) -> LogPlace:
         deletions = tuple(state.storage.deletions[key] for key in template.lasting_claim_keys)
         if host_paths(state, pod):
             node = int(state.pod_node[pod])
-            return LogPlace(("host", node, sum(deletions)), "the log is in a hostPath of another node")
-        return LogPlace(("volume", sum(deletions)), "the log was on a volume whose claim has been deleted")
+            return LogPlace(("host", node, sum(deletions)), "its log is in a hostPath on another node")
+        return LogPlace(("volume", sum(deletions)), "its log was on a deleted PVC")
     if template.ephemeral_claims or working_dirs(state, pod, in_memory=False):
-        return LogPlace(("pod", pod), "the log was in an emptyDir or ephemeral volume, which is deleted with its pod")
+        return LogPlace(("pod", pod), "its log was in an emptyDir or ephemeral volume that was deleted with the pod")
     if working_dirs(state, pod, in_memory=True):
-        return LogPlace(("memory", pod, rebooted), "the log was in an emptyDir in memory")
+        return LogPlace(("memory", pod, rebooted), "its log was in a memory-backed emptyDir")
     restarts = int(state.pod_restarts[pod])
-    return LogPlace(("container", pod, restarts), "the log was in the container, as there is no volume for it")
+    return LogPlace(("container", pod, restarts), "its log was in the container filesystem")

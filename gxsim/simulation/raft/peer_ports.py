@@ -38,15 +38,15 @@ def peering_of(template: PodTemplate, services: Iterable[Service], group: Consen
     if group and group.protocol == "fabric":
         named = [port for port, name in (offered | declared_ports(template)).items() if _is_for_peers(name)]
         if len(named) == 1:
-            return Peering((named[0],), "the name of that port says so")
+            return Peering((named[0],), "inferred from the port name")
     if quorum.operator_peer_port and quorum.operator_peer_port in declared:
-        return Peering((quorum.operator_peer_port,), "it is the default of their operator", quorum.one_way_is_enough)
+        return Peering((quorum.operator_peer_port,), "the operator's default", quorum.one_way_is_enough)
     usual = (ORDERER_PORT,) if group and group.protocol == "fabric" else quorum.peer_ports
     if usual and (not declared or declared.intersection(usual)):
-        return Peering(usual, "it is the default of their program", quorum.one_way_is_enough)
+        return Peering(usual, "the software's default", quorum.one_way_is_enough)
     named = [port for port, name in offered.items() if _is_for_peers(name)]
     ports = named or ([*offered] if len(declared) == 1 and not usual else [])
-    return Peering(tuple(sorted(ports)), "their headless Service has it", quorum.one_way_is_enough)
+    return Peering(tuple(sorted(ports)), "exposed by the headless Service", quorum.one_way_is_enough)
 
 
 def declared_ports(template: PodTemplate) -> dict[int, str]:

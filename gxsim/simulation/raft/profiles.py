@@ -92,13 +92,13 @@ def assumed_timeout(group: ConsensusGroup) -> str:
     if group.heartbeat_s is None or group.election_timeout_s is not None:
         return ""
     if group.protocol == "fabric":
-        why = "ElectionTick is taken to stay 10"
+        why = "ElectionTick is assumed to be 10"
     elif _election_ticks(group):
-        why = "the heartbeat does not change it"
+        why = "it does not depend on the heartbeat"
     else:
-        why = "ten heartbeats, as etcd does not start with fewer than five"
+        why = "ten heartbeats, because etcd requires at least five"
     timeout_s = profile_of(group).election_timeout_s
-    return f"The election timeout of {group.name} is {timeout_s:g}s: {why}; electionTimeout states another."
+    return f"The election timeout of {group.name} is {timeout_s:g}s ({why}). Set electionTimeout to override it."
 
 
 def _tick_s(group: ConsensusGroup) -> float:

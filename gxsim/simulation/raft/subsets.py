@@ -48,7 +48,7 @@ def without_failure(node: NDArray, up: NDArray) -> Subsets:
 def _all_subsets(count: int) -> NDArray:
     """(2 ** count, count) bool, by size and then by position."""
     if count > MOST:
-        raise ScenarioError("consensusGroups", f"{count} members have too many subsets; at most {MOST} can be listed")
+        raise ScenarioError("consensusGroups", f"cannot enumerate the subsets of {count} members; the limit is {MOST}")
     every = (np.arange(2**count)[:, None] >> np.arange(count)) & 1 == 1
     return every[np.lexsort((*-every.T[::-1].astype(int), every.sum(axis=1)))]
 

@@ -107,7 +107,7 @@ class Voter(NamedTuple):
         if self.commit > self.log.last_index:
             raise InvariantError(f"voter {self.id} committed {self.commit} of {self.log.last_index} entries")
         if (self.role is Role.LEADER) != bool(self.progress):
-            raise InvariantError(f"voter {self.id} is {self.role.name} with {len(self.progress)} progresses")
+            raise InvariantError(f"voter {self.id} is {self.role.name} but tracks {len(self.progress)} followers")
         if self.role in (Role.CANDIDATE, Role.LEADER) and self.vote != self.id:
             raise InvariantError(f"voter {self.id} is {self.role.name} but voted for {self.vote}")
 
@@ -118,7 +118,7 @@ Outcome = tuple[Voter, tuple[Message, ...]]
 def tick(voter: Voter, timeout: int, ticks: int = 1) -> Outcome:
     """Let *ticks* pass, at most ``due_ticks``; *timeout* is the next election timeout if one is needed."""
     if ticks > voter.due_ticks:
-        raise InvariantError(f"{ticks} ticks at once, but something happens after {voter.due_ticks}")
+        raise InvariantError(f"cannot advance {ticks} ticks: a timer fires after {voter.due_ticks}")
     elapsed = voter.elapsed + ticks
     if voter.role is Role.LEADER:
         return _tick_leader(voter, elapsed, voter.since_heartbeat + ticks, timeout)

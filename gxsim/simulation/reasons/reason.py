@@ -79,13 +79,13 @@ class Reason(TypedCell):
         if self.details.get("is_writing") and self.cause in (Cause.TOLERATION, Cause.NODE_NAME):
             return STILL_WRITES
         if self.cause is Cause.MISSING_PVC and self.denial and self.denial.exceeded_quota:
-            return "raise the quota, and apply the claim again"
+            return "raise the ResourceQuota and reapply the PVC"
         owner = self.details.get("managed_by")
         if owner and self.cause in MANAGED_REMEDIES:
             return MANAGED_REMEDIES[self.cause].format(owner=owner)
         if self.denial and self.denial.rule == POD_SECURITY:
             fields = f": {self.denial.advice}" if self.denial.advice else ""
-            return f"lower the Pod Security level of the namespace, or change the pod template{fields}"
+            return f"lower the namespace's Pod Security level, or change the pod template{fields}"
         if self.cause is Cause.MISSING_PVC and self.denial:
             return REMEDIES[self.cause]
         remedy = REMEDIES.get(self.cause, "")

@@ -25,7 +25,7 @@ def returns_by_image(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> 
             holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
             if state.node_index[fate["successor_node"]] in holders:
                 which = f"one of {len(holders)} nodes" if holders[1:] else "the last node"
-                returns[fate["workload"]] = f"comes back on {fate['successor_node']}, {which} with its image"
+                returns[fate["workload"]] = f"rescheduled on {fate['successor_node']}, {which} with its image"
     return returns
 
 

@@ -13,34 +13,31 @@ from gxsim.util.kernels.intervals import durations, runs
 BY_FAULTS = 10  # times the assumed write to disk: from then on faults decide how long a commit takes; chosen
 LEADERS = TableSchema(
     "leaders",
-    "Who led each consensus group and in which term; without a name no member did. A rival was cut off and still "
-    "believed for so long that it led, in an older term. commit_s and slowest_commit_s: what a write took at best "
-    "and at worst, while it could be made",
+    "Leader of each consensus group over time, with its term and commit latency",
     (
         Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "When the term of the leader begins", "From"),
-        Column("to_s", float, "When it ends, at the latest with the run"),
-        Column("leader", str, "Member that leads; empty: none", "Leader"),
+        Column("from_s", float, "Start of the interval", "From"),
+        Column("to_s", float, "End of the interval, or of the run"),
+        Column("leader", str, "Leading member; empty if there is none", "Leader"),
         Column("term", int, "Raft term", "Term"),
-        Column("commit_s", float, "Time to commit a write at best; empty: unknown, or none was made", "Commit"),
-        Column("slowest_commit_s", float, "Time to commit a write at worst; empty as commit_s is", "Slowest"),
-        Column("rival", str, "Member that was cut off and still took itself for the leader; empty: none", "Old leader"),
-        Column("rival_s", float, "For how long it did"),
+        Column("commit_s", float, "Best-case commit latency; empty if unknown or nothing could be committed", "Commit"),
+        Column("slowest_commit_s", float, "Worst-case commit latency; empty if commit_s is", "Slowest"),
+        Column("rival", str, "Partitioned member that still acted as leader in an older term, if any", "Stale leader"),
+        Column("rival_s", float, "Time that the stale leader kept acting as leader"),
     ),
 )
 WRITE_GAPS = TableSchema(
     "write_gaps",
-    "Stretches in which a consensus group could commit no write: from the loss of a leader or of the majority; a "
-    "request that was forwarded to the lost leader fails only after patience_s",
+    "Intervals in which a consensus group could not commit writes because it had lost its leader or quorum",
     (
         Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "When the gap begins", "From"),
-        Column("to_s", float, "When it ends, at the latest with the run"),
-        Column("gap_s", float, "How long it lasts", "No write for"),
-        Column("led", str, "Leader before the gap; empty: none", "Leader before"),
-        Column("leads", str, "Leader after the gap; empty: none within the run", "Leader after"),
-        Column("terms", int, "By how much the Raft term grew"),
-        Column("patience_s", float, "After what time a request forwarded to the lost leader fails", "Client timeout"),
+        Column("from_s", float, "Start of the interval", "From"),
+        Column("to_s", float, "End of the interval, or of the run"),
+        Column("gap_s", float, "Duration of the gap", "Write gap"),
+        Column("led", str, "Leader before the gap, if any", "Leader before"),
+        Column("leads", str, "Leader after the gap; empty if none was elected during the run", "Leader after"),
+        Column("terms", int, "Increase in the Raft term"),
+        Column("patience_s", float, "Timeout of a request that was forwarded to the failed leader", "Client timeout"),
     ),
 )
 

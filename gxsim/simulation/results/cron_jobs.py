@@ -26,38 +26,38 @@ FORBID, DEADLINE, AWAY, SUSPENDED, OTHER = SKIPS = (
     "skipped_suspended",
     "skipped_other",
 )
-STILL_RUNS = "the Job before still runs"  # without a setback: it takes longer than the schedule allows
-IS_SUSPENDED = "it is suspended"
+STILL_RUNS = "the previous Job is still running"  # without a setback: it takes longer than the schedule allows
+IS_SUSPENDED = "the CronJob is suspended"
 CONTROLLER_AWAY = "the control plane is down"
 CRON_JOBS = TableSchema(
     "cron_jobs",
-    "CronJobs: the runs that were due, those that started, came late or were skipped, and how their Jobs ended",
+    "Scheduled, started, late and skipped runs of each CronJob, and the results of its Jobs",
     (
         Column("cron_job", str, "Namespace and name of the CronJob", "CronJob"),
-        Column("schedule", str, "Its schedule"),
+        Column("schedule", str, "Cron schedule"),
         Column("concurrency_policy", str, "Allow, Forbid or Replace"),
-        Column("due", int, "Runs that were due, with one from before the start that was made up for", "Due"),
-        Column("started", int, "Those for which a Job was created", "Started"),
-        Column("late", int, "Those of them that were made up for, more than a minute late", "Late"),
-        Column("most_late_s", float, "The longest of these delays; empty: none was late"),
-        Column("made_up_s", float, "When that run was made up for"),
-        Column("skipped", int, "Runs for which no Job was created by the end", "Skipped"),
-        Column(FORBID, int, "Those skipped as a Job was not over and concurrencyPolicy is Forbid"),
-        Column(DEADLINE, int, "Those whose startingDeadlineSeconds passed while the control plane was down"),
-        Column(AWAY, int, "Others that were due while the control plane was down; only the last is made up for"),
-        Column(SUSPENDED, int, "Those skipped as the CronJob is suspended"),
-        Column(OTHER, int, "Those skipped for another reason, such as a quota"),
-        Column("succeeded", int, "Jobs that were marked Complete within the run", "Succeeded"),
-        Column("failed", int, "Jobs that failed, those with the condition FailureTarget too", "Failed"),
+        Column("due", int, "Scheduled runs, including a missed run from before the start that was caught up", "Due"),
+        Column("started", int, "Runs for which a Job was created", "Started"),
+        Column("late", int, "Runs that started more than a minute late", "Late"),
+        Column("most_late_s", float, "Longest delay; empty if no run was late"),
+        Column("made_up_s", float, "Start time of the most delayed run"),
+        Column("skipped", int, "Runs for which no Job was created", "Skipped"),
+        Column(FORBID, int, "Runs skipped by concurrencyPolicy: Forbid"),
+        Column(DEADLINE, int, "Runs that missed startingDeadlineSeconds while the control plane was down"),
+        Column(AWAY, int, "Other runs missed while the control plane was down; only the latest is caught up"),
+        Column(SUSPENDED, int, "Runs skipped because the CronJob was suspended"),
+        Column(OTHER, int, "Runs skipped for another reason, such as a quota"),
+        Column("succeeded", int, "Jobs that completed during the run", "Succeeded"),
+        Column("failed", int, "Jobs that failed or have the FailureTarget condition", "Failed"),
         Column(
             "without_success_s",
             float,
-            "Longest time in which no Job was marked Complete, counted from the start and up to the end of the run",
+            "Longest time without a completed Job, including the start and end of the run",
             "No success for",
         ),
-        Column("why_skipped", str, "The main reason for skipped runs; empty: none was"),
-        Column("skipped_for_that", int, "Runs that were skipped for that reason"),
-        Column("why_late", str, "The reason for the longest delay; empty: none was late"),
+        Column("why_skipped", str, "Main reason for skipped runs, if any"),
+        Column("skipped_for_that", int, "Runs skipped for that reason"),
+        Column("why_late", str, "Reason for the longest delay, if any"),
         ASSUMED_RUN,
     ),
     given_by=("gxsim run", "gxsim lose"),
@@ -170,17 +170,17 @@ class _Runs:
         if self._is_away(due_s + 1.0):
             deadline_s = self.cron.starting_deadline_s
             if deadline_s is not None and self._is_away(due_s + deadline_s):
-                return DEADLINE, f"startingDeadlineSeconds pass while {CONTROLLER_AWAY}"
+                return DEADLINE, f"startingDeadlineSeconds expires while {CONTROLLER_AWAY}"
             return AWAY, CONTROLLER_AWAY
         job = self._active(due_s) if self.cron.concurrency_policy == "Forbid" else None
         if job is None:
-            return OTHER, f"no Job is created ({self.refusal or 'no Event says why'})"
+            return OTHER, f"no Job is created ({self.refusal or 'reason unknown'})"
         if self.pods.is_unplaced(job, due_s):
-            return FORBID, "the pod of the Job before gets no node"
+            return FORBID, "the previous Job's pod is Pending"
         if held := self.pods.on_lost_node(job, due_s):
-            return FORBID, f"its Job cannot end while {held}"
+            return FORBID, f"its Job cannot finish while {held}"
         setback = self.pods.setback(job)
-        return FORBID, f"the Job before is not over: {setback}" if setback else STILL_RUNS
+        return FORBID, f"the previous Job has not finished: {setback}" if setback else STILL_RUNS
 
     def _is_away(self, time_s: float) -> bool:
         return any(at(times_s, values, time_s, 1.0) < 1 for times_s, values in self.levels)

@@ -39,19 +39,21 @@ UNITS = {DELAY: "s", LOSS: "share", BANDWIDTH: "bytes/s", DISK_SLOW: "s", CPU_ST
 
 DEGRADATIONS = TableSchema(
     "degradations",
-    "Faults that slow links, disks, processors or clocks down, or cut them: at which targets, towards which, by "
-    "how much (a delay is one way, a slow disk's is per write, a clock is ahead), and when; several at one target "
-    "add up",
+    "Network, disk, CPU and clock faults, with their targets, size and timing. Faults on the same target add up",
     (
         Column("fault", str, "Name of the fault in the scenario"),
-        Column("action", str, "Its action, such as delay"),
-        Column("at", str, "Nodes and pods that it acts on", "At"),
-        Column("towards", str, "Other ends of the links that it acts on; empty where it is not about links"),
-        Column("direction", str, "Direction of the traffic on these links: to, from or both"),
-        Column("amount", float, "How much, in the unit beside it; empty for a partition"),
-        Column("unit", str, "s, share, bytes/s or cores"),
-        Column("from_s", float, "When it begins", "From"),
-        Column("to_s", float, "When it ends, at the latest with the run", "To"),
+        Column("action", str, "Fault action, such as delay"),
+        Column("at", str, "Affected nodes and pods", "At"),
+        Column("towards", str, "Other ends of the affected links; empty except for network faults"),
+        Column("direction", str, "Affected direction of traffic: to, from or both"),
+        Column(
+            "amount",
+            float,
+            "One-way delay, delay per write, clock offset or other size of the fault; empty for a partition",
+        ),
+        Column("unit", str, "Unit of the amount: s, share, bytes/s or cores"),
+        Column("from_s", float, "Start of the fault", "From"),
+        Column("to_s", float, "End of the interval, or of the run", "To"),
     ),
 )
 
@@ -110,18 +112,16 @@ def too_slow(timeline: Timeline, time_s: float) -> str:
         return ""
     commit = human_duration(float(at(*timeline.levels("etcd_commit_s"), time_s, 0.0)))
     leaderless = at(*timeline.levels("etcd_keeps_no_leader"), time_s, 0.0)
-    so = "longer than its election timeout, and keeps no leader" if leaderless else "and requests time out"
-    return f"etcd takes {commit} for a write, {so}: nothing is noticed, evicted or scheduled"
+    so = "longer than its election timeout, so it has no stable leader" if leaderless else "so requests time out"
+    return f"etcd writes take {commit}, {so}; no pod is evicted or scheduled"
 
 
 OF_QUORUM_LOSS = (
-    "quorum-loss stops etcd for the control plane and leaves its members up: the quorum of the consensus group does "
-    "not show it."
+    "quorum-loss makes etcd unavailable without stopping its members, so the quorum table does not show it."
 )
 OF_QUOTA = (
-    "Over its quota (etcd-nospace) etcd keeps its majority. Reads and deletes go on: a rebooted node starts its pods, "
-    "and a Node can be deleted. Puts fail: no lease is renewed and no pod is made, bound or deleted, as the API server "
-    "first writes a pod's deletionTimestamp. The alarm lasts until it is disarmed."
+    "Over its quota, etcd keeps quorum and serves reads and deletes. Until the alarm is disarmed, no Lease is "
+    "renewed and no pod is created, scheduled or deleted."
 )
 
 
@@ -130,18 +130,15 @@ def _of_slow_etcd(timeline: Timeline, model: Model) -> str:
     if not worst_s:
         return ""
     leaders = (
-        f"Beyond {human_duration(model.control_plane.lease_timeout_s)}, half of renewDeadline, controller manager and "
-        "scheduler exit and do not lead again while it lasts; disks whose speed varies would let them lead and exit in "
-        "turns. "
+        f"Above {human_duration(model.control_plane.lease_timeout_s)}, the controller manager and scheduler lose "
+        "leadership until the fault ends. "
     )
     return (
-        f"A write to etcd waits for the disks of the fastest majority: up to {human_duration(worst_s)} here. "
-        f"{leaders if model.control_plane.leader_election else ''}Beyond "
-        f"{human_duration(model.kubelet.status_period_s)} no kubelet renews its Lease, and a controller manager that "
-        "still runs marks the nodes Unknown. The API takes no write beyond one election timeout, where several members "
-        "with CheckQuorum keep no leader, and in any case beyond 5s and two election timeouts. A write that timed out "
-        "counts as not made. Below that a new pod is bound two writes later (creation, binding) and Ready after a "
-        "third (status); other writes, as of deletions, ReplicaSets and EndpointSlices, add no time."
+        f"etcd writes take up to {human_duration(worst_s)}. "
+        f"{leaders if model.control_plane.leader_election else ''}Above "
+        f"{human_duration(model.kubelet.status_period_s)}, nodes miss their Lease renewals and are marked Unknown. "
+        "Writes fail above the election timeout (with CheckQuorum), and always above 5s plus two election "
+        "timeouts. Smaller delays only slow down pod creation, binding and readiness."
     )
 
 
@@ -149,15 +146,14 @@ def _of_elections(timeline: Timeline, model: Model) -> Iterator[str]:
     """What the graph and the clock do not take from the elections."""
     if any(key[0] == LEADERLESS for key in timeline.level_keys):
         yield (
-            f"A group fails, and so does what needs it, in write gaps of {LASTING_TIMEOUTS} election timeouts or more. "
-            "Probes, starts and the control plane notice that where disks are the cause or a majority is out of reach, "
-            "not where links are slow or lose packets."
+            f"A consensus group counts as down in write gaps of at least {LASTING_TIMEOUTS} election timeouts. "
+            "Probes and the control plane react to slow disks and lost quorum, but not to slow or lossy links."
         )
     unplayed = store_names(timeline.state, model) if any(d.action in FELT for d in timeline.degradations) else []
     if unplayed:
         yield (
-            f"The elections of {listed(unplayed)} are not played: slow disks and slow or lossy links do not take the "
-            "leader, as they may. State the group under consensusGroups."
+            f"Leader elections of {listed(unplayed)} are not simulated. Add the group to consensusGroups to see "
+            "whether slow disks or links cost it its leader."
         )
 
 
@@ -165,7 +161,7 @@ def empty_disks(timeline: Timeline, model: Model) -> str:
     """That the disks of the run are taken to be empty; nothing where none matters, or *model* says what is on them."""
     if model.growth or model.host_growth or not any(key[0] == "disk_used" for key in timeline.level_keys):
         return ""
-    return "What is on the disks is unknown: they are taken to be empty but for what faults write (see hostGrowth)."
+    return "Disks are assumed to start empty. Set hostGrowth to model their usage."
 
 
 def _of_lost_voters(timeline: Timeline) -> str:
@@ -174,10 +170,9 @@ def _of_lost_voters(timeline: Timeline) -> str:
         return ""
     of_nodes = any(event.reason == VOTER_LOST and event.kind == "Node" for event in timeline.events)
     return (
-        f"A member of {listed(groups)} that starts without its Raft log is no voter any more, though its pod runs: "
-        "etcd, K3s and Fabric need it removed and added again, which is not played. Its log is taken to be in the most "
-        "lasting volume of its pod. Write rejoinsEmpty: true for a group whose members are added again by themselves"
-        f"{', or rejoinsEtcd: true among the parameters of node-reinstall' * of_nodes}."
+        f"A member of {listed(groups)} that loses its Raft log cannot vote until it is removed and re-added. The "
+        "log is assumed to be on the pod's most durable volume. If members rejoin automatically, set rejoinsEmpty: "
+        f"true{' (or rejoinsEtcd: true on node-reinstall)' if of_nodes else ''}."
     )
 
 
@@ -187,48 +182,41 @@ def _of_reinstalls(timeline: Timeline) -> str:
         return ""
     claims = sorted({lost.claim for lost in disks.volumes.values() if lost.is_assumed and lost.claim})
     types = (
-        f" The volumes of {listed(claims, 3)} are taken to be of type local, as K3s makes them, which is not mounted "
-        "without its directory; a hostPath would start empty (annotation defaultVolumeType of the StorageClass)."
+        f" The volumes of {listed(claims, 3)} are assumed to be local PVs (the K3s default), which fail to mount "
+        "without their directory. With defaultVolumeType: hostPath they would start empty."
     )
     return (
-        "A node that is installed anew is taken to join with its old labels, taints and static pods. No backup is "
-        f"restored, and no replica copies data back.{types if claims else ''}"
+        "A reinstalled node is assumed to keep its labels, taints and static pods. Its data is not "
+        f"restored.{types if claims else ''}"
     )
 
 
-UNPLAYED = " No request is played here: add dataPlane: [traffic] to the scenario to see what users feel."
+UNPLAYED = " Add dataPlane: [traffic] to the scenario to simulate requests."
 
 
 def _of_links(met: Sequence[Degradation], model: Model, traffic: bool) -> str:
-    what = {DELAY: "A delay", LOSS: "A loss of packets", PARTITION: "A partition"}[met[0].action]
+    what = {DELAY: "Network delay", LOSS: "Packet loss", PARTITION: "A partition"}[met[0].action]
     return (
-        f"{what} acts on requests, on the heartbeats of nodes, among consensus members and between the parties of a "
-        f"ledger; image pulls, kubectl and replication between databases do not notice.{'' if traffic else UNPLAYED}"
+        f"{what} affects requests, node heartbeats, consensus and ledger traffic. It does not affect image pulls, "
+        f"kubectl or database replication.{'' if traffic else UNPLAYED}"
     )
 
 
 def _of_bandwidth(_: Sequence[Degradation], model: Model, traffic: bool) -> str:
-    return (
-        "A limited bandwidth acts on requests: each takes the time of its own bytes and waits for no other; consensus "
-        f"messages, heartbeats, blocks, backups and image pulls do not notice.{'' if traffic else UNPLAYED}"
-    )
+    return f"A bandwidth limit affects only requests, each independently of the others.{'' if traffic else UNPLAYED}"
 
 
 def _of_disks(_: Sequence[Degradation], model: Model, traffic: bool) -> str:
     return (
-        "A slow disk acts on what consensus members write before they answer; such a member is taken to write all the "
-        "time, and its messages wait for that. The control plane notices only where each majority of etcd has a slow "
-        "disk. It does not act on the service times of databases, on image pulls or on container starts."
+        "A slow disk delays consensus writes, and affects the control plane only if every etcd quorum includes "
+        "one. It does not affect database queries, image pulls or container starts."
     )
 
 
 def _of_stress(_: Sequence[Degradation], model: Model, traffic: bool) -> str:
     computing = any(station.cpu_bound for station in model.stations)
-    bound = "" if computing else " No station of the model is cpuBound, so no request notices."
-    return (
-        "A CPU stress acts on stations that are cpuBound; probes, kubelets, the control plane and consensus members do "
-        f"not slow down.{bound}{'' if traffic else UNPLAYED}"
-    )
+    bound = "" if computing else " The Model has none, so no request is affected."
+    return f"CPU stress affects only cpuBound stations.{bound}{'' if traffic else UNPLAYED}"
 
 
 def _of_clocks(met: Sequence[Degradation], model: Model, traffic: bool) -> str:
@@ -236,17 +224,15 @@ def _of_clocks(met: Sequence[Degradation], model: Model, traffic: bool) -> str:
     worst_s = float(np.max([abs(degradation.amount) for degradation in met]))
     bounds = (
         (ETCD_WARNS_S, "etcd members log a warning"),
-        (TOKEN_LEEWAY_S, "API servers that disagree refuse each other's service account tokens"),
-        (FABRIC_WINDOW_S, "Fabric's peers and orderers refuse requests stamped by the other side of the skew"),
+        (TOKEN_LEEWAY_S, "API servers reject each other's service account tokens"),
+        (FABRIC_WINDOW_S, "Fabric peers and orderers reject requests from skewed clocks"),
     )
     beyond = [what for bound_s, what in bounds if worst_s > bound_s]
-    stamps = f" At {human_duration(worst_s)} {'; '.join(beyond)} (stated, not played)." if beyond else ""
+    stamps = f" Not simulated: at {human_duration(worst_s)} of skew, {'; '.join(beyond)}." if beyond else ""
     return (
-        "A renewal of a node's Lease counts only if its time is later than the last one's. So a clock that goes back "
-        "by about the grace period or more, also at the end of a skew ahead, makes its node Unknown once, until the "
-        "kubelet's next status; the report that it sends every 5m anyway is left out. Leader elections go by the "
-        "observer's own clock, Raft by ticks, Prometheus stamps samples itself. Certificates and DNS answers whose "
-        f"end of life falls within the skew would fail early or live on.{stamps}"
+        "A clock that jumps back by the node monitor grace period or more makes its node briefly Unknown. Leader "
+        "election, Raft and Prometheus are unaffected. Expiry of certificates and DNS records is not "
+        f"simulated.{stamps}"
     )
 
 

@@ -13,18 +13,20 @@ from gxsim.util.kernels.intervals import durations
 
 DISKS = TableSchema(
     "disks",
-    "Disks of the nodes: what lay on them, when 85 % were used, and what their kubelets did about it",
+    "Disk usage of each node, with disk pressure, evictions and image garbage collection",
     (
-        Column("node", str, "Name of the node", "Disk of"),
-        Column("size_bytes", int, "Size of its disk", "Size"),
-        Column("used_start_bytes", float, "Used at the start; without growth in the Model a disk is taken to be empty"),
-        Column("used_most_bytes", float, "Used at most"),
-        Column("used_end_bytes", float, "Used at the end"),
-        Column("alert_s", float, "When 85 % were used for the first time; empty: never", "85 % at"),
-        Column("pressure_from_s", float, "When DiskPressure was set first; empty: never", "DiskPressure at"),
-        Column("pressure_s", float, "How long DiskPressure was set in all", "For"),
-        Column("evicted", int, "Pods evicted because the disk was short", "Evicted"),
-        Column("images_removed", int, "Images that the kubelet removed", "Images removed"),
+        Column("node", str, "Name of the node", "Node"),
+        Column("size_bytes", int, "Disk capacity", "Size"),
+        Column("used_start_bytes", float, "Usage at the start; 0 unless the Model configures growth"),
+        Column("used_most_bytes", float, "Peak usage"),
+        Column("used_end_bytes", float, "Usage at the end"),
+        Column("alert_s", float, "Time when usage first reached 85%; empty if it never did", "85% at"),
+        Column(
+            "pressure_from_s", float, "Time when DiskPressure was first set; empty if it never was", "DiskPressure at"
+        ),
+        Column("pressure_s", float, "Total time under DiskPressure", "For"),
+        Column("evicted", int, "Pods evicted under disk pressure", "Evicted"),
+        Column("images_removed", int, "Images garbage-collected by the kubelet", "Images removed"),
     ),
 )
 TAINT = "node.kubernetes.io/disk-pressure", "NoSchedule"

@@ -5,15 +5,15 @@ from gxsim.model.base.table import Column, Table, TableSchema
 
 EVENTS = TableSchema(
     "events",
-    "Events: equal ones of one object counted, with first and last time",
+    "Kubernetes Events, with identical Events of an object aggregated",
     (
-        Column("first_s", float, "When the Event came for the first time", "First"),
-        Column("last_s", float, "When it came for the last time", "Last"),
-        Column("count", int, "How often it came", "Count"),
-        Column("kind", str, "Kind of the object that it is about", "Kind"),
-        Column("object", str, "Namespace and name of that object"),
-        Column("reason", str, "Reason of the Event, such as Evicted", "Reason"),
-        Column("message", str, "Message of the Event"),
+        Column("first_s", float, "Time of the first occurrence", "First"),
+        Column("last_s", float, "Time of the last occurrence", "Last"),
+        Column("count", int, "Number of occurrences", "Count"),
+        Column("kind", str, "Kind of the involved object", "Kind"),
+        Column("object", str, "Namespace and name of the involved object"),
+        Column("reason", str, "Event reason, such as Evicted", "Reason"),
+        Column("message", str, "Event message"),
     ),
 )
 

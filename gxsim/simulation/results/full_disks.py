@@ -10,16 +10,16 @@ from gxsim.simulation.dependencies.health import Health
 
 FULL_DISKS = TableSchema(
     "full_disks",
-    "Programs on disks on which nothing could be written: what they did, and when they worked again",
+    "Applications affected by a full disk, how they reacted and when they recovered",
     (
-        Column("node", str, "Name of the node with the disk", "Disk of"),
-        Column("from_s", float, "When the disk was full", "Full at"),
-        Column("to_s", float, "When there was room again; empty: not within the run"),
-        Column("pod", str, "Namespace and name of the pod with the program"),
-        Column("software", str, "What the program is, by its image", "Software"),
-        Column("at_full", str, "What it did: ends, refuses (writes) or drops (what it is sent)"),
-        Column("what", str, "The same in a sentence", "Why"),
-        Column("back_s", float, "When a pod of that name did its work again; empty: not within the run", "Working at"),
+        Column("node", str, "Name of the node", "Node"),
+        Column("from_s", float, "Time when the disk became full", "Full at"),
+        Column("to_s", float, "Time when space was freed; empty if not during the run"),
+        Column("pod", str, "Namespace and name of the pod"),
+        Column("software", str, "Application, identified by its image", "Software"),
+        Column("at_full", str, "Reaction: ends (exits), refuses (rejects writes) or drops (discards data)"),
+        Column("what", str, "Description of the reaction", "Why"),
+        Column("back_s", float, "Time when a pod of that name recovered; empty if not during the run", "Recovered"),
     ),
 )
 

@@ -16,39 +16,43 @@ from gxsim.util.units import human_duration, listed
 RETRY, WAIT = "retry", "wait"  # what may answer the requests of a path that fails
 LEADS_TO = " > "
 CAUSE = (
-    Column("why", str, "Why, in a sentence", "Why"),
-    Column("first_cause", str, "The object that failed first: Kind/name, after its namespace", "First cause"),
-    Column("chain", str, "The objects from this one to the first cause, with > between them"),
+    Column("why", str, "Explanation of the cause", "Why"),
+    Column("first_cause", str, "Root cause, as namespace/Kind/name", "Root cause"),
+    Column("chain", str, "Dependency chain from this object to the root cause, separated by >"),
 )
 HEALTH = TableSchema(
     "health",
-    "Intervals in which an object of the dependency graph is degraded, may fail or fails; at other times it works",
+    "Intervals in which an object in the dependency graph is degraded, at risk or down",
     (
-        Column("object", str, "Name of the object, after its namespace", "Object"),
+        Column("object", str, "Namespace and name of the object", "Object"),
         Column("kind", str, "Kind of the object, such as Service, Deployment, Volume, Path or Channel", "Kind"),
-        Column("from_s", float, "When the interval begins", "From"),
-        Column("to_s", float, "When it ends, at the latest with the run", "To"),
-        Column("state", str, "degraded, may fail (by a dependency that is not certain) or fails", "State"),
+        Column("from_s", float, "Start of the interval", "From"),
+        Column("to_s", float, "End of the interval, or of the run", "To"),
+        Column("state", str, "degraded, may fail (through an uncertain dependency) or fails", "State"),
         *CAUSE,
     ),
     given_by=("gxsim run", "gxsim explain", "gxsim paths", "gxsim ledger"),
 )
 FAILING = TableSchema(
     "failing",
-    "Request paths, channels, DNS, Services, and workloads without a Service that fail or may fail and did not before",
+    "Request paths, channels, DNS, Services and workloads without a Service that go down or are put at risk",
     (
-        Column("object", str, "Name of the object, after its namespace", "Object"),
+        Column("object", str, "Namespace and name of the object", "Object"),
         Column("kind", str, "Kind of the object", "Kind"),
-        Column("state", str, "The worse of its states: may fail or fails", "State"),
-        Column("failing_s", float, "How long it has that state in all; empty in a drain where it lasts", "For"),
-        Column("may_fail_s", float, "How long it may fail in all, beside the time in which it fails"),
-        Column("from_s", float, "When that begins for the first time", "From"),
-        Column("to_s", float, "When that ends for the last time; empty: it lasts"),
-        Column("by_itself", bool, "Whether it has no ready endpoint or pod when that begins; else it lacks a need"),
-        Column("needs", str, "The object that it lacks then: Kind/name, after its namespace; empty: none"),
+        Column("state", str, "Worst state: may fail or fails", "State"),
+        Column("failing_s", float, "Total time in that state; empty if a drain makes it permanent", "For"),
+        Column("may_fail_s", float, "Total time at risk, excluding downtime"),
+        Column("from_s", float, "Time when that state first began", "From"),
+        Column("to_s", float, "Time when that state last ended; empty if it did not end"),
+        Column(
+            "by_itself",
+            bool,
+            "Whether the object itself had no ready endpoints or pods, as opposed to a failed dependency",
+        ),
+        Column("needs", str, "Failed dependency, if any, as namespace/Kind/name"),
         *CAUSE,
-        Column("other_causes", str, "How much of that time has other first causes, and which; empty: none"),
-        Column("cut", str, "Of a channel: which partition or network policy keeps what from what; empty: none"),
+        Column("other_causes", str, "Other root causes, if any, and the time attributed to each"),
+        Column("cut", str, "For a channel, the partition or network policy that blocks it, if any"),
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
@@ -163,7 +167,7 @@ def _other_causes(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Inter
         lasts_s[cause["first_cause"]] += interval.to_s - interval.from_s
         whys.setdefault(cause["first_cause"], "" if cause["why"] == named["why"] else f" ({cause['why']})")
     lasts_s.pop(named["first_cause"], None)
-    others = [f"{human_duration(time_s)} by {name}{whys[name]}" for name, time_s in lasts_s.items()]
+    others = [f"{human_duration(time_s)} due to {name}{whys[name]}" for name, time_s in lasts_s.items()]
     return listed(others, 3) if others else ""
 
 

@@ -114,7 +114,7 @@ class JobPods:
         if (starting_s := float(self.starting_s[self.of_job[job]].max(initial=0.0))) > SLOW_START_S:
             return f"its pod does not start for {human_duration(starting_s)}"
         waited_s = self.waited_s(job)
-        return f"no pod of it gets a node for {human_duration(waited_s)}" if waited_s > LATE_S else ""
+        return f"its pods are Pending for {human_duration(waited_s)}" if waited_s > LATE_S else ""
 
     def _fail_by_themselves(self, pods: list[int]) -> bool:
         """Whether the containers of all *pods* ended with an error of their own, on nodes that worked meanwhile."""
@@ -143,7 +143,7 @@ class JobPods:
             elif self.deleted_s[pod] <= time_s:
                 held = held or f"its pod is Terminating on {name}"
             else:
-                return f"its pod stays on {name}, which does not report"
+                return f"its pod is stuck on {name}, which is unreachable"
         return "" if works else held
 
     def is_unplaced(self, job: int, time_s: float) -> bool:

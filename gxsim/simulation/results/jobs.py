@@ -19,16 +19,16 @@ SUSPENDED, REPLACED, DELETED = "suspended", "replaced", "deleted"
 FAILURES = ("BackoffLimitExceeded", "DeadlineExceeded", "PodFailurePolicy", "FailedIndexes", "MaxFailedIndexesExceeded")
 COMPLETED = "Completed"  # reason of the Event
 FAILURE_TARGET, SUCCESS_CRITERIA_MET = INTERIM = ("FailureTarget", "SuccessCriteriaMet")
-ASSUMED_RUN = Column("assumed_run_s", float, "How long its pods are taken to run; empty: the Model says it")
+ASSUMED_RUN = Column("assumed_run_s", float, "Assumed pod run time; empty if the Model configures it")
 JOBS = TableSchema(
     "jobs",
-    "Jobs that were not over at the start, those of CronJobs too: how each ended, or why it has not",
+    "Outcome of each Job that was active during the run, including those of CronJobs",
     (
         Column("job", str, "Namespace and name of the Job", "Job"),
-        Column("cron_job", str, "Namespace and name of its CronJob; empty: none"),
-        Column("created_s", float, "When it was created; 0: at or before the start", "Created"),
-        Column("ended_s", float, "When it was marked Complete or Failed; empty: not within the run", "Ended"),
-        Column("took_s", float, "From its creation until then, or until the end of the run; empty: it was deleted"),
+        Column("cron_job", str, "Namespace and name of the owning CronJob, if any"),
+        Column("created_s", float, "Creation time; 0 if it existed at the start", "Created"),
+        Column("ended_s", float, "Time when it was marked Complete or Failed; empty if not during the run", "Ended"),
+        Column("took_s", float, "Time from creation until it finished or the run ended; empty if it was deleted"),
         Column(
             "outcome",
             str,
@@ -36,11 +36,11 @@ JOBS = TableSchema(
             "Job of its CronJob) or deleted",
             "Outcome",
         ),
-        Column("reason", str, "Reason of its end, or its interim condition, such as FailureTarget; empty: neither"),
-        Column("pods", int, "Pods that it had or made", "Pods"),
-        Column("failed_pods", int, "Those that failed, or count so as they were deleted before their end"),
-        Column("succeeded_pods", int, "Those that succeeded"),
-        Column("why", str, "What keeps it from ending, or what set it back; empty: nothing", "Why"),
+        Column("reason", str, "Reason for the final or interim condition, such as FailureTarget, if any"),
+        Column("pods", int, "Number of pods", "Pods"),
+        Column("failed_pods", int, "Pods that failed or were deleted before finishing"),
+        Column("succeeded_pods", int, "Pods that succeeded"),
+        Column("why", str, "What blocked or delayed the Job, if anything", "Why"),
         ASSUMED_RUN,
     ),
     given_by=("gxsim run", "gxsim lose"),
@@ -86,7 +86,7 @@ def run_time_assumption(run_s: Mapping[str, float | None]) -> str:
         if time_s is not None:
             names[time_s].append(name)
     parts = [f"of {listed(names[time_s], 3)} run for {human_duration(time_s)}" for time_s in names]
-    return f"pods {listed(parts, 3)}; podTimings in a Model give the time" if parts else ""
+    return f"pods {listed(parts, 3)} (set podTimings in a Model)" if parts else ""
 
 
 def has_failed(job: dict[str, Any]) -> bool:
@@ -142,7 +142,7 @@ def _unfinished(pods: JobPods, job: int) -> tuple[str, str]:
         return SUSPENDED, ""
     if pods.is_unplaced(job, horizon_s):
         causes = (missing_pvc_reason(pods.timeline, pod) for pod in pods.of_job[job])
-        return WAITING, "its pod gets no node" + next((f": {cause}" for cause in causes if cause), "")
+        return WAITING, "its pod is Pending" + next((f": {cause}" for cause in causes if cause), "")
     if held := pods.on_lost_node(job, horizon_s):
         return CANNOT_END, held
     return RUNNING if pods.of_job[job] else WAITING, ""

@@ -19,34 +19,36 @@ from gxsim.simulation.dependencies.states import FAILS, on_one_grid
 
 WRITES, COMMITS, PROJECTS = "writes", "commits", "projector"
 CAUSE = (
-    Column("stage", str, "What a projection lacks: writes, commits or its projector; empty for other targets"),
-    Column("first_cause", str, "The object that failed first: Kind/name, after its namespace; empty: none"),
-    Column("cut", str, "Which partition or network policy keeps what from what, in words; empty: none"),
+    Column("stage", str, "Stalled stage of a projection: writes, commits or its projector; empty for other targets"),
+    Column("first_cause", str, "Root cause, if any, as namespace/Kind/name"),
+    Column("cut", str, "Partition or network policy that blocks the data, if any"),
 )
 _NO_CAUSE = {column.name: "" for column in CAUSE}
 PROJECTIONS = TableSchema(
     "projections",
-    "The longest time in which the projector of each channel saved no event, by the dependency graph",
+    "Longest time in which each channel's projector stored no event, according to the dependency graph",
     (
         Column("channel", str, "Name of the channel", "Channel"),
-        Column("oldest_s", float, "The greatest age of the projection; 0: events came throughout", "Oldest"),
-        Column("from_s", float, "When it saved the last event before; below 0: before the run", "From"),
-        Column("to_s", float, "When it saved the next one; empty: not within the run", "To"),
+        Column("oldest_s", float, "Maximum age of the projection; 0 if events arrived throughout", "Oldest"),
+        Column("from_s", float, "Time of the last event before the gap; negative if before the run", "From"),
+        Column("to_s", float, "Time of the next event; empty if not during the run", "To"),
         *CAUSE,
     ),
 )
 LAGS = TableSchema(
     "lags",
-    "Times in which pods got nothing new of what their probe allows a lag of (olderThan)",
+    "Intervals in which pods lagged behind a source that their probe checks with olderThan",
     (
         Column("workload", str, "Namespace and name of the workload with the probe", "Workload"),
         Column("probe", str, "ready or alive", "Probe"),
-        Column("target", str, "What the probe asks for: Kind/name, after its namespace", "Asks for"),
-        Column("from_s", float, "Since when the age counts; below 0: before the run", "From"),
-        Column("to_s", float, "When it is new again; empty: not within the run", "To"),
-        Column("limit_s", float, "When the probe begins to fail if the lag lasts; it may be after the run", "Limit"),
-        Column("pods", int, "Pods that lag", "Pods"),
-        Column("replicas", int, "Pods that the workload has when the lag ends, or the run"),
+        Column("target", str, "Source that the probe checks, as namespace/Kind/name", "Source"),
+        Column("from_s", float, "Start of the lag; negative if before the run", "From"),
+        Column("to_s", float, "End of the lag; empty if not during the run", "To"),
+        Column(
+            "limit_s", float, "Time when the probe starts failing if the lag persists; may be after the run", "Limit"
+        ),
+        Column("pods", int, "Number of lagging pods", "Pods"),
+        Column("replicas", int, "Replicas of the workload when the lag or the run ends"),
         *CAUSE,
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim alerts"),

@@ -18,45 +18,47 @@ from gxsim.model.spec.model import Model
 from gxsim.util.kernels.intervals import at, combine, count
 
 KINDS_OF_LOAD = ("requests", "limits", "usage")
-GIVE_DISK_SIZE = "ephemeral-storage in the allocatable of a Node gives it"
+GIVE_DISK_SIZE = "set ephemeral-storage in the Node's status.allocatable"
 NODES = TableSchema(
     "nodes",
-    "Load of each node at some moments of the run, against what it can give",
+    "Requests, limits, usage and allocatable resources of each node before, during and after the faults",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("moment", str, "before (the start), during (before the first lost node returns) or after (the end)"),
-        Column("time_s", float, "When that is"),
+        Column(
+            "moment", str, "before (the start), during (just before the first failed node recovers) or after (the end)"
+        ),
+        Column("time_s", float, "Time of the sample"),
         Column("pods", int, "Pods on the node"),
-        Column("requests_cpu_milli", int, "CPU that its pods request"),
-        Column("requests_memory_bytes", int, "Memory that its pods request"),
-        Column("most_requests_cpu_milli", int, "The most CPU that its pods requested at any time until then"),
-        Column("most_requests_memory_bytes", int, "The same of memory"),
-        Column("limits_cpu_milli", int, "Sum of the CPU limits of its pods"),
-        Column("limits_memory_bytes", int, "Sum of the memory limits of its pods"),
-        Column("usage_cpu_milli", int, "CPU that the node and its running pods use, as far as known; empty: unknown"),
-        Column("usage_memory_bytes", int, "The same of memory"),
-        Column("volumes_bytes", int, "Sizes of the volumes on its disk alone"),
-        Column("allocatable_cpu_milli", int, "CPU that the node can give to pods"),
-        Column("allocatable_memory_bytes", int, "Memory that the node can give to pods"),
-        Column("allocatable_disk_bytes", int, "Ephemeral storage that the node can give to pods; empty: unknown"),
-        Column("pods_running", int, "Pods that run on the node"),
-        Column("pods_with_usage", int, "Those of them whose usage is stated or measured; the others add nothing"),
+        Column("requests_cpu_milli", int, "Total CPU requests"),
+        Column("requests_memory_bytes", int, "Total memory requests"),
+        Column("most_requests_cpu_milli", int, "Peak CPU requests so far"),
+        Column("most_requests_memory_bytes", int, "Peak memory requests so far"),
+        Column("limits_cpu_milli", int, "Total CPU limits"),
+        Column("limits_memory_bytes", int, "Total memory limits"),
+        Column("usage_cpu_milli", int, "Known CPU usage of the node and its running pods; empty if unknown"),
+        Column("usage_memory_bytes", int, "Known memory usage of the node and its running pods; empty if unknown"),
+        Column("volumes_bytes", int, "Total size of the node's local volumes"),
+        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
+        Column("allocatable_memory_bytes", int, "Allocatable memory"),
+        Column("allocatable_disk_bytes", int, "Allocatable ephemeral storage; empty if unknown"),
+        Column("pods_running", int, "Running pods"),
+        Column("pods_with_usage", int, "Running pods with configured or measured usage; others count as 0"),
     ),
 )
 DOCUMENTED_LOAD = TableSchema(
     "documented_load",
-    "The documented load of each node beside what the model's usage and the requests of its pods add up to",
+    "Documented load of each node, compared with the modelled usage and requests of its pods",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("documented_cpu_milli", int, "CPU in use by the model's `nodeUsage`"),
-        Column("modelled_cpu_milli", int, "CPU that its pods and the node itself use; empty: unknown"),
-        Column("requests_cpu_milli", int, "CPU that its pods request"),
-        Column("allocatable_cpu_milli", int, "CPU that the node can give to pods"),
-        Column("documented_memory_bytes", int, "Memory in use by the model's `nodeUsage`"),
-        Column("modelled_memory_bytes", int, "Memory that its pods and the node itself use; empty: unknown"),
-        Column("requests_memory_bytes", int, "Memory that its pods request"),
-        Column("allocatable_memory_bytes", int, "Memory that the node can give to pods"),
-        Column("source", str, "Where the documented load comes from", "Source"),
+        Column("documented_cpu_milli", int, "CPU usage from the Model's `nodeUsage`"),
+        Column("modelled_cpu_milli", int, "Modelled CPU usage of the node and its pods; empty if unknown"),
+        Column("requests_cpu_milli", int, "Total CPU requests"),
+        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
+        Column("documented_memory_bytes", int, "Memory usage from the Model's `nodeUsage`"),
+        Column("modelled_memory_bytes", int, "Modelled memory usage of the node and its pods; empty if unknown"),
+        Column("requests_memory_bytes", int, "Total memory requests"),
+        Column("allocatable_memory_bytes", int, "Allocatable memory"),
+        Column("source", str, "Source of the documented load", "Source"),
     ),
 )
 

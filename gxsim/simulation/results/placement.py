@@ -11,14 +11,21 @@ from gxsim.model.k8s.node import HOSTNAME
 
 PLACEMENT = TableSchema(
     "placement",
-    "Where the given placement and the scheduler alone put each workload, and what would force the given one",
+    "Configured placement of each workload, compared with the scheduler's choice, and the rule that would enforce it",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("given", str, "Nodes of its pods in the given placement", "Starts on"),
-        Column("scheduled", str, "Nodes that the scheduler chooses from the manifests alone", "Scheduler alone"),
-        Column("same", bool, "Whether these are the same"),
-        Column("would_guarantee", str, "Strictest rule that forces these nodes, and its price", "Rule and price"),
+        Column("given", str, "Nodes in the configured Placement", "Configured"),
+        Column(
+            "scheduled", str, "Nodes that the scheduler would choose from the manifests alone", "Scheduler's choice"
+        ),
+        Column("same", bool, "Whether both placements are the same"),
+        Column(
+            "would_guarantee",
+            str,
+            "Scheduling rule that enforces the configured nodes, and its trade-off",
+            "Rule and trade-off",
+        ),
     ),
 )
 
@@ -80,8 +87,8 @@ def _rule(kind: str, nodes: list[str]) -> str:
         return ""
     among = f"required node affinity {HOSTNAME} In [{', '.join(distinct)}]"
     if len(distinct) == 1:
-        return f"{among}; price: no failover while {distinct[0]} is away"
+        return f"{among}; no failover while {distinct[0]} is down"
     if len(distinct) == len(nodes):
-        still_open = "; which ordinal lands where stays open" if kind == "StatefulSet" else ""
-        return f"{among}, and required pod anti-affinity on {HOSTNAME}{still_open}; price: no failover for any pod"
-    return f"{among}; the number on each node needs one workload per node; price: no failover to other nodes"
+        still_open = " (ordinals are not pinned)" if kind == "StatefulSet" else ""
+        return f"{among} and required pod anti-affinity on {HOSTNAME}{still_open}; no failover for any pod"
+    return f"{among}, with one workload per node to fix the counts; no failover to other nodes"

@@ -14,23 +14,21 @@ from gxsim.util.kernels.quorum import majority, tolerated_members, tolerated_nod
 
 QUORUM = TableSchema(
     "quorum",
-    "Members that are up in each consensus group, and how many further members or nodes (whichever they are) may "
-    "be lost before quorum is; -1 where it is lost already",
+    "Quorum and remaining fault tolerance of each consensus group over time",
     (
         Column("group", str, "Name of the consensus group", "Group"),
-        Column("from_s", float, "From when this holds", "From"),
-        Column("to_s", float, "Until when, at the latest the end of the run", "To"),
+        Column("from_s", float, "Start of the interval", "From"),
+        Column("to_s", float, "End of the interval, or of the run", "To"),
         Column("up", int, "Members that are up", "Up"),
-        Column("voters", int, "Members with a vote"),
-        Column("needed", int, "Members that make a majority", "Needed"),
-        Column("quorum", bool, "Whether a majority is up", "Quorum"),
+        Column("voters", int, "Voting members"),
+        Column("needed", int, "Members required for quorum", "Needed"),
+        Column("quorum", bool, "Whether the group has quorum", "Quorum"),
         Column(
-            "tolerates_members",
-            int,
-            "Further members that may be lost; -1: no quorum",
-            "Tolerates members",
+            "tolerates_members", int, "Additional member failures tolerated; -1 without quorum", "Tolerates members"
         ),
-        Column("tolerates_nodes", int, "Further nodes that may be lost; -1: no quorum", "Tolerates nodes"),
+        Column(
+            "tolerates_nodes", int, "Additional failures of any nodes tolerated; -1 without quorum", "Tolerates nodes"
+        ),
     ),
 )
 

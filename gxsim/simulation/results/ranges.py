@@ -44,31 +44,31 @@ ZERO_IF_ABSENT = (
 )
 RANGES = TableSchema(
     "ranges",
-    "Figures over several runs with one seed each (--runs); all other tables are of the first run",
+    "Range of each metric across runs with different seeds (--runs). All other tables describe the first run",
     (
         Column("kind", str, "Kind of the object, or Expectation"),
-        Column("object", str, "Name of the object, after its namespace; or the text of the expectation"),
+        Column("object", str, "Namespace and name of the object, or the text of the expectation"),
         Column(
             "measure",
             str,
-            "detected (a lost node is marked NotReady, at the latest), without (the longest downtime of a pod), "
-            "no_endpoint, no_pod, unavailable (in all), skew, write_gap (the longest), back (after the last node); of "
-            "Jobs and CronJobs succeeded, failed, skipped, late, took, without_success; duration (of a drain); "
-            "failed_requests of Users; lasts, not_answered, p99 of a Phase; of a Channel stall, outbox, projector_lag "
-            "(each the largest), commit_p99 (from the command), lost; may_fail, no_majority, refused_for, "
-            "last_back (of all of a kind); 1 for harm that a run has: not_back, pods_away, lost_voter, out_of_memory, "
-            "fails_for_good, refused, hangs, degraded, data_left, down, blocked, obstacle, stuck_rollout; or that of "
-            "the expectation",
+            "Metric. Durations: detected (latest NotReady), without (longest pod downtime), no_endpoint, no_pod, "
+            "unavailable (total), skew, write_gap (longest), back (after the last node recovers), duration (of a "
+            "drain). Jobs and CronJobs: succeeded, failed, skipped, late, took, without_success. Users: "
+            "failed_requests. Phase: lasts, not_answered, p99. Channel: stall, outbox, projector_lag (each the "
+            "maximum), commit_p99 (from the command), lost. Others: may_fail, no_majority, refused_for, last_back "
+            "(of all objects of a kind). Flags, 1 if it occurred in the run: not_back, pods_away, lost_voter, "
+            "out_of_memory, fails_for_good, refused, hangs, degraded, data_left, down, blocked, obstacle, "
+            "stuck_rollout. For an expectation, its metric",
         ),
         Column("unit", str, "duration (seconds), percent, or a count"),
-        Column("first", float, "Its value in the first run; empty: it has none there"),
-        Column("low", float, "The least value of all runs"),
-        Column("median", float, "The value in the middle"),
-        Column("mean", float, "Their mean"),
-        Column("high", float, "The largest"),
-        Column("high_seed", int, "The seed of the first run that has the largest"),
-        Column("runs", int, "Runs in which it has a value"),
-        Column("runs_above_zero", int, "Those in which that is not 0"),
+        Column("first", float, "Value in the first run, if any"),
+        Column("low", float, "Minimum across runs"),
+        Column("median", float, "Median across runs"),
+        Column("mean", float, "Mean across runs"),
+        Column("high", float, "Maximum across runs"),
+        Column("high_seed", int, "Seed of the first run that reaches the maximum"),
+        Column("runs", int, "Runs with a value"),
+        Column("runs_above_zero", int, "Runs with a non-zero value"),
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim paths", "gxsim ledger"),
 )

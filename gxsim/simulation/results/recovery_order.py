@@ -18,15 +18,15 @@ from gxsim.simulation.results.pod_reasons import PodReasons
 
 RETURNS = TableSchema(
     "returns",
-    "After more than half of the nodes were down together: what works again when, in the order of time",
+    "Order of recovery after more than half of the nodes were down at once",
     (
-        Column("object", str, "Name of the object, after its namespace", "Object"),
-        Column("kind", str, "Kind of the object; of workloads only those that no Service selects", "Kind"),
-        Column("back_s", float, "When it no longer fails; empty: not before the run ends or other nodes fail", "Back"),
-        Column("after_s", float, "The same from the return of the last node; below 0: before it", "After"),
-        Column("may_fail_until_s", float, "Until when it may still fail, by a need that is not certain; else empty"),
-        Column("waited_for", str, "The object that it lacked last: Kind/name, after its namespace; empty: none"),
-        Column("why", str, "What it waited for last, or why it does not come back", "Waited for"),
+        Column("object", str, "Namespace and name of the object", "Object"),
+        Column("kind", str, "Kind of the object; workloads appear only if no Service selects them", "Kind"),
+        Column("back_s", float, "Recovery time; empty if the run ends or other nodes fail first", "Recovered"),
+        Column("after_s", float, "Recovery time relative to the last node's; negative if earlier", "After"),
+        Column("may_fail_until_s", float, "Time until which an uncertain dependency keeps it at risk, if any"),
+        Column("waited_for", str, "Last dependency that it waited for, if any, as namespace/Kind/name"),
+        Column("why", str, "What it waited for last, or why it did not recover", "Waited for"),
     ),
     given_by=("gxsim run", "gxsim lose"),
 )

@@ -28,14 +28,14 @@ from gxsim.simulation.results.scalings import resized_pods, scaled_pods
 from gxsim.util.kernels.intervals import at
 
 STUCK = {  # by the cause of the new pods
-    Cause.UNSCHEDULABLE: "no node fits its new pods",
-    Cause.MISSING_PVC: "a claim of its new pods does not exist",
-    Cause.NOT_READY: "its new pods do not get ready",
+    Cause.UNSCHEDULABLE: "its new pods are unschedulable",
+    Cause.MISSING_PVC: "its new pods reference a missing PVC",
+    Cause.NOT_READY: "its new pods do not become Ready",
     Cause.PROBE: "its new pods fail their probes",
-    Cause.ATTACH: "the volume of its new pods is attached to another node",
-    Cause.IMAGE: "the image of its new pods cannot be pulled",
-    Cause.LOCAL_IMAGE: "no registry has the image of its new pods",
-    Cause.IMAGE_NEVER_PULLED: "the image of its new pods is not on their node",
+    Cause.ATTACH: "its volume is attached to another node",
+    Cause.IMAGE: "its new image cannot be pulled",
+    Cause.LOCAL_IMAGE: "its new image is not in any registry",
+    Cause.IMAGE_NEVER_PULLED: "its new image is not on the node",
 }
 BAD = {CRASH: "its new pods crash", NEVER_READY: STUCK[Cause.NOT_READY]}  # by what the pods of a release do
 
@@ -176,7 +176,7 @@ def _stuck_deployments(state: ClusterState, causes: PodReasons) -> Iterator[tupl
         if unready and (reason := causes.of_pod(unready[0])) and (why := STUCK.get(reason.cause)):
             yield owner.parent, why
         elif not unready and (denial := causes.denial(row)):
-            yield owner.parent, f"its new pods are refused ({denial.problem.rstrip('.')})"
+            yield owner.parent, f"its new pods are rejected ({denial.problem.rstrip('.')})"
 
 
 def _stuck_in_place(timeline: Timeline, causes: PodReasons) -> Iterator[tuple[int, str]]:
@@ -192,7 +192,7 @@ def _stuck_in_place(timeline: Timeline, causes: PodReasons) -> Iterator[tuple[in
         for pod in _unready(state, row):
             cause = reason.cause if (reason := causes.of_pod(pod)) else Cause.NONE
             if cause is Cause.OLD_REVISION:
-                yield row, f"{state.pod_names[pod]} stays on a revision that does not get ready; delete that pod"
+                yield row, f"{state.pod_names[pod]} is stuck on a revision that never becomes Ready; delete that pod"
                 break
             if cause in STUCK and pod in new and is_under_way and owner.workload.update_strategy != "OnDelete":
                 yield row, STUCK[cause]

@@ -16,24 +16,33 @@ from gxsim.simulation.reasons import Reason
 ACTS_WITHIN_S = 10.0  # chosen: what a ReplicaSet creates or deletes later is not for a scaling
 SCALINGS = TableSchema(
     "scalings",
-    "Each change of replicas by a HorizontalPodAutoscaler, and each time that maxReplicas begins to prevent one",
+    "HPA scaling events, including each time that maxReplicas starts to limit scaling",
     (
-        Column("time_s", float, "When the autoscaler synced", "At"),
-        Column("autoscaler", str, "Namespace and name of the HorizontalPodAutoscaler", "Autoscaler"),
-        Column("workload", str, "Namespace and name of its workload"),
+        Column("time_s", float, "Time of the HPA sync", "At"),
+        Column("autoscaler", str, "Namespace and name of the HorizontalPodAutoscaler", "HPA"),
+        Column("workload", str, "Namespace and name of the scaled workload"),
         Column("replicas_before", int, "Replicas before the sync"),
-        Column("replicas", int, "Replicas after it", "Replicas"),
-        Column("recommended", int, "Replicas that the metrics ask for; empty: only the bounds count", "Asked"),
-        Column("limited_by", str, "maxReplicas, minReplicas, stabilization or policy; empty: nothing", "Limited by"),
-        Column("metric", str, "Name of the metric that asks for most", "Metric"),
-        Column("value", float, "Its value, over the pods that have one"),
-        Column("target", float, "Its target"),
-        Column("unit", str, "Of both: % of the requests, m for millicores, or /s"),
-        Column("visits_per_s", float, "Visits of all pods of the workload, by the Model", "Visits/s"),
-        Column("reason", str, "Reason in the Event SuccessfulRescale"),
-        Column("from_start", bool, "Whether the metrics have asked for these replicas since the run began"),
-        Column("pending", int, "New pods for which the scheduler found no node at first", "Pending"),
-        Column("why_pending", str, "What the scheduler said of the first of them"),
+        Column("replicas", int, "Replicas after the sync", "Replicas"),
+        Column(
+            "recommended", int, "Replicas recommended by the metrics; empty if only the limits apply", "Recommended"
+        ),
+        Column(
+            "limited_by",
+            str,
+            "Limiting factor, if any: maxReplicas, minReplicas, stabilization or policy",
+            "Limited by",
+        ),
+        Column("metric", str, "Metric with the highest recommendation", "Metric"),
+        Column("value", float, "Current value, across the pods that report it"),
+        Column("target", float, "Target value"),
+        Column("unit", str, "Unit of value and target: % of requests, m (millicores) or /s"),
+        Column(
+            "visits_per_s", float, "Request rate across all pods of the workload, according to the Model", "Visits/s"
+        ),
+        Column("reason", str, "Reason in the SuccessfulRescale Event"),
+        Column("from_start", bool, "Whether the metrics have recommended this count since the start of the run"),
+        Column("pending", int, "New pods that were initially unschedulable", "Pending"),
+        Column("why_pending", str, "Scheduler message for the first of those pods"),
     ),
     given_by=("gxsim run", "gxsim lose"),
 )

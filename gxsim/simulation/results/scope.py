@@ -90,8 +90,8 @@ def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
     if namespace in namespaces:
         return ""
     near = nearest_name(namespace, namespaces)
-    hint = f"did you mean {near!r}?" if near else f"it has {listed(sorted(namespaces), MOST_NAMES)}"
-    return f"the input has no namespace {namespace!r}; {hint}"
+    hint = f"did you mean {near!r}?" if near else f"available: {listed(sorted(namespaces), MOST_NAMES)}"
+    return f"namespace {namespace!r} not found in the input; {hint}"
 
 
 def _parts(model: Model) -> dict[tuple[str, str], set[str]]:

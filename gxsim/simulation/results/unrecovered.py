@@ -30,18 +30,18 @@ from gxsim.util.kernels.intervals import at, runs
 
 UNRECOVERED = TableSchema(
     "unrecovered",
-    "Pods that should answer at the end and do not: since when, why, and what would help",
+    "Pods that are still down at the end of the run, with the cause and the fix",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("pod", str, "Name of the pod; empty for pods that do not exist"),
-        Column("pods", int, "Number of pods: 1, or those that do not exist", "Pods"),
-        Column("node", str, "Node of the pod; empty: none"),
-        Column("since_s", float, "Since when no pod answers in its place; 0: since the start", "Since"),
-        Column("cause", str, "Why, in a word or two", "Cause"),
-        Column("why", str, "The cause in a sentence", "Why"),
-        Column("remedy", str, "What helps", "What helps"),
-        Column("never_up", int, "Those of the pods in whose place none has answered in the whole run"),
+        Column("pod", str, "Name of the pod; empty for pods that were never created"),
+        Column("pods", int, "Number of pods: 1, or the number that were never created", "Pods"),
+        Column("node", str, "Node of the pod, if any"),
+        Column("since_s", float, "Start of the downtime; 0 if down from the start", "Since"),
+        Column("cause", str, "Category of the cause", "Cause"),
+        Column("why", str, "Explanation of the cause", "Why"),
+        Column("remedy", str, "Suggested fix", "Fix"),
+        Column("never_up", int, "Number of these replicas that never served during the run"),
     ),
 )
 TO_AN_END = ("Job", "CronJob")

@@ -13,18 +13,18 @@ from gxsim.util.kernels.intervals import durations, runs
 KINDS = (PATH, CHANNEL, CONTROL_PLANE.kind, GROUP, SERVICE)  # in the order of the rows
 UPTIME = TableSchema(
     "uptime",
-    "Shares of time in which request paths, channels, the control plane, consensus groups and Services did not fail",
+    "Availability of request paths, channels, the control plane, consensus groups and Services",
     (
-        Column("object", str, "Name of the object, after its namespace", "Object"),
+        Column("object", str, "Namespace and name of the object", "Object"),
         Column("kind", str, "Kind of the object", "Kind"),
-        Column("available_percent", float, "Share of the run in which it did not fail for certain", "Available"),
-        Column("failing_s", float, "How long it failed in all; a consensus group: had no majority", "Fails for"),
-        Column("outages", int, "How often it began to fail", "Outages"),
-        Column("longest_s", float, "The longest of these", "Longest"),
-        Column("may_fail_s", float, "How long it may have failed beside that", "May fail for"),
-        Column("available_low_percent", float, "The least share of several runs; empty: there is one run"),
-        Column("available_high_percent", float, "The largest"),
-        Column("available_mean_percent", float, "Their mean"),
+        Column("available_percent", float, "Percentage of the run in which it was not known to be down", "Available"),
+        Column("failing_s", float, "Total downtime; for a consensus group, time without quorum", "Total downtime"),
+        Column("outages", int, "Number of outages", "Outages"),
+        Column("longest_s", float, "Duration of the longest outage", "Longest"),
+        Column("may_fail_s", float, "Additional time at risk", "At risk"),
+        Column("available_low_percent", float, "Minimum availability across runs; empty for a single run"),
+        Column("available_high_percent", float, "Maximum availability across runs"),
+        Column("available_mean_percent", float, "Mean availability across runs"),
     ),
 )
 

@@ -14,31 +14,33 @@ COUNTED = ("DaemonSet", "Job", "CronJob")  # without a number of replicas: what 
 
 WORKLOADS = TableSchema(
     "workloads",
-    "Pods of each workload: desired, answering at the start and at the end, Pending and missing at the end, why",
+    "Desired, serving, Pending and missing pods of each workload",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Its kind, such as Deployment; Pod for a bare one that is Pending at the end", "Kind"),
-        Column("desired", int, "Its replicas; for DaemonSets and Jobs the pods they have at the end", "Desired"),
-        Column("wanted", int, "Older name of `desired`"),
-        Column("answering_start", int, "Pods that were Ready and answered at the start", "At start"),
-        Column("answering_end", int, "The same at the end", "At end"),
-        Column("pending", int, "Pods without a node at the end", "Pending"),
-        Column("missing", int, "Pods that do not exist at the end and should", "Missing"),
-        Column("cause", str, "The most common cause among the pods that do not recover", "Cause"),
-        Column("why", str, "The cause in a sentence"),
-        Column("restarts", int, "Most restarts of the containers of one of its pods during the run"),
-        Column("stuck_rollout", str, "Why its rollout is stuck at the end; empty: it is not"),
+        Column("kind", str, "Kind of the workload; Pod for a bare pod that is Pending at the end", "Kind"),
+        Column("desired", int, "Desired replicas; for DaemonSets and Jobs, the number of pods at the end", "Desired"),
+        Column("wanted", int, "Alias of `desired`"),
+        Column("answering_start", int, "Pods that were Ready and serving at the start", "At start"),
+        Column("answering_end", int, "Pods that were Ready and serving at the end", "At end"),
+        Column("pending", int, "Unscheduled pods at the end", "Pending"),
+        Column("missing", int, "Desired pods that do not exist at the end", "Missing"),
+        Column("cause", str, "Most common cause among the pods that did not recover", "Cause"),
+        Column("why", str, "Explanation of the cause"),
+        Column("restarts", int, "Highest restart count of any of its pods during the run"),
+        Column("stuck_rollout", str, "Why its rollout is stuck at the end, if it is"),
     ),
 )
 NODE_LOSSES = TableSchema(
     "node_losses",
-    "Losses of nodes: when they truly began and ended, and when the control plane noticed",
+    "Node failures, with the actual and detected times of failure and recovery",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("lost_s", float, "When the node stopped or could no longer be reached", "Lost"),
-        Column("noticed_s", float, "When the control plane marked it NotReady; empty: never", "Marked NotReady"),
-        Column("back_s", float, "When it ran again; empty: not within the run", "Back"),
-        Column("believed_back_s", float, "When it was marked Ready again; empty: not within the run", "Marked Ready"),
+        Column("lost_s", float, "Time when the node failed or became unreachable", "Failed"),
+        Column("noticed_s", float, "Time when it was marked NotReady; empty if it never was", "Marked NotReady"),
+        Column("back_s", float, "Time when it recovered; empty if not during the run", "Recovered"),
+        Column(
+            "believed_back_s", float, "Time when it was marked Ready again; empty if not during the run", "Marked Ready"
+        ),
     ),
     given_by=("gxsim run", "gxsim lose"),
 )

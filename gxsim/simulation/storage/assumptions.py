@@ -24,7 +24,7 @@ def deciding_inputs(row: Row, state: ClusterState, model: Model, *, from_traffic
     backups = {b.name: b for place in there for b in place.backups(model.backups) if b.name in row.holds}
     return [
         *([f"{writes_per_day(model) / DAY_S:.3g} writes/s"] if by_traffic else []),
-        *(f"{span(*rates[name])} of {name} a day" for name in fastest),
+        *(f"{span(*rates[name])} of {name} per day" for name in fastest),
         *(f"{backup.keep} copies of {backup.name}" for backup in backups.values()),
     ]
 
@@ -50,8 +50,7 @@ def left_out(state: ClusterState, model: Model) -> list[str]:
     if not any(names):
         return []
     return [
-        f"Not counted: PostgreSQL's deleted rows, which take up to {100 * DEAD_ROW_SHARE:.0f} % more than a retention "
-        "keeps, until autovacuum frees their space."
+        f"Dead PostgreSQL rows are not included. They can add up to {100 * DEAD_ROW_SHARE:.0f}% until autovacuum runs."
     ]
 
 

@@ -169,7 +169,7 @@ def _by_day(growth: Growth, writes: float, *, every: bool) -> Growth:
     if not writes:
         if growth.per_day_bytes == (0, 0):
             raise ScenarioError(
-                f"growth {growth.name}", "no request path writes and perWrite says nothing; give perDay"
+                f"growth {growth.name}", "cannot derive a rate from the request paths and perWrite; set perDay"
             )
         return growth
     low, high = growth.per_write_bytes

@@ -20,7 +20,7 @@ from gxsim.simulation.storage.forecast import Forecast
 from gxsim.simulation.storage.volume_locations import Place, places
 from gxsim.util.kernels.quorum import majority
 
-EVICTED = "the kubelet evicts the pods, and those with a volume there cannot move"
+EVICTED = "the kubelet evicts its pods, and those with local volumes cannot be rescheduled"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,7 +16,7 @@ from gxsim.simulation.storage.volume_locations import AskedClaim, Place, contain
 from gxsim.util.units import human_bytes, human_duration
 
 Range = tuple[float, float]
-NO_DISK_SIZE = "a node does not say the size of its disk (ephemeral-storage)"
+NO_DISK_SIZE = "a node does not report its disk size (ephemeral-storage)"
 
 
 class Figure(NamedTuple):
@@ -49,7 +49,7 @@ def growth_of_all(cluster: Cluster, entries: Sequence[Growth]) -> Figure | None:
         low, high = low + times * entry.per_day_bytes[0], high + times * entry.per_day_bytes[1]
         if entry.per_day_bytes[1]:
             parts.append(f"{times} × {entry.name} {span(*entry.per_day_bytes)}")
-    how = f"({' + '.join(parts)}) a day × {MONTH_DAYS:.2f} days"
+    how = f"({' + '.join(parts)}) per day × {MONTH_DAYS:.2f} days"
     return Figure((low * MONTH_DAYS, high * MONTH_DAYS), how) if parts else None
 
 
@@ -163,6 +163,6 @@ def _retained_bytes(cluster: Cluster, entry: Growth) -> Range:
 def _how_kept(cluster: Cluster, entry: Growth) -> str:
     times = _times(cluster, entry)
     amount = f"{times} × {span(*entry.per_day_bytes)}" if times > 1 else span(*entry.per_day_bytes)
-    parts = [f"{amount} a day × {_days_kept(entry):.0f} days"] if entry.per_day_bytes[1] else []
+    parts = [f"{amount} per day × {_days_kept(entry):.0f} days"] if entry.per_day_bytes[1] else []
     parts += [span(*entry.level_bytes)] if entry.level_bytes[1] else []
     return f"{entry.name} {' + '.join(parts)}"

@@ -28,13 +28,13 @@ def kept_wal_notes(start: ClusterState, end: ClusterState, model: Model, *, end_
         disks, row = disk_of(primary, on_nodes, volumes)
         full_s = float(disks.falls_to_s(0.0, end_s)[row])
         dropped_s = drops_s(replication, slot, disks, row=row, now=end_s)
-        subject = f"claim {primary.claim}" if primary.node == NETWORK else f"disk of {end.nodes[primary.node].name}"
-        why = "the primary on it keeps its WAL for the lost standby"
+        subject = f"PVC {primary.claim}" if primary.node == NETWORK else f"the disk of {end.nodes[primary.node].name}"
+        why = "the primary retains WAL for the failed standby"
         if math.isinf(disks.disk_bytes[row]) and math.isinf(dropped_s):
-            reason = f"full after an unknown time, as its size is unknown: {why}"
+            reason = f"fills up eventually (size unknown): {why}"
         elif end_s < full_s < dropped_s:
-            reason = f"full some {human_duration(full_s - slot.keeps_s)} after the loss: {why}"
+            reason = f"full about {human_duration(full_s - slot.keeps_s)} after the failure: {why}"
             reason += "" if primary.node == NETWORK else "; the kubelet may evict it sooner"
         else:
             continue
-        yield Note(category=ASSUMED, subject=f"the {subject}", reason=reason, first=True)
+        yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)

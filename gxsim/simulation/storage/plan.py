@@ -127,7 +127,7 @@ def _how_to_state_growth(state: ClusterState) -> str:
         field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
     spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
     model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
-    how = f"Put this {field}, with your own perDay, into your Model; without one, run this and add -f growth.yaml"
+    how = f"Add {field} with your own perDay to your Model. To create one, run this and add -f growth.yaml"
     return f"{how}: echo '{model}' > growth.yaml"
 
 
@@ -140,7 +140,7 @@ def plan(
     ScenarioError where no growth is stated at all.
     """
     if not (model.growth or model.host_growth):
-        raise ScenarioError("model", f"there is no growth to forecast. {_how_to_state_growth(state)}")
+        raise ScenarioError("model", f"no growth is configured. {_how_to_state_growth(state)}")
     builder = _Builder(state, disks or Disks.of(state), draws, model.control_plane.etcd_quota_bytes)
     for growth in coupled(model, every=from_traffic).growth:
         builder.grow(growth)

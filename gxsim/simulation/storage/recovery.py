@@ -68,10 +68,10 @@ def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
         longest_s = own_recovery_s(store)[1]
         if times.ready_s is not None and longest_s > (taken_s := recovery_within_s(store, times.ready_s)):
             reason = (
-                f"they take up to {human_duration(longest_s)}, but are a part of podTimings.ready, so that a crash "
-                f"takes {human_duration(taken_s)}; leave out one of the two"
+                f"recovery takes up to {human_duration(longest_s)} and is also included in podTimings.ready, so a "
+                f"crash takes {human_duration(taken_s)}; remove one of the two"
             )
-            subject = f"recovery and wal of the store of {namespace}/{name}"
+            subject = f"recovery and wal of store {namespace}/{name}"
             yield Note(category=NO_EFFECT, subject=subject, reason=reason, about=ABOUT_START_UPS)
 
 

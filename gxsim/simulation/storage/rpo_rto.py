@@ -27,14 +27,14 @@ from gxsim.util.units import human_duration
 Namespaced = TypeVar("Namespaced", Store, Place)
 Loss = Literal["pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost"]
 LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost")
-NO_BACKUPS = "unknown: the Model has no backups; give them, or noBackup"
+NO_BACKUPS = "unknown; set backups or noBackup in the Model"
 POD_RESTART_S = (1.0, 10.0)  # from a container's end until its process starts again: the first restart is at once
 UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # where the model has no time to repair for a node or a disk
 MOST_NODES = 200  # with volumes, of which every pair is listed: 19 900 rows
 MOST_HOLDERS = 10  # of the same data, whose pairs are listed where there are more nodes than that
 WHICH_PAIRS = (
-    f"of more than {MOST_NODES} nodes with volumes only the pairs are listed that hold copies of the same data "
-    f"or voters of one group, the worst first; of more than {MOST_HOLDERS} such nodes, the slowest to restore"
+    f"with more than {MOST_NODES} storage nodes, only the worst pairs that share data or a consensus group are "
+    f"listed; with more than {MOST_HOLDERS} such nodes, only the slowest to restore"
 )
 
 
@@ -133,7 +133,7 @@ def repair_notes(model: Model) -> list[Note]:
     value = "–".join(map(human_duration, UNSTATED_REPAIR_S))
     unstated = [target for target in ("node", "disk") if all(rate.target != target for rate in model.failure_rates)]
     return [
-        Note(category=ASSUMED, subject=f"time to repair a {target}", value=value, reason="failureRates give it")
+        Note(category=ASSUMED, subject=f"{target} repair time", value=value, reason="set failureRates to override")
         for target in (unstated if model.stores else ())
     ]
 
@@ -202,9 +202,9 @@ class _Case:
         lost, how = self.kept_through("process", self.store.process_loss_s)
         if self.store.failover_s is not None and self.store.replica_lag_s[1] == 0 and self.store.replicas:
             served = np.minimum(back, self.between("failover", self.store.failover_s))
-            return np.zeros(self.draws.paths), served, back, "another member serves meanwhile"
+            return np.zeros(self.draws.paths), served, back, "another member keeps serving"
         if self.store.persistence == "snapshot" and self.saves_on_sigterm:
-            how += "; a drain or rollout loses nothing"
+            how += "; a drain or rollout loses no data"
         return lost, back, back, how
 
     def node_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
@@ -220,7 +220,7 @@ class _Case:
         """The claim of one member is deleted; with the reclaim policy Delete its data goes at once."""
         back = self.between("restart", POD_RESTART_S) + self.recovery()
         if self.reclaim_policy != "Delete":
-            return np.zeros(self.draws.paths), back, back, "the volume is kept, and bound again by hand"
+            return np.zeros(self.draws.paths), back, back, "the PV is retained and rebound manually"
         restored = back + self.restore()
         if self.store.replicas:
             return self.from_replicas(restored)
@@ -241,14 +241,14 @@ class _Case:
         lost, outage, exposed, how = self.from_copies(restored)
         if self.store.archive_lag_s is None and np.isfinite(lost).all():
             ages = [self.age(f"moment of member {member}") for member in range(self.store.replicas + 1)]
-            lost, how = youngest(np.array(ages)), f"{how}; the newest of {len(ages)} members' has it for all"
+            lost, how = youngest(np.array(ages)), f"{how}; restored from the newest copy among {len(ages)} members"
         return lost, outage, exposed, how
 
     def from_replicas(self, restored: NDArray) -> tuple[NDArray, NDArray, NDArray, str]:
         """What the other members have of the lost one's data, and how soon they serve it."""
         lag = self.between("replica lag", self.store.replica_lag_s)
         if self.store.failover_s is None:
-            return lag, restored, restored, "rebuilt from a replica that nothing promotes"
+            return lag, restored, restored, "rebuilt from a replica without automatic failover"
         return lag, self.between("failover", self.store.failover_s), restored, "a replica takes over"
 
     def from_copies(
@@ -257,22 +257,30 @@ class _Case:
         """What copies bring back, those *beside* the data too if they are left; *empty_s* until it starts without."""
         if self.store.archive_lag_s is not None:
             lag = self.between("archive lag", self.store.archive_lag_s)
-            return lag, restored, restored, "base copy and archived log, off the node"
+            return lag, restored, restored, "restored from an off-node base backup and archived log"
         if self.backup is not None and (self.backup.off_node or beside):
-            return self.age(), restored, restored, f"last {self.backup.name}{'' if beside else ', off the node'}"
+            return (
+                self.age(),
+                restored,
+                restored,
+                f"restored from the latest {self.backup.name}{'' if beside else ' (off-node)'}",
+            )
         if not knows_backups(self.model, self.store):
             return self.unknown(), self.unknown(), self.unknown(), NO_BACKUPS
-        why = f"{self.backup.name} copies are on the same disk" if self.backup else "there is no copy"
+        why = f"{self.backup.name} copies are on the same disk" if self.backup else "no backup exists"
         never_s, empty_s = np.full(self.draws.paths, np.inf), self.repair("disk") if empty_s is None else empty_s
-        return never_s, never_s, np.fmax(restored, empty_s), f"everything is lost: {why}"
+        return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
 
     def kept_through(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
         """What a crash loses of data whose disk survives."""
         if self.store.persistence == "snapshot" and not knows_backups(self.model, self.store):
             return self.unknown(), NO_BACKUPS
         if self.store.persistence == "snapshot":
-            return self.age(), f"back to the last finished {self.backup.name}" if self.backup else "nothing is saved"
-        how = "the newest writes are lost" if loss_s[1] else "the log is replayed"
+            return (
+                self.age(),
+                f"rolled back to the latest completed {self.backup.name}" if self.backup else "nothing is persisted",
+            )
+        how = "the latest writes are lost" if loss_s[1] else "the log is replayed"
         return self.between(f"{kind} loss", loss_s), how
 
     def age(self, moment: str = "moment") -> NDArray:

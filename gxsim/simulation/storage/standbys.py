@@ -112,11 +112,11 @@ def slot_notes(state: ClusterState, model: Model) -> Iterator[Note]:
     for slotted in slotted_stores(state, model):
         subject = f"replication slots of {slotted.name}"
         if not slotted.wal:
-            reason = "how much WAL they keep for a standby that is away; give a growth named WAL, with its retention"
+            reason = "WAL retained for a failed standby; add a growth entry named WAL with its retention"
             yield Note(category=UNKNOWN, subject=subject, reason=reason)
         elif slotted.store.slots is None and math.isinf(slotted.most_bytes) and not slotted.store.slot_timeout_s:
-            reason = "PostgreSQL's default; slots, maxSlotWalKeep and slotTimeout of its store say otherwise"
-            yield Note(category=ASSUMED, subject=subject, value="keep all WAL", reason=reason)
+            reason = "PostgreSQL default; set slots, maxSlotWalKeep or slotTimeout on the store to override"
+            yield Note(category=ASSUMED, subject=subject, value="retain all WAL", reason=reason)
 
 
 def _has_slots(store: Store, place: Place) -> bool:

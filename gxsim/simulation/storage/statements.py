@@ -57,7 +57,7 @@ def _growth(cluster: Cluster, statement: StorageStatement) -> Finding:
     low, high = _ends([entry.per_day_bytes for entry in entries])
     sums = " + ".join(f"{entry.name} {span(*entry.per_day_bytes)}" for entry in entries)
     month = (low * MONTH_DAYS, high * MONTH_DAYS)
-    return _about_bytes(statement, month, f"({sums}) a day × {MONTH_DAYS:.2f} days = {span(*month)}")
+    return _about_bytes(statement, month, f"({sums}) per day × {MONTH_DAYS:.2f} days = {span(*month)}")
 
 
 def _relative_growth(cluster: Cluster, statement: StorageStatement) -> Finding:
@@ -139,9 +139,9 @@ def _writes(cluster: Cluster, statement: StorageStatement) -> Finding:
     day = _ends([entry.per_day_bytes for entry in entries])
     each = _ends([entry.per_write_bytes for entry in entries if entry.per_write_bytes])
     paid = (day[0] / each[1] / DAY_S, day[1] / each[0] / DAY_S)
-    how = f"{span(*day)} a day ÷ {span(*each)} a write = {paid[0]:.2g}–{paid[1]:.2g} a second"
+    how = f"{span(*day)} per day ÷ {span(*each)} per write = {paid[0]:.2g}–{paid[1]:.2g} writes/s"
     grown = span(stated * DAY_S * each[0], stated * DAY_S * each[1])
-    how += f"; the paths write {stated:.3g} a second, which is {grown} a day"
+    how += f"; the paths make {stated:.3g} writes/s, or {grown} per day"
     return _finding(statement, (stated, stated), paid, _rates_between, how)
 
 
@@ -234,7 +234,7 @@ def _at_most(
     return Finding(statement=statement, stated=stated, derived=words(*derived), arithmetic=how, verdict=verdict)
 
 
-def _absent(statement: StorageStatement, why: str = "not all of that is deployed or modelled") -> Finding:
+def _absent(statement: StorageStatement, why: str = "not fully deployed or modelled") -> Finding:
     return Finding(
         statement=statement,
         stated="–",

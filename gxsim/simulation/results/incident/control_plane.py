@@ -34,45 +34,49 @@ TOLD_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
 WITH_MESSAGE = ("FailedScheduling", "ImagePullBackOff", FAILED_MOUNT, DIRECTORY_LOST)  # which ends their sentence
 # reason: whose news it is, the entry's name, what is said of {who}; {s} ends a verb and {n} a noun of one or of many
 NEWS: dict[str, tuple[str, str, str]] = {
-    "FailedCreate": (CONTROL_PLANE, "refused", "{cause} refuses pods of {who}"),
-    SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} refuses the new ReplicaSet of {who} ({message})"),
+    "FailedCreate": (CONTROL_PLANE, "refused", "{cause} rejects pods of {who}"),
+    SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} rejects the new ReplicaSet of {who} ({message})"),
     "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}"),
-    "EvictionRefused": (CONTROL_PLANE, "refused", "a disruption budget keeps {who} from being evicted"),
+    "EvictionRefused": (CONTROL_PLANE, "refused", "a PDB blocks the eviction of {who}"),
     "FailedAttachVolume": (CONTROL_PLANE, "event", "volumes of {who} cannot be attached yet"),
     "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled"),
-    "ErrImageNeverPull": (CONTROL_PLANE, "event", "images of {who} are not on the node and may not be pulled"),
+    "ErrImageNeverPull": (CONTROL_PLANE, "event", "images of {who} are not on the node, and imagePullPolicy is Never"),
     "ProgressDeadlineExceeded": (CONTROL_PLANE, "event", "the rollout of {who} exceeds its progress deadline"),
     "DeploymentRollbackRevisionNotFound": (
         CONTROL_PLANE,
         "refused",
-        "no earlier revision of {who} is kept: its rollout is not undone",
+        "{who} has no previous revision to roll back to",
     ),
-    "NodeDrained": (PEOPLE, "event", "the drain of {who} is done"),
-    "DrainFailed": (PEOPLE, "event", "the drain of {who} is given up"),
+    "NodeDrained": (PEOPLE, "event", "the drain of {who} completes"),
+    "DrainFailed": (PEOPLE, "event", "the drain of {who} is abandoned"),
     "NodeHasDiskPressure": (CONTROL_PLANE, "noticed", "{who} report{s} DiskPressure"),
-    "NodeHasNoDiskPressure": (CONTROL_PLANE, "returned", "{who} report{s} no DiskPressure any more"),
+    "NodeHasNoDiskPressure": (CONTROL_PLANE, "returned", "{who} no longer report{s} DiskPressure"),
     "NodeHasInsufficientMemory": (CONTROL_PLANE, "noticed", "{who} report{s} MemoryPressure"),
-    "NodeHasSufficientMemory": (CONTROL_PLANE, "returned", "{who} report{s} no MemoryPressure any more"),
-    "DeletingNode": (CONTROL_PLANE, "deleted", "{who}: Node{n} deleted, as the cloud no longer has the instance{n}"),
-    "EvictionThresholdMet": (CONTROL_PLANE, "noticed", "the kubelet{n} of {who} find{s} too little left"),
-    "ImageGarbageCollected": (CONTROL_PLANE, "event", "the kubelet{n} of {who} remove{s} images"),
-    "SystemOOM": (TRUTH, "dead", "the kernel{n} of {who} run{s} out of memory and kill{s}"),
-    "ServerExited": (TRUTH, "dead", "the K3s server{n} on {who} exit{s}: etcd cannot write"),
+    "NodeHasSufficientMemory": (CONTROL_PLANE, "returned", "{who} no longer report{s} MemoryPressure"),
+    "DeletingNode": (CONTROL_PLANE, "deleted", "{who}: Node{n} deleted by the cloud controller manager"),
+    "EvictionThresholdMet": (CONTROL_PLANE, "noticed", "the kubelet{n} on {who} hit{s} an eviction threshold"),
+    "ImageGarbageCollected": (CONTROL_PLANE, "event", "the kubelet{n} on {who} garbage-collect{s} images"),
+    "SystemOOM": (TRUTH, "dead", "{who} run{s} out of memory and invoke{s} the OOM killer"),
+    "ServerExited": (TRUTH, "dead", "the K3s server{n} on {who} exit{s} because etcd cannot write"),
     "LeaderElectionLost": (
         CONTROL_PLANE,
         "operation",
-        "{who} lose{s} the lease and exit{s}: {message}; after a restart the tries to get it time out again and again",
+        "{who} lose{s} leadership and cannot regain it: {message}",
     ),
-    LEASE_NOT_NEWER: (CONTROL_PLANE, "degraded", "renewals of the Lease{n} of {who} do not count: the clock went back"),
-    VOTER_LOST: (TRUTH, "quorum", "{who} start{s} empty and cannot vote any more: {message}"),
+    LEASE_NOT_NEWER: (
+        CONTROL_PLANE,
+        "degraded",
+        "Lease renewals of {who} are ignored because the clock went backwards",
+    ),
+    VOTER_LOST: (TRUTH, "quorum", "{who} start{s} empty and can no longer vote: {message}"),
     "Evicted": (CONTROL_PLANE, "deleted", "the kubelet evicts {who}"),
-    "OOMKilling": (TRUTH, "dead", "out of memory: the containers of {who} are killed"),
-    "WalRetained": (TRUTH, "event", "a replication slot keeps the WAL on {who} for a standby that is away"),
-    "SlotDropped": (TRUTH, "event", "a replication slot on {who} is given up; its standby needs a new base copy"),
-    "WalReleased": (TRUTH, "event", "the WAL that was kept for a standby is removed from {who}"),
+    "OOMKilling": (TRUTH, "dead", "containers of {who} are OOMKilled"),
+    "WalRetained": (TRUTH, "event", "a replication slot retains WAL on {who} for a standby that is down"),
+    "SlotDropped": (TRUTH, "event", "a replication slot on {who} is dropped; its standby needs a new base backup"),
+    "WalReleased": (TRUTH, "event", "retained WAL is removed from {who}"),
     "NoSpaceLeft": (TRUTH, "dead", "writes fail with 'no space left on device' on {who}"),
     DISK_LOST: (TRUTH, "volumes lost", "the data of {who} is lost"),
-    DIRECTORY_LOST: (TRUTH, "event", "the data of {who} in a hostPath or emptyDir is lost"),
+    DIRECTORY_LOST: (TRUTH, "event", "the hostPath or emptyDir data of {who} is lost"),
     FAILED_MOUNT: (CONTROL_PLANE, "event", "{who} stay{s} in ContainerCreating"),
 }
 
@@ -101,12 +105,12 @@ def _turned(scene: Scene, times: list[float], nodes: list[int], since: Sequence[
     one = len(names) == 1
     after = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]
     said = f"{'is' if one else 'are'} marked {'NotReady' if event == 'noticed' else 'Ready again'}"
-    late = f", {human_duration(max(after))} after {'it was' if one else 'they were'} lost" if after else ""
+    late = f", {human_duration(max(after))} after the failure" if after else ""
     unready = scene.happened["unready"]
     if event == "noticed":
         near = (unready.times_s >= times[0]) & (unready.times_s <= times[-1] + 1.0) & np.isin(unready.nodes, nodes)
         mine = unready[near]
-        marked = f"; {counted(len(mine), 'pod')} on {'it' if one else 'them'} too" if len(mine) else ""
+        marked = f", along with {counted(len(mine), 'pod')}" if len(mine) else ""
         sentence = f"{listed(names)} {said}{late}{marked}"
         services = scene.services_of(mine.pods)
         objects = scene.objects(mine)
@@ -158,12 +162,12 @@ def _tolerated(waits: Sequence[float]) -> str:
         most = max(set(finite), key=lambda wait: (finite.count(wait), wait))
         count = finite.count(most)
         verb = "tolerates" if count == 1 else "tolerate"
-        refusal = "does not tolerate that" if count == 1 else "do not tolerate that"
-        said = f"{verb} that for {human_duration(most)}" if most > 0 else refusal
+        refusal = "does not tolerate it" if count == 1 else "do not tolerate it"
+        said = f"{verb} it for {human_duration(most)}" if most > 0 else refusal
         told.append(f"{counted(count, 'pod')} {said}")
     if ever:
-        whole = f"{counted(ever, 'pod')} tolerate{'s' if ever == 1 else ''} that for ever"
-        told.append(f"{ever} for ever" if finite and most > 0 else whole)
+        whole = f"{counted(ever, 'pod')} tolerate{'s' if ever == 1 else ''} it indefinitely"
+        told.append(f"{ever} indefinitely" if finite and most > 0 else whole)
     return ", ".join(told)
 
 
@@ -173,9 +177,9 @@ def _tolerated(waits: Sequence[float]) -> str:
 def operation(scene: Scene, groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
     """When the control plane stops and works again, and when consensus groups lose members or their majority."""
     words = {
-        "etcd_quorum": ("", "etcd takes writes again"),
-        "apiserver_up": ("the API server does not answer: nothing can change", "the API server answers again"),
-        "control_plane": ("not everything of the control plane works", "the whole control plane works again"),
+        "etcd_quorum": ("", "etcd accepts writes again"),
+        "apiserver_up": ("the API server is down", "the API server recovers"),
+        "control_plane": ("the control plane is degraded", "the control plane recovers"),
     }
     told: set[tuple[float, bool]] = set()
     for name, (down, up) in words.items():
@@ -209,9 +213,9 @@ def _memberships(groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
             back = up == one.voters and (begins < 2 or one.up[begins - 2] < one.voters)
             held = whole if back else kept if fewest >= majority(one.voters) else lost
             held.append(f"{one.name} ({up if back else fewest} of {one.voters} up)")
-        told = [f"the majority is lost by {listed(lost)}"] if lost else []
-        told += [f"the majority is kept by {listed(kept)}"] if kept else []
-        told += [f"every member is up again of {listed(whole)}"] if whole else []
+        told = [f"quorum lost: {listed(lost)}"] if lost else []
+        told += [f"quorum kept: {listed(kept)}"] if kept else []
+        told += [f"all members up again: {listed(whole)}"] if whole else []
         names = listed([one.name for one in found])
         yield Entry(from_s, TRUTH, "quorum", names, "; ".join(told), to_s, len(found))
 
@@ -251,14 +255,14 @@ def _news(scene: Scene, reason: str, found: Sequence[Event]) -> Entry:
     who = counted_by_kind(found) if len(names) > 2 else listed(names)
     what, event, text = NEWS.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
     if (found[0].kind, reason) == ("CronJob", "FailedCreate"):
-        text = "{cause} refuses Jobs of {who} (FailedCreate: {message})"
+        text = "{cause} rejects Jobs of {who} (FailedCreate: {message})"
     elif (found[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
-        text = "{cause} refuses the claim{n} {who} ({message})"
+        text = "{cause} rejects PVC{n} {who} ({message})"
     one = len(names) == 1
     words = {"s": "s" if one else "", "n": "" if one else "s"}
     sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, **words)
     if found[0].repeats and tries > len(names):
-        sentence += f", {tries} tries in {human_duration(to_s - from_s)}"
+        sentence += f", {tries} attempts in {human_duration(to_s - from_s)}"
     sentence += _why(found) if reason in WITH_MESSAGE else ""
     objects = tuple((e.kind, e.name, "", e.message) for e in found)
     services = scene.services_of_objects(found[0].kind, tuple(names))
@@ -283,4 +287,4 @@ def _refusal(event: Event) -> str:
     reason = admission_reason(event.message, event.denial)
     if reason.cause is Cause.WEBHOOK:
         return f"webhook {reason.object}"
-    return "a quota" if reason.cause is Cause.QUOTA else "admission"
+    return "a ResourceQuota" if reason.cause is Cause.QUOTA else "admission"

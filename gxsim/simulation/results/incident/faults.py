@@ -34,7 +34,7 @@ def strikes(scene: Scene) -> Iterator[Entry]:
         nodes = [scene.state.node_index[name] for name in targets if name in scene.state.node_index]
         if nodes and len(lost):
             lost = lost[np.isin(lost.nodes, nodes)]
-            fate = "out of reach" if kind.effect is Effect.CUTS_OFF else "dead"
+            fate = "unreachable" if kind.effect is Effect.CUTS_OFF else "down"
             down = [node for node in nodes if scene.timeline.at("node_down", time_s)[node]]
             sentence = "; ".join([sentence, _struck(lost, fate), *_hidden(scene, down)])
         outage = kind.effect in (Effect.STOPS_NODES, Effect.CUTS_OFF)
@@ -58,7 +58,7 @@ def _held_down(scene: Scene, nodes: list[int], time_s: float) -> str:
     down = scene.timeline.at("node_down", time_s)
     held = scene.node_names([node for node in nodes if down[node]])
     back = scene.node_names([node for node in nodes if not down[node]])
-    told = [f"{listed(back)}: back"] if back else []
+    told = [f"{listed(back)}: recovered"] if back else []
     return "; ".join([*told, f"another fault keeps {listed(held)} down"]) if held else ""
 
 
@@ -109,7 +109,7 @@ def _hidden(scene: Scene, nodes: list[int]) -> list[str]:
         return []
     total = sum(volume.size_bytes for volume in hidden)
     amount = f" ({human_bytes(total)})" if total else ""
-    return [f"{counted(len(hidden), 'volume')}{amount} out of reach"]
+    return [f"{counted(len(hidden), 'volume')}{amount} unreachable"]
 
 
 def unnoticed(scene: Scene) -> Iterator[Entry]:
@@ -126,10 +126,12 @@ def unnoticed(scene: Scene) -> Iterator[Entry]:
         services = scene.services_of(lost.pods[fed])
         nodes = _nodes_down(scene, lost)
         whom, one = listed(nodes) if nodes else scene.whom(lost.pods), len(nodes or lost) == 1
-        sentence = f"nothing has noticed yet: {whom} count{'s' if one else ''} as Ready"
+        sentence = f"failure not yet detected: {whom} {'is' if one else 'are'} still Ready"
         if fed.any():
-            get = "gets" if fed.sum() == 1 else "get"
-            sentence += f", {counted(int(fed.sum()), 'dead endpoint')} of {scene.behind(services)} {get} traffic"
+            get = "receives" if fed.sum() == 1 else "receive"
+            sentence += (
+                f", and {counted(int(fed.sum()), 'failed endpoint')} of {scene.behind(services)} still {get} traffic"
+            )
         yield Entry(
             time_s, CONTROL_PLANE, "unnoticed", whom, sentence, time_s, len(lost), scene.objects(lost), services
         )
@@ -170,6 +172,6 @@ def undrained(scene: Scene) -> Iterator[Entry]:
         keys = [state.pod_key(pod) for pod in left]
         objects = tuple(("Pod", key, name, refused.get(key, "")) for key in keys)
         held = [key for key in keys if key in refused]
-        why = f": budget: {listed(held)}: {refused[held[0]]}" if held else ""
-        sentence = f"at the end, the drain of {name} is not done, {counted(len(left), 'pod')} left{why}"
+        why = f"; a PDB blocks {listed(held)}: {refused[held[0]]}" if held else ""
+        sentence = f"the drain of {name} is still blocked, with {counted(len(left), 'pod')} left{why}"
         yield Entry(timeline.horizon_s, PEOPLE, "unrecovered", name, sentence, count=len(left), objects=objects)

@@ -40,8 +40,8 @@ def _entry(event: str, kind: str, first_cause: str, changes: Sequence[Change]) -
     some, s = listed(names, MOST_NAMES), "s" * (len(names) == 1)
     subject = f"{NOUNS[kind]} {some}" if s else f"{counted(len(names), NOUNS[kind])} ({some})"
     if event == FAILING:
-        sentence = f"{subject} fail{s} by a dependency; first cause: {first_cause}"
+        sentence = f"{subject} fail{s} through a dependency (root cause: {first_cause})"
     else:
-        sentence = f"{subject} work{s} again, after {human_duration(max(change[2] for change in changes))}"
+        sentence = f"{subject} recover{s} after {human_duration(max(change[2] for change in changes))}"
     services = tuple(names) if kind == graph.SERVICE else ()
     return Entry(changes[0][0], SERVICE, event, some, sentence, changes[-1][0], len(names), services=services)

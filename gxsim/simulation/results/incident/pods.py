@@ -16,10 +16,10 @@ from gxsim.util.units import counted, human_duration, listed
 EVICTED, DRAINED = "EvictionByEvictionAPI", "EvictionByDrain"  # the second is that of a node that is being drained
 # Event of a deletion: how it is said. A deletion without one is its controller's.
 DELETIONS = {
-    "TaintManagerEviction": "{who} {be} evicted: the toleration of the taint has run out",
-    EVICTED: "{who} {be} evicted through the API",
+    "TaintManagerEviction": "{who} {be} evicted after the toleration expires",
+    EVICTED: "{who} {be} evicted through the Eviction API",
     DRAINED: "{who} {be} evicted by the drain",
-    "Preempted": "{who} {be} deleted to make room for pods of higher priority",
+    "Preempted": "{who} {be} preempted by higher-priority pods",
     "DeletionByPodGC": "{who} {be} deleted by the pod garbage collector",
     "": "{who} {be} deleted by {its} controller{s}",
 }
@@ -27,10 +27,10 @@ DELETIONS = {
 
 def moves(scene: Scene) -> Iterator[Entry]:
     """Entries for every burst of equal things that happen to pods, apart from what a struck node takes with it."""
-    yield from _plain(scene, "dead", _own_deaths(scene), TRUTH, "{who} stop{v} answering")
-    yield from _plain(scene, "unready", _own_unready(scene), CONTROL_PLANE, "{who} count{v} as not Ready")
-    yield from _plain(scene, "revived", scene.happened["revived"], TRUTH, "{who} answer{v} again, unnoticed")
-    yield from _plain(scene, "restarted", scene.happened["restarted"], CONTROL_PLANE, "the containers of {who} restart")
+    yield from _plain(scene, "dead", _own_deaths(scene), TRUTH, "{who} stop{v} responding")
+    yield from _plain(scene, "unready", _own_unready(scene), CONTROL_PLANE, "{who} become{v} unready")
+    yield from _plain(scene, "revived", scene.happened["revived"], TRUTH, "{who} respond{v} again, not yet detected")
+    yield from _plain(scene, "restarted", scene.happened["restarted"], CONTROL_PLANE, "containers of {who} restart")
     yield from _withdrawn(scene)
     yield from _deleted(scene)
     yield from _created(scene)
@@ -70,14 +70,13 @@ def _own_unready(scene: Scene) -> PodEvents:
 def _withdrawn(scene: Scene) -> Iterator[Entry]:
     for burst in gathered(scene.happened["withdrawn"]):
         services = scene.services_of(burst.pods, selecting=True)
-        one = len(np.unique(burst.pods)) == 1
         dead_s = burst.times_s - burst.since_s
-        ends = ", though it still answers" if one else ", though they still answer"
+        ends = " while still serving"
         if np.isfinite(dead_s).any():
             longest_s = float(np.nanmax(dead_s))
-            ends = f", dead for {human_duration(longest_s)} by then" if longest_s > SEEN_S else " at once"
+            ends = f", {human_duration(longest_s)} after failing" if longest_s > SEEN_S else " immediately"
         count = counted(len(burst), "endpoint")
-        sentence = f"{count} of {scene.behind(services)} {'is' if len(burst) == 1 else 'are'} withdrawn{ends}"
+        sentence = f"{count} of {scene.behind(services)} {'is' if len(burst) == 1 else 'are'} removed{ends}"
         yield _entry(scene, burst, CONTROL_PLANE, "withdrawn", sentence)
 
 
@@ -115,8 +114,8 @@ def _unconfirmed(scene: Scene, burst: PodEvents) -> str:
     kinds = [kind_of(scene.state, int(pod)) for pod in burst.pods[(burst.nodes != PENDING) & away[burst.nodes]]]
     held = kinds.count("StatefulSet")
     if held == 1:
-        return "; 1 of a StatefulSet waits for its node to confirm that"
-    return f"; {held} of StatefulSets wait for their node to confirm that" if held else ""
+        return "; 1 StatefulSet pod is stuck Terminating"
+    return f"; {held} StatefulSet pods are stuck Terminating" if held else ""
 
 
 def _created(scene: Scene) -> Iterator[Entry]:
@@ -128,12 +127,14 @@ def _created(scene: Scene) -> Iterator[Entry]:
         at_once |= soon
         left = len(burst) - int(soon.sum())
         places = f": {_places(scene, bound.nodes[soon])}" if soon.any() else ""
-        unbound = "bound nowhere yet" if left == len(burst) else f"{left} bound nowhere yet"
+        unbound = "still Pending" if left == len(burst) else f"{left} still Pending"
         waits = f"{',' if places else ':'} {unbound}" if left else ""
         sentence = f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{places}{waits}"
         yield _entry(scene, burst, CONTROL_PLANE, "created", sentence)
     for burst in gathered(bound[~at_once]):
-        sentence = f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} bound: {_places(scene, burst.nodes)}"
+        sentence = (
+            f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_places(scene, burst.nodes)}"
+        )
         yield _entry(scene, burst, CONTROL_PLANE, "bound", sentence)
 
 

@@ -11,12 +11,12 @@ from gxsim.util.units import counted, human_duration, listed
 
 # level before and after: the entry's name, and what is said of so many Services
 TURNS: dict[tuple[int, int], tuple[str, str]] = {
-    (WHOLE, NONE): ("degraded", "{who} {have} no ready endpoint"),
-    (DEGRADED, NONE): ("degraded", "{who} {have} no ready endpoint any more"),
-    (WHOLE, DEGRADED): ("degraded", "{who} {have} fewer endpoints answering"),
-    (NONE, DEGRADED): ("returned", "{who} {have} endpoints again, fewer than before"),
-    (NONE, WHOLE): ("whole", "{who} {have} all endpoints ready again, after {spent} with none"),
-    (DEGRADED, WHOLE): ("whole", "{who} {have} all endpoints ready again, after {spent} with fewer"),
+    (WHOLE, NONE): ("degraded", "{who} {have} no ready endpoints"),
+    (DEGRADED, NONE): ("degraded", "{who} {have} no ready endpoints left"),
+    (WHOLE, DEGRADED): ("degraded", "{who} {have} fewer working endpoints"),
+    (NONE, DEGRADED): ("returned", "{who} {have} partly recovered"),
+    (NONE, WHOLE): ("whole", "{who} {have} recovered after {spent} of downtime"),
+    (DEGRADED, WHOLE): ("whole", "{who} {have} recovered after being degraded for {spent}"),
 }
 BLIP_S = 1.0  # endpoints that come back within this time of each other do so together
 Turn = tuple[float, int, float]  # when, which Service, since when it was as before

@@ -34,27 +34,27 @@ SHORT = 100  # letters of a cause's sentence; longer ones, and several, stand wi
 AGAIN_S = 310.0  # a crash loop's longest pause
 INCIDENT = TableSchema(
     "incident",
-    "What happened, in the order of time: what was true, what the control plane did, what Services felt",
+    "Timeline of the incident: what failed, how the control plane reacted and how Services were affected",
     (
-        Column("entry", int, "Number of the entry"),
-        Column("time_s", float, "When it happened, or happened for the first time", "Time"),
-        Column("until_s", float, "When it happened for the last time"),
-        Column("what", str, "What it is about: truth (the actual state), control plane, service or people (operators)"),
-        Column("event", str, "What happened, in a word or two"),
-        Column("object", str, "Object that it is about, where there is only one"),
-        Column("count", int, "To how many objects it happened"),
-        Column("sentence", str, "What happened, in a sentence", "Happened"),
+        Column("entry", int, "Entry number"),
+        Column("time_s", float, "Time of the first occurrence", "Time"),
+        Column("until_s", float, "Time of the last occurrence"),
+        Column("what", str, "Layer: truth (the actual state), control plane, service or people (operator actions)"),
+        Column("event", str, "Event type"),
+        Column("object", str, "Affected object, if there is only one"),
+        Column("count", int, "Number of affected objects"),
+        Column("sentence", str, "Description of the event", "Event"),
     ),
 )
 INCIDENT_OBJECTS = TableSchema(
     "incident_objects",
-    "Whom each entry of the incident is about, pod by pod, and the Services concerned",
+    "Pods, Services and other objects affected by each entry of the incident timeline",
     (
-        Column("entry", int, "Number of the entry in the table incident"),
+        Column("entry", int, "Entry number in the incident table"),
         Column("kind", str, "Kind of the object"),
-        Column("object", str, "Name of the object, with its namespace"),
-        Column("node", str, "Node of a pod"),
-        Column("detail", str, "What else there is to say about it"),
+        Column("object", str, "Namespace and name of the object"),
+        Column("node", str, "Node of the pod"),
+        Column("detail", str, "Additional detail"),
     ),
 )
 
@@ -107,9 +107,9 @@ def _told(same: Sequence[Entry]) -> Entry:
     first, until_s = same[0], max(entry.until_s for entry in same)
     spread = human_duration(until_s - first.time_s)
     if len(same) > 1:
-        told = f", again and again ({len(same)} times in {spread})"
+        told = f" ({len(same)} times in {spread})"
     else:
-        told = f", the last {spread} later" if until_s - first.time_s >= 1.0 and first.event not in TRIED else ""
+        told = f" (over {spread})" if until_s - first.time_s >= 1.0 and first.event not in TRIED else ""
     return replace(
         first,
         until_s=until_s,
@@ -131,15 +131,15 @@ def _end(scene: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> l
         workloads = list(dict.fromkeys(row["workload"] for row in mine))
         subject = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
         why = f": {mine[0]['why']}" if len(mine[0]["why"]) <= SHORT and len({row["why"] for row in mine}) == 1 else ""
-        fate = "never up" if pods == sum(row["never_up"] for row in mine) else "not recovered"
-        sentence = f"at the end, {fate}: {subject}: {text_of_cause(cause)}{why}"
+        fate = "never started" if pods == sum(row["never_up"] for row in mine) else "not recovered"
+        sentence = f"{fate} by the end: {subject} ({text_of_cause(cause)}{why})"
         kinds = ["Pod" if row["pod"] else row["kind"] for row in mine]
         told = zip(kinds, names, (row["node"] for row in mine), (row["why"] for row in mine), strict=True)
         found.append(Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(told)))
     found += undrained(scene)
     silent = [one.name for one in series if levels(one, one.answering)[-1] == NONE]
     if silent:
-        sentence = f"at the end, {counted(len(silent), 'Service')} without a ready endpoint: {listed(silent, 3)}"
+        sentence = f"{counted(len(silent), 'Service')} still down at the end: {listed(silent, 3)}"
         found.append(
             Entry(horizon_s, "service", "unrecovered", "", sentence, count=len(silent), services=tuple(silent))
         )
