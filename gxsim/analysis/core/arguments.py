@@ -12,11 +12,26 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import unknown_name
 from gxsim.loader.files.size_limits import check_horizon
 from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.util.units import TwoMeanings, duration_s
 
 DAYS_PER_YEAR = 365.25
 MOST_DAYS = 36_525
 _CALENDAR = re.compile(r"\s*(\d+\.?\d*|\.\d+)\s*(?:(?P<years>y|years?)|mo|months?)\s*", re.ASCII | re.IGNORECASE)
+# https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
+_SELECTOR_TERM = re.compile(
+    r"\s*(?:(?P<negation>!)\s*(?P<absent>[\w./-]+)|(?P<key>[\w./-]+)"
+    r"(?:\s*(?P<sign>==?|!=)\s*(?P<value>[\w.-]*)|\s+(?P<word>in|notin)\s*\((?P<values>[^()]*)\))?)\s*(?:,|$)"
+)
+_SELECTOR_OPERATORS = {
+    "=": "In",
+    "==": "In",
+    "in": "In",
+    "!=": "NotIn",
+    "notin": "NotIn",
+    "": "Exists",
+    "!": "DoesNotExist",
+}
 P = ParamSpec("P")
 R = TypeVar("R")
 
@@ -66,7 +81,7 @@ def days(argument: str, value: float | str) -> int:
             problem = f"expected a duration such as 90d, 52w or 3y, got {value!r}"
             raise ScenarioError(Argument(argument), str(error) if isinstance(error, TwoMeanings) else problem) from None
     if not 1 <= float(count) <= MOST_DAYS:
-        raise ScenarioError(Argument(argument), f"expected a day to a hundred years, got {value!r}")
+        raise ScenarioError(Argument(argument), f"expected a duration from 1 day to 100 years, got {value!r}")
     return round(float(count))
 
 
@@ -77,8 +92,29 @@ def check_namespace(case: Case, namespace: str) -> None:
         raise ScenarioError(Argument("namespace"), f"there is no {namespace!r} in the input; {hint}")
 
 
+def select_nodes(nodes: Sequence[Node], selector: str) -> list[str]:
+    """Return the names of the *nodes* that match a label *selector* as kubectl takes it. Raises ScenarioError."""
+    argument = Argument("selector")
+    terms = list(_SELECTOR_TERM.finditer(selector))
+    if not terms or "".join(term[0] for term in terms) != selector:
+        raise ScenarioError(argument, f"expected a label selector such as pool=web or zone in (a,b), got {selector!r}")
+    parsed = LabelSelector(tuple(map(_parse_requirement, terms)))
+    if names := [node.name for node in nodes if parsed.matches(node.labels)]:
+        return names
+    for requirement in parsed.requirements:
+        if not any(requirement.key in node.labels or requirement.matches(node.labels) for node in nodes):
+            raise no_label(argument, requirement.key, nodes)
+    raise ScenarioError(argument, f"no node matches {selector!r}")
+
+
+def _parse_requirement(term: re.Match[str]) -> Requirement:
+    operator = _SELECTOR_OPERATORS[term["sign"] or term["word"] or term["negation"] or ""]
+    values = (term["value"] or term["values"] or "").split(",")
+    return Requirement(term["absent"] or term["key"], operator, tuple(value.strip() for value in values))
+
+
 def no_label(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:
     """The error about *argument* where none of *nodes* has the *label* that it names."""
     known = sorted({name for node in nodes for name in node.labels})
-    instead = unknown_name(label, known) if known else "the nodes of the input have no labels; give them this one"
+    instead = unknown_name(label, known) if known else "the nodes in the input have no labels"
     return ScenarioError(argument, f"no node has the label {label!r}; {instead}")
