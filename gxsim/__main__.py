@@ -5,20 +5,20 @@ import os
 import signal
 import sys
 
-# New objects after which Python searches for garbage. Modules and a small cluster are fewer than the first number.
+# Allocations between garbage collections. Imports and a small cluster stay below the first threshold.
 FIRST_COLLECTION, LATER_COLLECTIONS = 400_000, 100_000
 
 
 def main() -> None:
-    """Run the command line; Ctrl-C ends it without a traceback also while it is imported."""
+    """Run the CLI. Ctrl-C exits without a traceback, even during imports."""
     handler = signal.getsignal(signal.SIGINT)
     if handler is signal.default_int_handler:  # a job in the background ignores the signal
         signal.signal(signal.SIGINT, _stop)
     gc.set_threshold(FIRST_COLLECTION, 20, 20)
     gc.callbacks.append(lambda *_: gc.set_threshold(LATER_COLLECTIONS))
     if sys.argv[1:2] == ["diff"]:
-        gc.disable()  # it pauses the collector anyway, whose next search would only delay the answer
-    from gxsim import cli  # start-up time: the handler stands before it
+        gc.disable()  # diff pauses the collector anyway, and a collection afterwards only delays the output
+    from gxsim import cli  # imported late, so that the signal handler covers it
     from gxsim.util.gc_tuning import keep_freed_memory
 
     keep_freed_memory()
@@ -26,11 +26,11 @@ def main() -> None:
     try:
         cli.main()
     finally:
-        gc.freeze()  # Python would search all that is left for garbage several times before it ends
+        gc.freeze()  # skip the collections that Python runs on exit
 
 
 def _stop(number: int, _: object) -> None:
-    """End at once: nothing is written yet, and an import may turn an exception into another one."""
+    """Exit immediately. Nothing is written yet, and an import could turn KeyboardInterrupt into another error."""
     os.write(2, b"Stopped.\n")
     os._exit(128 + number)
 

@@ -1,130 +1,243 @@
-"""What ``--help`` shows beside the options: the commands in groups by question, and two examples of each."""
+"""The output of ``--help``: commands by group, options by section, and two examples of each command."""
 
-from typing import NamedTuple
+import inspect
+from collections import defaultdict
+from enum import Enum
+from typing import Any, NamedTuple
+
+from typer.core import TyperCommand
+
+from gxsim.model.k8s.export_command import SNAPSHOT
 
 
 class Entry(NamedTuple):
-    """The *question* that a command answers, and two *examples* of its arguments."""
+    """The *summary* of a command in the overview, and two *examples* of its arguments."""
 
-    question: str
+    summary: str
     examples: tuple[str, str]
 
 
 GROUPS = {
-    "Used most": {
-        "lose": Entry(
-            "What happens if this node, zone or workload fails?",
-            ("worker-2 -f cluster.json --at 22:10 --for 1h", "zone/a -f cluster.json --out out/zone-a"),
-        ),
-        "headroom": Entry(
-            "How many more pods, replicas or tenants fit, also with one node less?",
-            ("-f cluster.json", "-f cluster.json --workload shop/web"),
-        ),
-        "size": Entry(
-            "How many nodes do I need, and which are cheapest?",
-            ("-f apps --shape m6i.xlarge --shape m6i.2xlarge --survive node", "-f cluster.json --growth 30%"),
-        ),
-        "diff": Entry(
-            "Is this change safe?", ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown")
-        ),
-        "check": Entry(
-            "What is broken now, and what would break next?",
-            ("-f cluster.json", "-f apps --suite suite.yaml --sarif check.sarif"),
-        ),
-    },
-    "Input": {
-        "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),
-        "init": Entry(
-            "How do I describe what the manifests do not say? Writes a Model and a Scenario.",
-            ("-f cluster.json", "-f apps --node-shape count=3,cpu=4,memory=16Gi --out study"),
-        ),
-        "scenarios": Entry("Which scenarios come with gxsim?", ("", "-o json")),
-    },
     "Failures": {
-        "run": Entry("What happens in this scenario, and when?", ("gx/node-loss", "scenario.yaml --runs 24")),
         "survive": Entry(
-            "Which nodes, pairs of nodes and zones must not fail?",
-            ("-f cluster.json --owner-label team", "prod.json staging.json"),
+            "Find the nodes and zones that are single points of failure", ("--live", "prod.json staging.json")
+        ),
+        "lose": Entry(
+            "Simulate the failure of a node, zone or workload",
+            ("worker-2 --live", "zone/a -f cluster.json --for 1h --out out/zone-a"),
         ),
         "drain": Entry(
-            "In which order can nodes be drained, and what blocks it?",
-            ("worker-2 worker-3 -f cluster.json", "--all -f cluster.json"),
+            "Rehearse a drain or a rolling node upgrade", ("worker-2 worker-3 --live", "--all -f cluster.json")
         ),
-        "quorum": Entry("How many members may each consensus group lose?", ("-f cluster.json", "gx/node-loss")),
+        "run": Entry("Run a Scenario and check its expectations", ("gx/node-loss", "scenario.yaml --runs 24")),
+        "quorum": Entry("Show how many failures each consensus group tolerates", ("-f cluster.json", "gx/node-loss")),
         "alerts": Entry(
-            "Which alert fires after which failure, and who is notified?",
+            "Show which alerts fire after a failure, and who is notified",
             ("gx/node-loss", "-f cluster.yaml -f rules.yaml"),
         ),
         "availability": Entry(
-            "How many minutes a year is each Service down, and why?",
-            ("-f cluster.json", "-f cluster.json -f model.yaml --out availability"),
+            "Estimate the yearly downtime of each Service", ("-f cluster.json", "--live -f model.yaml --out out")
         ),
     },
-    "Placement and capacity": {
-        "place": Entry(
-            "On which node does each pod run?",
-            ("-f cluster.json -n shop", "-f apps --node-shape count=4,cpu=16,memory=64Gi"),
+    "Health and changes": {
+        "check": Entry(
+            "Find outages, single points of failure and pods that cannot restart",
+            ("--context prod", "-f apps --suite suite.yaml --sarif check.sarif"),
         ),
-        "explain": Entry(
-            "Why is this pod there, or Pending? Why did this Service fail?",
-            ("shop/web -f cluster.json", "svc/cart -f scenario.yaml --at 14:05"),
+        "diff": Entry(
+            "Check whether a change to manifests is safe",
+            ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown"),
         ),
         "whatif": Entry(
-            "What changes with these replicas, fields or nodes?",
-            ("-f cluster.json --scale deploy/web=6", "-f cluster.json --remove-node worker-2"),
+            "Preview a change of replicas, fields or nodes",
+            ("--live --scale deploy/web=6", "-f cluster.json --remove-node worker-2"),
         ),
-        "forecast": Entry(
-            "When are disks, volumes and nodes full?", ("-f cluster.json -f model.yaml", "gx/node-loss --horizon 90d")
-        ),
-        "optimise": Entry(
-            "How far is the placement from the best one, and which moves lead there?",
-            ("-f cluster.json", "-f cluster.json --goal load -o csv"),
+        "advise": Entry(
+            "Rank small changes by their benefit",
+            ("-f cluster.json", "-f cluster.json -f top.txt --usage --shape r6i.large"),
         ),
     },
-    "Requests and access": {
+    "Capacity and placement": {
+        "headroom": Entry(
+            "Show how many more pods fit, also with a node down", ("--live", "-f cluster.json --workload shop/web")
+        ),
+        "size": Entry(
+            "Find the cheapest set of nodes that fits the workloads",
+            ("-f apps --shape m6i.xlarge --shape m6i.2xlarge --survive node", "-f cluster.json --growth 30%"),
+        ),
+        "forecast": Entry(
+            "Estimate when disks, volumes and nodes fill up",
+            ("-f cluster.json -f model.yaml", "gx/node-loss --horizon 90d"),
+        ),
+        "place": Entry(
+            "Show the node of each pod", ("-f cluster.json -n shop", "-f apps --node-shape count=4,cpu=16,memory=64Gi")
+        ),
+        "explain": Entry(
+            "Explain a pod's placement or a Service's outage",
+            ("shop/web --live", "svc/cart -f scenario.yaml --at 14:05"),
+        ),
+        "optimise": Entry(
+            "Find pod moves that improve the placement", ("-f cluster.json", "-f cluster.json --goal load -o csv")
+        ),
+    },
+    "Traffic and access": {
+        "graph": Entry(
+            "Show the dependencies between workloads", ("--live", "-f cluster.json -o yaml > dependencies.yaml")
+        ),
         "paths": Entry(
-            "Which requests fail or are slow, and where is the bottleneck?",
-            ("-f cluster.json --rate 200", "scenario.yaml --sweep"),
+            "Show request errors, latency and bottlenecks", ("-f cluster.json --rate 200", "scenario.yaml --sweep")
         ),
         "ledger": Entry(
-            "How long does a write to the ledger take, and when does it stall?",
+            "Show commit latency and stalls of a Hyperledger Fabric ledger",
             ("gx/node-loss", "gx/node-loss --rate 300"),
         ),
-        "graph": Entry("What does each workload need?", ("-f cluster.json", "-f cluster.json -o yaml > needs.yaml")),
         "reach": Entry(
-            "Which pod may connect to which?", ("-f cluster.json --from web --to svc/cart --port 80", "-f apps -n shop")
+            "Check which connections NetworkPolicies allow",
+            ("-f cluster.json --from web --to svc/cart --port 80", "-f apps -n shop"),
         ),
         "can-i": Entry(
-            "May this account do that? Without --as: who may?",
+            "Check RBAC permissions, or list who has one",
             ("get secrets -n shop --as deploy/web -f cluster.json", "create pods --subresource exec -f apps"),
         ),
     },
-    "Improvement and proof": {
-        "advise": Entry(
-            "Which small changes gain most?",
-            ("-f cluster.json", "-f cluster.json -f top.txt --usage --shape r6i.large"),
+    "Input": {
+        "snapshot": Entry("Save a live cluster to one file", ("cluster.json", "shared.json --anonymise")),
+        "init": Entry(
+            "Write a starter Model and Scenario",
+            ("-f cluster.json", "-f apps --node-shape count=3,cpu=4,memory=16Gi --out study"),
+        ),
+        "scenarios": Entry("List the bundled scenarios", ("", "-o json")),
+    },
+    "Studies and validation": {
+        "sweep": Entry(
+            "Run a Scenario over a range of parameters",
+            ("study.yaml", "study.yaml --resume --dask tcp://scheduler:8786"),
         ),
         "bench": Entry(
-            "Did placement get worse since the baseline?",
+            "Compare placement quality with a baseline",
             ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
         ),
-        "sweep": Entry(
-            "How does the answer depend on these values?",
-            ("study.yaml --resume --dask tcp://scheduler:8786", "-f scenario.yaml"),
-        ),
         "audit": Entry(
-            "Is what our documentation says about the cluster true?",
-            ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml"),
+            "Verify documented claims about a cluster", ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml")
         ),
         "validate": Entry(
-            "Does gxsim agree with the real components, and with what happened on my cluster?",
-            ("before.json after.json", "tests/truth/scheduler"),
+            "Compare gxsim with recordings of real clusters", ("before.json after.json", "tests/truth/scheduler")
         ),
     },
 }
+ENTRIES = {name: entry for entries in GROUPS.values() for name, entry in entries.items()}
+
+EXIT_CODES = (
+    ("0", "Success"),
+    ("1", "The command's check failed; its help states the condition"),
+    ("2", "Invalid usage or input"),
+    ("70", "Internal error"),
+)
+FIRST_STEPS = ("gxsim survive --live", SNAPSHOT, "gxsim lose NODE -f cluster.json")
+
+# Options that commands share, in the order of the help. The rest is listed under "Options".
+SECTIONS = {
+    "Input": "--filename --live --context --kubeconfig --node-shape --scheduler-config --set-var --strict".split(),
+    "Changes to the cluster": "--add-node --remove-node --scale --grow --apply --set".split(),
+    "Output": "--output --table --quiet --verbose --out --plot".split(),
+}
+# Placeholders of the options that declare no metavar. The default is the option's name in capitals.
+METAVARS = {
+    "DURATION": "--for --duration --horizon --timeout".split(),
+    "FILE": (
+        "--baseline --badge --claims --code-quality --history --junit --markdown --plot --sarif --suite --values"
+    ).split(),
+    "FOLDER": ["--out"],
+    "FORMAT": ["--output"],
+    "N": "--jobs --max-losses --runs --seed".split(),
+    "NAME": ["--namespace", "--table"],
+    "NODE": ["--remove-node"],
+    "OBJECT:FIELD=VALUE": ["--set"],
+    "PATH": ["--filename", "--apply"],
+    "PERCENT": ["--grow"],
+    "SHAPE": ["--add-node"],
+    "TIME": ["--at"],
+    "USER": ["--as"],
+    "WORKLOAD=N": ["--scale"],
+}
+
+
+class CommandWithHelp(TyperCommand):
+    """A subcommand whose help groups the options and ends with examples."""
+
+    def collect_usage_pieces(self, ctx: Any) -> list[str]:
+        """Return the words that follow the command's name in its usage line."""
+        arguments = [parameter for parameter in self.params if parameter.param_type_name == "argument"]
+        return [*map(_argument_usage, arguments), "[OPTIONS]"]
+
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        """Write usage, description, options and examples."""
+        self.format_usage(ctx, formatter)
+        formatter.write_paragraph()
+        formatter.write_text(inspect.cleandoc(self.help or ""))
+        _write_parameters(self.params, formatter)
+        formatter.write("\n".join(["", *example_lines(str(self.name)), ""]))
+
+
+def write_overview(group: Any, ctx: Any, formatter: Any) -> None:
+    """Write the top-level help."""
+    formatter.write_text(group.help)
+    formatter.write_paragraph()
+    group.format_usage(ctx, formatter)
+    width = max(map(len, ENTRIES))
+    for title, entries in GROUPS.items():
+        with formatter.section(title):
+            formatter.write_dl([(name.ljust(width), entry.summary) for name, entry in entries.items()])
+    _write_parameters(group.get_params(ctx), formatter)
+    with formatter.section("Exit codes"):
+        formatter.write_dl(EXIT_CODES)
+    with formatter.section("Get started"):
+        for command in FIRST_STEPS:
+            formatter.write_text(command)
 
 
 def example_lines(command: str) -> list[str]:
-    """The examples of *command*, as the end of its help."""
-    entry = next(entries[command] for entries in GROUPS.values() if command in entries)
-    return ["Examples:", *(f"  gxsim {command} {example}".rstrip() for example in entry.examples)]
+    """Return the last lines of the help of *command*."""
+    return ["Examples:", *(f"  gxsim {command} {example}".rstrip() for example in ENTRIES[command].examples)]
+
+
+def _write_parameters(parameters: list[Any], formatter: Any) -> None:
+    by_name = {parameter.opts[0]: parameter for parameter in parameters if not parameter.hidden}
+    shared = {title: [by_name.pop(name) for name in names if name in by_name] for title, names in SECTIONS.items()}
+    specific = defaultdict(list)
+    for parameter in by_name.values():
+        specific["Arguments" if parameter.param_type_name == "argument" else "Options"].append(parameter)
+    for title, members in [*sorted(specific.items()), *shared.items()]:
+        if members:
+            with formatter.section(title):
+                formatter.write_dl([(_label(parameter), _description(parameter)) for parameter in members])
+
+
+def _argument_name(argument: Any) -> str:
+    return str(argument.metavar or argument.name.upper()).strip("[].")
+
+
+def _argument_usage(argument: Any) -> str:
+    name = _argument_name(argument) if argument.nargs == 1 else f"{_argument_name(argument)}..."
+    return name if argument.required else f"[{name}]"
+
+
+def _label(parameter: Any) -> str:
+    """Return the spelling of *parameter* in the help. Long names after the first are hidden aliases."""
+    if parameter.param_type_name == "argument":
+        return _argument_name(parameter)
+    long = next(name for name in parameter.opts if name.startswith("--"))
+    label = ", ".join([*(name for name in parameter.opts if not name.startswith("--")), long])
+    if parameter.is_flag:
+        # The negation of a flag that is off by default changes nothing.
+        return label if parameter.default is False else " / ".join([label, *parameter.secondary_opts])
+    conventional = next((metavar for metavar, names in METAVARS.items() if long in names), None)
+    return f"{label} {parameter.metavar or conventional or long.rpartition('-')[2].upper()}"
+
+
+def _description(parameter: Any) -> str:
+    text = parameter.help or ""
+    default = parameter.default.value if isinstance(parameter.default, Enum) else parameter.default
+    if parameter.show_default and default and not isinstance(default, bool):
+        return f"{text} Default: {default}."
+    return text

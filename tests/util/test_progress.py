@@ -30,16 +30,18 @@ def refreshed(display, clock, seconds):
         display.refresh()
 
 
-def test_a_log_gets_a_line_after_two_seconds_and_then_every_ten(capsys):
+def test_a_log_gets_a_line_every_ten_seconds_and_none_before(capsys):
     clock, losses = Clock(), Step(SIMULATE, "losses")
     display = Display(lambda: losses, clock)
-    refreshed(display, clock, range(5))
+    refreshed(display, clock, range(10))
+    assert capsys.readouterr().err == ""
+    refreshed(display, clock, range(10, 15))
     losses.advance(300, 1103)
-    refreshed(display, clock, range(5, 25))
+    refreshed(display, clock, range(15, 35))
     assert capsys.readouterr().err.splitlines() == [
-        "progress: simulate losses, 2 s",
-        "progress: simulate losses, 27 %, 12 s",
-        "progress: simulate losses, 27 %, 22 s",
+        "progress: simulate losses, 10s",
+        "progress: simulate losses, 27%, 20s",
+        "progress: simulate losses, 27%, 30s",
     ]
 
 
@@ -54,7 +56,7 @@ def test_a_terminal_gets_a_bar_that_is_erased_before_anything_is_printed(monkeyp
     with display.hidden():
         shown = terminal.getvalue()
     assert "simulate shop [/b]" in shown
-    assert "50 %, 3 s" in shown
+    assert "50%, 3s" in shown
     assert "\x07" not in shown
     assert shown.endswith("\x1b[2K")  # erase the line
     refreshed(display, clock, [4])
@@ -66,8 +68,8 @@ def test_a_closed_standard_error_ends_no_command(monkeypatch):
     closed.close()
     monkeypatch.setattr(sys, "stderr", closed)
     display = Display(lambda: Step(LOAD), clock)
-    refreshed(display, clock, [3])
-    assert display.bar is None
+    refreshed(display, clock, [11])
+    assert display.due_s == 21
 
 
 def test_the_outermost_step_that_knows_its_share_is_shown_and_else_the_innermost():

@@ -47,7 +47,7 @@ def anonymised(objects: Iterable[Object], origin: Origin, known: Mapping[str, st
     try:
         context, revisions = _context(objects), Revisions()
     except READ_ERRORS as error:
-        raise ScenarioError("the input", f"has an object that cannot be read: {error}") from None
+        raise ScenarioError("the input", f"contains an invalid object: {error}") from None
     kept = []
     for obj in objects:
         try:

@@ -24,12 +24,12 @@ def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[di
     inputs = Inputs({}, whole=True)
     inputs.add(paths)
     if not inputs.objects:
-        raise ScenarioError(", ".join(map(str, paths)), "there is no object of a cluster in it; name an export of one")
+        raise ScenarioError(", ".join(map(str, paths)), "no Kubernetes objects found; expected a cluster export")
     for document in inputs.objects:
         value = document.value
         metadata = value.get("metadata") if isinstance(value, dict) else None
         if not isinstance(metadata, dict) or not (value.get("kind") and metadata.get("name")):
-            raise document.error((), "expected an object of a cluster, with kind and metadata.name")
+            raise document.error((), "expected a Kubernetes object with kind and metadata.name")
     files_of_one_cluster(inputs.objects, inputs.notes)
     origin = next((document.origin for document in inputs.objects if document.origin), Origin())
     objects = [document.value for document in inputs.objects]

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from threading import Event, Lock
+from threading import Event, Lock, Thread
 
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.export_command import EXPORT
@@ -23,6 +23,8 @@ RETRY_DELAYS_S: Sequence[float] = (0.5, 2.0)
 MAX_TIMEOUTS_PER_CALL = 15
 
 _POLL_S = 0.5
+_CHUNK_BYTES = 1 << 16
+_DRAIN_S = 10.0  # longest wait for the end of stdout after kubectl has exited
 _MAX_MESSAGE_LINES = 3
 _LOG_LINE = re.compile(r"[EWI]\d{4} ")
 # Printed if the kubeconfig has no credentials (PromptingAuthLoader in client-go tools/clientcmd/auth_loaders.go).
@@ -120,36 +122,40 @@ class Kubectl:
     def run(self, *arguments: str) -> bytes:
         """Run kubectl once and return its stdout. Raises KubectlError."""
         command = " ".join([PROGRAM, *arguments[:2]])
-        # Files instead of pipes: a browser opened by a login plugin would keep a pipe open.
+        # stderr is a file, because a browser opened by a login plugin would keep a pipe open.
+        # stdout is a pipe, so that unredacted objects never reach the disk.
         with TemporaryDirectory(prefix="gxsim-", ignore_cleanup_errors=True) as folder:
-            stdout, stderr = Path(folder, "stdout"), Path(folder, "stderr")
-            process = self._start(arguments, stdout, stderr)
+            stderr, chunks = Path(folder, "stderr"), list[bytes]()
+            process = self._start(arguments, stderr)
+            reader = Thread(target=_read_stdout, args=(process, chunks), daemon=True)
+            reader.start()
             try:
                 shown = self._wait(process, stderr, command)
             finally:
                 self._reap(process)
-            output, printed = stdout.read_bytes(), _read_messages(stderr)
+            reader.join(_DRAIN_S)
+            output, printed = b"".join(chunks), _read_messages(stderr)
         if not process.returncode:
             return output
         lines = [line for line in printed if line not in shown] or printed
         problem = _summarise(lines) or f"exit code {process.returncode} without a message"
         if output.startswith(_USERNAME_PROMPT):
-            problem = "the kubeconfig has no login for this cluster"
+            problem = "the kubeconfig has no credentials for this cluster"
         raise KubectlError(command, problem, lines, output)
 
-    def _start(self, arguments: Sequence[str], stdout: Path, stderr: Path) -> subprocess.Popen[bytes]:
+    def _start(self, arguments: Sequence[str], stderr: Path) -> subprocess.Popen[bytes]:
         """Start kubectl without stdin, because concurrent calls cannot share a password prompt."""
         executable = shutil.which(PROGRAM)
         if executable is None:
-            raise KubectlError(PROGRAM, f"not found on PATH; install it, or run this where you have it: {EXPORT}")
-        with self._lock, stdout.open("wb") as output, stderr.open("wb") as errors:
+            raise KubectlError(PROGRAM, f"not found on PATH. Install it, or export the cluster elsewhere: {EXPORT}")
+        with self._lock, stderr.open("wb") as errors:
             if self._closed.is_set():
                 raise KubectlError(PROGRAM, "cancelled")
             try:
                 process = subprocess.Popen(
                     [executable, *arguments, *self.connection.flags],
                     stdin=subprocess.DEVNULL,
-                    stdout=output,
+                    stdout=subprocess.PIPE,
                     stderr=errors,
                     start_new_session=True,  # ignored on Windows
                 )
@@ -194,6 +200,13 @@ def _terminate(process: subprocess.Popen[bytes]) -> None:
             os.killpg(process.pid, signal.SIGTERM)
         else:
             process.terminate()
+
+
+def _read_stdout(process: subprocess.Popen[bytes], chunks: list[bytes]) -> None:
+    assert process.stdout is not None
+    with process.stdout as stream:
+        while chunk := os.read(stream.fileno(), _CHUNK_BYTES):
+            chunks.append(chunk)
 
 
 def _read_messages(stderr: Path) -> list[str]:

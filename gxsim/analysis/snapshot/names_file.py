@@ -14,7 +14,7 @@ def read_names(path: Path) -> dict[str, str]:
     try:
         names = msgspec.json.decode(text_of(path), type=dict[str, str]) if path.exists() else {}
     except msgspec.DecodeError as error:
-        problem = f"expected the file that --names has written, or a new one: {error}"
+        problem = f"expected a new file, or one written by --names: {error}"
         raise ScenarioError(str(path), problem) from None
     return {word: replacement for replacement, word in names.items()}
 

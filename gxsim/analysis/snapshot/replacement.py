@@ -184,6 +184,6 @@ def _with_same_prefixes(addresses: Sequence[str], known: Mapping[str, str]) -> d
         return str(type(ip)(int(ip) ^ bits))
 
     if any(replaced(old, new) != new for old, new in known.items() if is_address(old) and is_address(new)):
-        problem = "they were made before a network policy named ranges of addresses, and would change its verdicts"
-        raise ScenarioError("the replaced names", f"{problem}; take a new file of names")
+        problem = "its addresses predate a NetworkPolicy with an ipBlock and would change what that policy allows"
+        raise ScenarioError("the names file", f"{problem}; use a new file")
     return {ip: replaced(ip, _address(ip, 0)) for ip in addresses}

@@ -66,7 +66,7 @@ def list_objects(
     failing optional kinds are recorded in the header; any other error raises ScenarioError.
     """
     if namespace and dns_label(namespace):
-        raise ScenarioError(Argument("namespace", namespace), "no namespace can have this name")
+        raise ScenarioError(Argument("namespace", namespace), "not a valid namespace name")
     started = datetime.now(UTC)
     with ThreadPoolExecutor(MAX_CONCURRENT_CALLS) as pool, Kubectl(connection, warn) as kubectl:
         kubectl.pin_context()
@@ -80,8 +80,8 @@ def list_objects(
             raise ScenarioError(Argument("namespace", namespace), f"the cluster has no such namespace{hint}")
         listings |= lister.list_kinds([kind for kind in EXPORTED_KINDS if kind is not _NAMESPACES])
         if listings[_NODES].skipped and listings[_PODS].skipped:
-            hint = "" if namespace else "; if you may read one namespace, add -n NAMESPACE"
-            raise ScenarioError("kubectl", f"neither Nodes nor Pods can be listed: {listings[_PODS].skipped}{hint}")
+            hint = "" if namespace else ". To save one namespace, run gxsim snapshot -n NAMESPACE"
+            raise ScenarioError("kubectl", f"cannot list Nodes or Pods ({listings[_PODS].skipped}){hint}")
         if _find_orphaned_pods(listings):  # their nodes may have joined after Nodes were listed
             listings |= lister.list_kinds([_NODES, _CSI_NODES])
         metrics = lister.list_metrics()
@@ -90,9 +90,7 @@ def list_objects(
         api_versions = lister.list_api_versions()
     if orphans := _find_orphaned_pods(listings):
         nodes = listed(sorted({pod["spec"]["nodeName"] for pod in orphans}), 3)
-        warn(
-            f"Left out: {counted(len(orphans), 'pod')} whose node was deleted ({nodes}); Kubernetes deletes them, too."
-        )
+        warn(f"Skipped: {counted(len(orphans), 'pod')} on deleted nodes ({nodes}).")
         keys = {_sort_key(pod) for pod in orphans}
         listings[_PODS] = _Listing([pod for pod in listings[_PODS].objects if _sort_key(pod) not in keys])
     origin = Origin(
@@ -181,7 +179,7 @@ class _Lister:
         if problem:
             kinds = {obj["kind"] for obj in objects}
             missing = " and ".join(name for kind, name in _METRICS.items() if kind not in kinds) or "some pods"
-            self.warn(f"Left out: what {missing} use ({problem}); requests count in its place.")
+            self.warn(f"Skipped: usage of {missing} ({problem}). Requests are used instead.")
         return sorted(objects, key=_sort_key)
 
     def list_config_maps(self) -> list[Object]:
@@ -189,7 +187,7 @@ class _Lister:
         try:
             return _decode_items(self.kubectl.get("configmaps", self._scope()), "configmaps")
         except KubectlError as error:
-            self.warn(f"Left out: dependencies configured in ConfigMaps ({_skip_reason(error)}).")
+            self.warn(f"Skipped: dependencies configured in ConfigMaps ({_skip_reason(error)}).")
             return []
 
     def list_cluster_network_policies(self) -> list[Object]:
@@ -202,7 +200,7 @@ class _Lister:
         try:
             return sorted(_decode_items(self.kubectl.get(resources), resources), key=_sort_key) if resources else []
         except KubectlError as error:
-            self.warn(f"Left out: {resources} ({_skip_reason(error)}). Their rules are not simulated.")
+            self.warn(f"Skipped: {resources} ({_skip_reason(error)}). Their rules are not simulated.")
             return []
 
     def list_api_versions(self) -> tuple[str, ...]:

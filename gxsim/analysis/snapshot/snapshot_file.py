@@ -17,9 +17,7 @@ SUFFIXES = (".json", ".json.gz")
 def check_name(path: Path) -> None:
     """Raise ScenarioError if no snapshot can have the name of *path*."""
     if not path.name.endswith(SUFFIXES):
-        raise ScenarioError(
-            str(path), f"expected a name that ends in {' or '.join(SUFFIXES)}, or - for standard output"
-        )
+        raise ScenarioError(str(path), f"the file name must end in {' or '.join(SUFFIXES)}; use - for standard output")
 
 
 def write_file(objects: Sequence[Any], origin: Origin, path: Path, *, private: bool = False) -> None:
@@ -27,7 +25,7 @@ def write_file(objects: Sequence[Any], origin: Origin, path: Path, *, private: b
 
     Only its owner may read a *private* file.
     """
-    write_lines(_lines(objects, origin), path, private=private)
+    write_lines(encode_snapshot(objects, origin), path, private=private)
 
 
 def write_lines(lines: Iterable[bytes], path: Path, *, private: bool = False) -> None:
@@ -45,15 +43,15 @@ def write_stream(objects: Sequence[Any], origin: Origin, descriptor: int) -> Non
     """Write *objects* and their *origin* to an open file, such as standard output; raises ScenarioError."""
     try:
         with open(descriptor, "wb", closefd=False) as file:
-            file.writelines(_lines(objects, origin))
+            file.writelines(encode_snapshot(objects, origin))
     except BrokenPipeError:
         raise  # the reader has enough
     except OSError as error:
         raise ScenarioError("standard output", f"cannot be written: {error.strerror}") from None
 
 
-def _lines(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
-    """The List of *objects* as JSON, each in a line of its own; the first line is the *origin*."""
+def encode_snapshot(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
+    """Yield the lines of a JSON List: the *origin*, then one line per object."""
     about = {
         "time": origin.time,
         "context": origin.context,

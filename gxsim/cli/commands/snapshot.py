@@ -1,4 +1,4 @@
-"""``gxsim snapshot``: a running cluster into one file."""
+"""``gxsim snapshot``: save a live cluster to one file."""
 
 from __future__ import annotations
 
@@ -6,20 +6,17 @@ import math
 import os
 import sys
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from gxsim.cli.common.live import Context, Kubeconfig
 from gxsim.cli.common.output import echo, stopped_code
 from gxsim.cli.common.progress import without_progress
-from gxsim.util.progress import LOAD, step
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from gxsim.analysis.snapshot.kubectl import Connection
-    from gxsim.model.k8s.export_command import ExportedKind
     from gxsim.model.k8s.snapshot_header import Origin
 
 STDOUT = "-"
@@ -29,56 +26,53 @@ def snapshot(
     file: Annotated[
         str,
         typer.Argument(
-            help="Ends in .json or .json.gz; - is standard output. By default cluster.json, or standard output where "
-            "that is redirected.",
+            help="A .json or .json.gz file, or - for standard output. Defaults to cluster.json, or to standard output "
+            "if that is redirected.",
             show_default=False,
         ),
     ] = "",
-    context: Annotated[str, typer.Option(help="A context of kubectl; the current one if absent.")] = "",
+    context: Context = "",
     namespace: Annotated[
-        str, typer.Option("--namespace", "-n", help="Only this namespace, and what is in none; all if absent.")
+        str, typer.Option("--namespace", "-n", help="Save only this namespace and the cluster-scoped objects.")
     ] = "",
     anonymise: Annotated[
         bool,
         typer.Option(
             "--anonymise",
             "--anonymize",
-            help="Keep only what gxsim reads, and replace all names, addresses and images: for a file to share.",
+            help="Replace names, addresses and images, and keep only the fields that gxsim reads.",
         ),
     ] = False,
     names: Annotated[
         Path | None,
         typer.Option(
-            help="With --anonymise: also write what the replaced names stand for. Keep this file; a later snapshot "
-            "with it uses the same replacements."
+            metavar="FILE",
+            help="With --anonymise, save the name mapping here. Later snapshots with this file use the same names.",
         ),
     ] = None,
     filename: Annotated[
         list[Path] | None,
-        typer.Option("--filename", "-f", help="Take these files instead of the running cluster. Repeatable."),
+        typer.Option("--filename", "-f", help="Read these exported files instead of a live cluster. Repeatable."),
     ] = None,
     keep_values: Annotated[
         bool, typer.Option("--keep-values", help="Do not redact passwords and tokens. Keep such a file private.")
     ] = False,
-    kubeconfig: Annotated[
-        Path | None, typer.Option(exists=True, dir_okay=False, help="The kubeconfig file; kubectl's default if absent.")
-    ] = None,
-    request_timeout: Annotated[str, typer.Option(help="How long to wait for each request to the API server.")] = "60s",
+    kubeconfig: Kubeconfig = None,
+    request_timeout: Annotated[str, typer.Option(metavar="DURATION", help="Timeout of each API request.")] = "60s",
 ) -> None:
-    """How do I save my running cluster as one file?
+    """Save a live cluster to one file.
 
-    Calls your kubectl, which only reads. Secrets are not read; of ConfigMaps only the Services that they name are kept.
-    Credentials in other objects are redacted (best effort). To share a snapshot, use --anonymise.
+    Runs read-only commands through your kubectl. Secrets are not read. From ConfigMaps, only references to Services
+    are kept. Credentials in other objects are redacted (best effort). To share a snapshot, use --anonymise.
     """
     from gxsim.analysis.snapshot.exported_files import exported_objects
     from gxsim.analysis.snapshot.kubectl import Connection
+    from gxsim.analysis.snapshot.live import list_cluster
 
     if filename and (context or namespace or kubeconfig):
-        raise typer.BadParameter(
-            "--kubeconfig, --context and --namespace choose from a running cluster, not from files"
-        )
+        raise typer.BadParameter("-f cannot be combined with --kubeconfig, --context or --namespace")
     if names and not anonymise:
-        raise typer.BadParameter("--names says what --anonymise has replaced; add --anonymise")
+        raise typer.BadParameter("--names needs --anonymise")
     if keep_values and anonymise:
         raise typer.BadParameter("--keep-values and --anonymise cannot be combined")
     connection = Connection(context=context, kubeconfig=kubeconfig, request_timeout_s=_parse_timeout(request_timeout))
@@ -89,7 +83,7 @@ def snapshot(
         if filename:
             objects, origin = exported_objects(filename, anonymise=anonymise)
         else:
-            objects, origin = _list_cluster(connection, namespace)
+            objects, origin = list_cluster(connection, namespace, partial(echo, err=True))
         _save(objects, origin, path, names=names, anonymise=anonymise, keep_values=keep_values)
     except KeyboardInterrupt as interrupt:
         echo("Stopped; nothing was written.", err=True)
@@ -111,7 +105,7 @@ def _check_outputs(path: Path | None, names: Path | None) -> None:
     from gxsim.util.atomic_write import check_folder
 
     if names and path and os.path.realpath(names) == os.path.realpath(path):
-        raise typer.BadParameter(f"FILE and --names are both {path}; the snapshot would replace the names")
+        raise typer.BadParameter(f"FILE and --names are both {path}; choose different files")
     if path:
         check_name(path)
     for output in filter(None, (path, names)):
@@ -143,18 +137,4 @@ def _save(
     else:
         with without_progress():
             write_stream(objects, header, sys.stdout.fileno())
-    written, *details = summary(objects, origin, str(path or ""))
-    echo(written, notice, *details, err=True)
-
-
-def _list_cluster(connection: Connection, namespace: str) -> tuple[list[Any], Origin]:
-    from gxsim.analysis.snapshot.running_cluster import list_objects
-    from gxsim.model.k8s.export_command import EXPORTED_KINDS
-
-    with step(LOAD) as kinds:
-
-        def listing(listed: int, missing: Sequence[ExportedKind]) -> None:
-            kinds.subject = ", ".join(kind.plural for kind in missing)
-            kinds.advance(listed, len(EXPORTED_KINDS))
-
-        return list_objects(connection, namespace, listing, lambda line: echo(line, err=True))
+    echo(*summary(objects, origin, str(path or ""), notice), err=True)

@@ -1,4 +1,4 @@
-"""The file about a fault of gxsim itself: what a developer needs, without the contents of the input."""
+"""Write a crash report with the command and the stack, but none of the input."""
 
 import platform
 import re
@@ -14,32 +14,32 @@ from typer.main import get_command
 
 from gxsim.version import VERSION
 
-REMOTE = re.compile(r'File "[^"]*?(gxsim/[^"]*)", line (\d+), in (\S+)')  # a call in the text of a worker's traceback
-TEXT = """\
-gxsim {version} ended with a fault of its own: {kind}
+WORKER_FRAME = re.compile(r'File "[^"]*?(gxsim/[^"]*)", line (\d+), in (\S+)')
+TEMPLATE = """\
+gxsim {version} crashed: {kind}
 Python {python} on {system}
 
 Command:
   {command}
 
-Calls, the last one failed:
+Stack (most recent call last):
   {calls}
 
-The contents of your files are not in this report; names in the command are.
-The fault is found sooner with the input{advice}
+This report contains the command line, but nothing from your files.
+{advice}
 """
 ADVICE = """\
-. This saves it with all names replaced:
+To help reproduce the crash, attach an anonymised copy of the input:
   {commands}
-Keep names.json: it says how the names in the command are called in {shared}."""
-NO_ADVICE = ", if you may share it."
+Keep names.json private. It maps the names in {shared} to the real ones."""
+NO_ADVICE = "To help reproduce the crash, attach the input if you can share it."
 SCENARIO = re.compile(rb'^\s*"?kind"?:\s*"?Scenario\b', re.MULTILINE)
 SECRET_VALUES = re.compile(r"--set(-var)?")  # options whose values may be secrets
 
 
 def write_report(error: BaseException, arguments: Sequence[str], app: Typer) -> str:
-    """Write the report about *error* in the command of *app* with *arguments*; returns its path. Raises OSError."""
-    text = TEXT.format(
+    """Write a report on *error*, raised by *app* with *arguments*, and return its path. Raises OSError."""
+    text = TEMPLATE.format(
         version=VERSION,
         kind=type(error).__name__,
         python=platform.python_version(),
@@ -56,18 +56,18 @@ def write_report(error: BaseException, arguments: Sequence[str], app: Typer) -> 
 
 
 def _calls(error: BaseException) -> Iterator[str]:
-    """Module, line and function of each call; those of a worker process stand in the text of the cause."""
+    """Yield module, line and function of each frame. Frames of a worker process are parsed from the cause."""
     for frame, line in traceback.walk_tb(error.__traceback__):
         yield f"{frame.f_globals.get('__name__')}:{line} {frame.f_code.co_name}"
-    for file, line, function in REMOTE.findall(str(error.__cause__)):
+    for file, line, function in WORKER_FRAME.findall(str(error.__cause__)):
         yield f"{file}:{line} {function}"
 
 
 def _advice(arguments: Sequence[str], app: Typer) -> str:
-    """How to save what the command with *arguments* has read."""
+    """Explain how to save the input of the command."""
     try:
         clusters = _clusters(arguments, app)
-    except Exception:  # whatever is wrong with gxsim, its fault is reported
+    except Exception:  # a second failure must not prevent the report
         clusters = []
     if not clusters:
         return NO_ADVICE
@@ -85,11 +85,13 @@ def _options(files: Sequence[str]) -> Iterator[str]:
 
 
 def _clusters(arguments: Sequence[str], app: Typer) -> list[list[str]]:
-    """The files of each cluster that the command has read, none where ``gxsim snapshot`` cannot save them all."""
+    """Return the files of each cluster that the command read, or nothing if ``gxsim snapshot`` cannot save them."""
     verb, *rest = arguments
     command = get_command(app).commands[verb]  # type: ignore[attr-defined]
     given = command.make_context(verb, rest, resilient_parsing=True).params
     files = [str(file) for file in given.get("filename") or ()]
+    if any(given.get(name) for name in ("live", "context", "kubeconfig")):
+        return []  # the files alone are not the cluster
     if verb == "diff":
         clusters = [[*files, str(given[side])] for side in ("old", "new")]
     elif verb == "survive" and given.get("clusters"):
@@ -97,19 +99,19 @@ def _clusters(arguments: Sequence[str], app: Typer) -> list[list[str]]:
     elif verb == "validate":
         clusters = [[str(path)] for path in given["paths"]]
     else:
-        named = given.get("scenario")  # a file, or the name of a bundled one, which every gxsim has
+        named = given.get("scenario")  # a bundled scenario need not be saved
         clusters = [[named, *files] if named and Path(named).exists() else files]
     is_savable = all(files and not any(map(_is_scenario, files)) for files in clusters)
     return clusters if is_savable else []
 
 
 def _is_scenario(file: str) -> bool:
-    """Whether *file* has a scenario, which names further files."""
+    """Return True if *file* holds a Scenario, which refers to other files."""
     return Path(file).is_file() and SCENARIO.search(Path(file).read_bytes()) is not None
 
 
 def _without_values(arguments: Sequence[str]) -> Iterator[str]:
-    """*arguments* without the values of --set and --set-var, and without credentials in URLs."""
+    """Yield *arguments* without the values of --set and --set-var, and without credentials in URLs."""
     for before, argument in pairwise(["", *arguments]):
         option, equals, value = argument.partition("=")
         if equals and SECRET_VALUES.fullmatch(before):

@@ -1,4 +1,4 @@
-"""What commands share: the options of their input, and printing."""
+"""The input options and printing helpers that commands share."""
 
 from __future__ import annotations
 
@@ -21,65 +21,50 @@ if TYPE_CHECKING:
     from gxsim.loader.case import Case
 
 
-Files = Annotated[
-    list[Path],
-    typer.Option(
-        "--filename",
-        "-f",
-        help="A snapshot (gxsim snapshot writes one), manifests or a scenario: file, folder, archive, - or a "
-        "bundled name. Repeatable.",
-    ),
-]
+FILES_HELP = (
+    "Snapshot, manifests, Model or Scenario: a file, folder, archive, - for standard input, or a bundled example such "
+    "as gx. Repeatable."
+)
+SHAPES_HELP = (
+    "Add nodes before any pod is placed: count=4,cpu=16,memory=64Gi, a machine type (m6i.xlarge,count=2) or a copy "
+    "(like=NODE). Other keys: gpu, pods, storage, volumes, zone, name, price. Repeatable."
+)
+PROMETHEUS_HELP = (
+    "Read usage from this Prometheus server. Credentials come from GXSIM_PROMETHEUS_TOKEN, _USER, _PASSWORD or "
+    "_HEADERS."
+)
+
+Files = Annotated[list[Path], typer.Option("--filename", "-f", metavar="PATH", help=FILES_HELP)]
+MoreFiles = Annotated[list[Path] | None, typer.Option("--filename", "-f", metavar="PATH", help=FILES_HELP)]
 ScenarioName = Annotated[
-    str, typer.Argument(help="A scenario file, or the name of a bundled one such as gx/node-loss.", show_default=False)
+    str, typer.Argument(help="A Scenario file, or a bundled scenario such as gx/node-loss.", show_default=False)
 ]
-MoreFiles = Annotated[
-    list[Path] | None,
-    typer.Option("--filename", "-f", help="Further input, or all of it: as in the other commands. Repeatable."),
-]
-Strict = Annotated[
-    bool, typer.Option("--strict", help="Fail where an object of the input is left out, instead of listing it.")
-]
-Shapes = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--node-shape",
-        help="Nodes to add, such as count=4,cpu=16,memory=64Gi. Also: gpu, pods, storage, volumes, zone, name, price. "
-        "Or like=NAME[,count=2], or a machine type: m6i.xlarge,count=2. Repeatable.",
-    ),
-]
+Strict = Annotated[bool, typer.Option("--strict", help="Fail on invalid objects instead of skipping them.")]
+Shapes = Annotated[list[str] | None, typer.Option("--node-shape", metavar="SHAPE", help=SHAPES_HELP)]
 Scheduler = Annotated[
-    Path | None,
-    typer.Option("--scheduler-config", help="A KubeSchedulerConfiguration file, in place of the default profile."),
+    Path | None, typer.Option("--scheduler-config", metavar="FILE", help="Use this KubeSchedulerConfiguration.")
 ]
 Variables = Annotated[
     list[str] | None,
-    typer.Option("--set-var", help="NAME=VALUE for ${NAME} in the manifests, as envsubst does. Repeatable."),
+    typer.Option("--set-var", metavar="NAME=VALUE", help="Substitute ${NAME} in manifests, like envsubst. Repeatable."),
 ]
 FailOn = Annotated[
-    str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
+    str, typer.Option(metavar="error|warning|never", help="Exit with 1 on findings of this severity or worse.")
 ]
-Runs = Annotated[
-    int, typer.Option(help="Play so many runs with one seed each, in parallel, and give the ranges of the times.")
-]
+Runs = Annotated[int, typer.Option(help="Simulate N runs with different seeds, and report ranges.")]
 Usage = Annotated[
-    bool, typer.Option("--usage", help="Answer by what pods use: -f takes kubectl top, Prometheus answers, CSV.")
+    bool,
+    typer.Option("--usage", help="Use measured usage. Pass kubectl top output, Prometheus responses or CSV with -f."),
 ]
-Prometheus = Annotated[
-    str,
-    typer.Option(
-        metavar="URL",
-        help="Read usage from this server; credentials from GXSIM_PROMETHEUS_TOKEN, _USER, _PASSWORD, _HEADERS.",
-    ),
-]
+Prometheus = Annotated[str, typer.Option(metavar="URL", help=PROMETHEUS_HELP)]
 PrometheusSelector = Annotated[
-    str, typer.Option(metavar="LABELS", help="Read only these series from --prometheus, such as cluster=prod.")
+    str, typer.Option(metavar="LABELS", help="Read only the series with these labels, such as cluster=prod.")
 ]
-Since = Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")]
+Since = Annotated[str, typer.Option(metavar="DURATION", help="Period to read from Prometheus (default: 7d).")]
 
 
 def with_usage(files: list[Path], prometheus: str, since: str, selector: str) -> list[str | Path]:
-    """*files* and the usage on the server *prometheus*, if one is named; raises ScenarioError."""
+    """Return *files*, followed by the usage from the server *prometheus* if there is one. Raises ScenarioError."""
     if not (prometheus or since or selector):
         return [*files]
     from gxsim.loader.usage.prometheus_client import queried_usage  # start-up time
@@ -95,12 +80,12 @@ def case_from(
     *,
     strict: bool,
 ) -> Case:
-    """The Case of a command that takes a SCENARIO, files with ``-f``, or both; raises ScenarioError."""
+    """Load the input of a command that takes a SCENARIO, files with ``-f``, or both. Raises ScenarioError."""
     from gxsim.analysis.core.case import case_of
     from gxsim.loader.scenario.kinds import find_scenario
 
     if not scenario and not filename:
-        raise typer.BadParameter("name a scenario (gxsim scenarios lists them), or give files with -f")
+        raise typer.BadParameter("give a scenario (see gxsim scenarios), -f FILE or --live")
     if scenario and not Path(scenario).exists():
         find_scenario(scenario)  # raises with the nearest name
     inputs: list[str | Path] = [scenario] if scenario else []
@@ -108,7 +93,7 @@ def case_from(
 
 
 def variables_of(texts: list[str] | None) -> dict[str, str]:
-    """``NAME=VALUE`` pairs as a mapping; raises ScenarioError."""
+    """Parse ``NAME=VALUE`` pairs. Raises ScenarioError."""
     pairs = [text.partition("=") for text in texts or ()]
     for name, equals, _ in pairs:
         if not equals or not name.isidentifier():
@@ -117,26 +102,26 @@ def variables_of(texts: list[str] | None) -> dict[str, str]:
 
 
 def stopped_code(interrupt: KeyboardInterrupt) -> int:
-    """The exit code of a program that Ctrl-C has ended, or the signal that *interrupt* names."""
+    """Return the shell's exit code for the signal behind *interrupt*, SIGINT by default."""
     return 128 + int((interrupt.args or (signal.SIGINT,))[0])
 
 
 def echo(*lines: str, err: bool = False) -> None:
-    """Print *lines*, on standard error with *err*; what names have in them does nothing to the terminal."""
+    """Print *lines* with control characters escaped, to standard error if *err* is set."""
     text = "\n".join(map(printable_line, lines))
     with without_progress():
         typer.echo(text, err=err)
 
 
 def echo_text(text: str) -> None:
-    """Print *text* as it is: JSON, YAML or CSV, whose writer has escaped what a terminal would obey."""
+    """Print *text* unchanged. Its writer has already escaped control characters."""
     with without_progress():
         typer.echo(text, nl=False)
 
 
 def close_output() -> None:
-    """Drop what is still to be printed: where it went is closed or full, which Python would report at its end."""
-    with suppress(OSError, ValueError, AttributeError):  # where there is no real standard output, as in tests
+    """Discard pending output to a closed or full stream, which Python would otherwise complain about on exit."""
+    with suppress(OSError, ValueError, AttributeError):  # standard output may have no descriptor
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 

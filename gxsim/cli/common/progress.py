@@ -1,4 +1,4 @@
-"""Progress on standard error after two seconds of silence: a bar on a terminal, a line every ten seconds elsewhere."""
+"""Progress on standard error: a bar on a terminal, occasional lines in a log."""
 
 import os
 import sys
@@ -6,81 +6,69 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from typing import Any
+from shutil import get_terminal_size
 
 from gxsim.report.text.printable import printable_line
 from gxsim.util.progress import Step, watched
 
-PATIENCE_S = 2.0
-LINES_APART_S = 10.0
+BAR_DELAY_S = 2.0  # of silence before the bar appears
+LOG_INTERVAL_S = 10.0  # before the first line in a log, and between lines
 REFRESH_S = 0.2
+BAR_WIDTH = 20
+ERASE_LINE = "\r\x1b[2K"
 SWITCH = "GXSIM_PROGRESS"  # 0 turns progress off
 
 
 class Display:
-    """Shows the current step whenever `refresh` finds that it is time to."""
+    """Shows the *current* step once a command has been silent for long enough."""
 
     def __init__(self, current: Callable[[], Step], clock: Callable[[], float] = time.monotonic):
         self.current, self.clock = current, clock
-        self.began_s = clock()
-        self.due_s = self.began_s + PATIENCE_S
+        self.is_terminal = _can_redraw()
+        self.delay_s = BAR_DELAY_S if self.is_terminal else LOG_INTERVAL_S
+        self.started_s = clock()
+        self.due_s = self.started_s + self.delay_s
         self.lock = threading.RLock()
-        self.bar: Any = None
+        self.has_bar = False
 
     def refresh(self) -> None:
-        """Draw the bar anew or print a line, unless something was printed a short while ago."""
-        with self.lock, suppress(OSError, ValueError):  # standard error may be closed or full; the answer still counts
+        """Redraw the bar or print a line, if one is due."""
+        with self.lock:
             now_s = self.clock()
             if now_s < self.due_s:
                 return
             step = self.current()
-            text = printable_line(f"{step.name} {step.subject}".rstrip())
+            label = printable_line(f"{step.name} {step.subject}".rstrip())
             share = min(step.share(), 1.0) if step.share else None
-            figures = f"{now_s - self.began_s:.0f} s"
+            status = f"{now_s - self.started_s:.0f}s"
             if share is not None:
-                figures = f"{int(100 * share)} %, {figures}"
-            if _can_redraw():
-                self._draw(text, share, figures)
+                status = f"{int(100 * share)}%, {status}"
+            if self.is_terminal:
+                self.has_bar = True
+                _write(ERASE_LINE + _bar_line(label, share, status))
             else:
-                self.due_s = now_s + LINES_APART_S
-                print(f"progress: {text}, {figures}", file=sys.stderr, flush=True)
+                self.due_s = now_s + LOG_INTERVAL_S
+                _write(f"progress: {label}, {status}\n")
 
     @contextmanager
     def hidden(self) -> Iterator[None]:
-        """Take the bar away for what is printed within; it comes back after the next silence."""
+        """Erase the bar for the output of the block. It returns after the next silence."""
         with self.lock:
-            if self.bar is not None:
-                with suppress(OSError, ValueError):
-                    self.bar.stop()
-                self.bar = None
+            if self.has_bar:
+                _write(ERASE_LINE)
+                self.has_bar = False
             try:
                 yield
             finally:
-                self.due_s = max(self.due_s, self.clock() + PATIENCE_S)
-
-    def _draw(self, text: str, share: float | None, figures: str) -> None:
-        from rich.console import Console  # start-up time: short commands show no bar
-        from rich.live import Live
-        from rich.progress_bar import ProgressBar
-        from rich.table import Table
-        from rich.text import Text
-
-        row = Table.grid(padding=(0, 1))
-        bar = ProgressBar(total=None if share is None else 1.0, completed=share or 0.0, width=30)
-        row.add_row(Text(text, no_wrap=True), bar, Text(figures, no_wrap=True))
-        if self.bar is None:
-            left_alone = {"auto_refresh": False, "redirect_stdout": False, "redirect_stderr": False}
-            self.bar = Live(console=Console(stderr=True), transient=True, **left_alone)  # type: ignore[arg-type]
-            self.bar.start()
-        self.bar.update(row, refresh=True)
+                self.due_s = max(self.due_s, self.clock() + self.delay_s)
 
 
-_displays: list[Display] = []  # that of the command that runs
+_displays: list[Display] = []  # the last one belongs to the running command
 
 
 @contextmanager
 def shown_progress() -> Iterator[None]:
-    """Show the steps of the command that runs within."""
+    """Show the progress of the command that runs within the block."""
     if sys.stderr is None or os.environ.get(SWITCH) == "0":
         yield
         return
@@ -103,10 +91,23 @@ def shown_progress() -> Iterator[None]:
 
 @contextmanager
 def without_progress() -> Iterator[None]:
-    """Keep progress out of what is printed within."""
+    """Keep the progress bar out of the output of the block."""
     with _displays[-1].hidden() if _displays else nullcontext():
         yield
 
 
+def _bar_line(label: str, share: float | None, status: str) -> str:
+    """Return one line that fits the terminal. A wrapped line could not be erased."""
+    if share is not None:
+        status = f"[{'=' * round(share * BAR_WIDTH):{BAR_WIDTH}}] {status}"
+    width = get_terminal_size().columns - 1
+    return f"{label[: max(width - len(status) - 1, 0)]} {status}"[:width]
+
+
+def _write(text: str) -> None:
+    with suppress(OSError, ValueError):  # a closed or full standard error must not fail the command
+        print(text, end="", file=sys.stderr, flush=True)
+
+
 def _can_redraw() -> bool:
-    return sys.stderr.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")
+    return not sys.stderr.closed and sys.stderr.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")

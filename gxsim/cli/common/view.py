@@ -1,7 +1,7 @@
-"""The options that say how an answer is printed: the same names with the same meaning in every command."""
+"""The output options, which have the same names and meaning in every command."""
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from functools import wraps
 from typing import Annotated, Any, NamedTuple, get_type_hints
@@ -12,9 +12,17 @@ from gxsim.util.shell_command import command_words
 
 Command = Callable[..., None]
 
+FORMATS_HELP = (
+    "Output format: table (default), wide (all rows and columns), markdown, json, yaml, csv, "
+    "rows (JSON with one object per row)"
+)
+NAMESPACE_HELP = "Report on this namespace and resolve names in it. The whole cluster is still simulated."
+TABLE_HELP = "Print only this table, with -o csv, json, yaml or rows."
+VERBOSE_HELP = "Show all rows, detail tables and assumptions."
+
 
 class Format(StrEnum):
-    """How an answer is printed."""
+    """An output format."""
 
     table = "table"
     wide = "wide"
@@ -26,7 +34,7 @@ class Format(StrEnum):
 
 
 class View(NamedTuple):
-    """What the user wants to see of an answer. ``output`` is a Format, or a further one of the command."""
+    """How the user wants to see an answer. ``output`` is a Format, or an extra format of the command."""
 
     output: str = Format.table
     table: str = ""
@@ -36,54 +44,104 @@ class View(NamedTuple):
     input_options: tuple[str, ...] = ()  # the options that selected the cluster, repeated in a suggested command
 
     def in_namespace(self, name: str) -> str:
-        """The *name* of an object, as ``web`` or ``deploy/web``, with the namespace of ``-n`` before it."""
-        is_whole = not (name and self.namespace) or name.startswith(f"{self.namespace}/")
-        return name if is_whole else f"{self.namespace}/{name}"
+        """Prefix *name*, such as ``web`` or ``deploy/web``, with the namespace of ``-n``."""
+        if not name or not self.namespace or name.startswith(f"{self.namespace}/"):
+            return name
+        return f"{self.namespace}/{name}"
+
+    def with_changes(self, changes: Mapping[str, Sequence[object]]) -> "View":
+        """Add the options in *changes* to ``input_options``, with the ``-n`` that their names are resolved in."""
+        if not any(changes.values()):
+            return self
+        words = command_words([], {**changes, "-n": [self.namespace]})[1:]
+        return self._replace(input_options=(*self.input_options, *words))
 
     @property
     def is_data(self) -> bool:
-        """Whether a program reads the output."""
+        """Return True if the output is meant for a program."""
         return self.output in (Format.json, Format.yaml, Format.csv, Format.rows)
 
     @property
     def is_terminal(self) -> bool:
-        """Whether the output is text and tables for a terminal."""
+        """Return True if the output is text for a terminal."""
         return self.output in (Format.table, Format.wide)
-
-
-NAMESPACE_HELP = (
-    "Simulate the whole cluster, and answer for this namespace and what belongs to none; names are looked up in it."
-)
-FORMATS_HELP = "How to print. wide: all columns, each row in one line; rows: JSON with one object for each row"
 
 
 def with_view(
     *, more_formats: tuple[str, ...] = (), formats_help: str = "", has_namespaces: bool = True
 ) -> Callable[[Command], Command]:
-    """Give a command ``-o``, ``--json``, ``--table``, ``-n``, ``-q`` and ``-v``, as its argument ``view``."""
+    """Add ``-o``, ``--table``, ``-n``, ``-q`` and ``-v`` to a command, which receives them as ``view``."""
     formats: Any = StrEnum("Format", [*Format, *more_formats]) if more_formats else Format
+    output_help = "; ".join(filter(None, (FORMATS_HELP, formats_help)))
     options = [
-        option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
-        option("json", bool, False, "", "Short for -o json."),
-        option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
-        *[option("namespace", str, "", "-n", NAMESPACE_HELP)] * has_namespaces,
-        option("quiet", bool, False, "-q", "The answer only; of a scenario with expectations, their verdict."),
-        option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
+        option("output", formats, formats.table, "-o", f"{output_help}."),
+        option("json", bool, False, "", ""),  # alias of -o json
+        option("table", str, "", "", TABLE_HELP),
+        option("quiet", bool, False, "-q", "Print only the verdict."),
+        option("verbose", bool, False, "-v", VERBOSE_HELP),
     ]
+    if has_namespaces:
+        options.insert(0, option("namespace", str, "", "-n", NAMESPACE_HELP))
 
     def decorate(command: Command) -> Command:
         @wraps(command)
         def with_input_options(*, view: View, **arguments: Any) -> None:
             command(**arguments, view=view._replace(input_options=_input_options(arguments)))
 
-        return with_options(with_input_options, options, "view", _view)
+        return with_options(with_input_options, options, "view", _make_view)
 
     return decorate
 
 
+def with_options(
+    command: Command, options: Sequence[inspect.Parameter], name: str, make: Callable[..., Any]
+) -> Command:
+    """Add *options* to *command*. Their values go to *make*, and its result to the command's keyword *name*."""
+
+    @wraps(command)
+    def run(**arguments: Any) -> None:
+        arguments[name] = make(**{parameter.name: arguments.pop(parameter.name) for parameter in options})
+        if name == "edits" and "view" in arguments:
+            arguments["view"] = arguments["view"].with_changes(arguments["edits"].options)
+        command(**arguments)
+
+    kept = [parameter for parameter in parameters_of(command).values() if parameter.name != name]
+    set_parameters(run, [*kept, *options])
+    return run
+
+
+def parameters_of(command: Command) -> dict[str, inspect.Parameter]:
+    """Return the parameters of *command* as keywords, with their annotations resolved."""
+    hints = get_type_hints(command, include_extras=True)
+    return {
+        name: parameter.replace(kind=parameter.KEYWORD_ONLY, annotation=hints[name])
+        for name, parameter in inspect.signature(command).parameters.items()
+    }
+
+
+def set_parameters(command: Command, parameters: Sequence[inspect.Parameter]) -> None:
+    """Declare the *parameters* from which Typer builds the options of *command*."""
+    command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+    command.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
+
+
+def option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
+    """Declare the option *name* of type *kind*. Without a help *text*, it is hidden."""
+    spellings = filter(None, (f"--{name.replace('_', '-')}", short))
+    declared = typer.Option(*spellings, help=text, hidden=not text, show_default=False)
+    return inspect.Parameter(
+        name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, declared]
+    )
+
+
 def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
+    clusters = arguments.get("clusters") or ()  # several are alternatives, which -f would merge
     options = {
-        "-f": [*filter(None, [arguments.get("scenario")]), *(arguments.get("filename") or ())],
+        "-f": [
+            arguments.get("scenario"),
+            *(clusters if len(clusters) == 1 else ()),
+            *(arguments.get("filename") or ()),
+        ],
         "--node-shape": arguments.get("node_shape"),
         "--scheduler-config": [arguments.get("scheduler_config")],
         "--set-var": arguments.get("set_var"),
@@ -91,33 +149,8 @@ def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
     return command_words([], options)[1:]
 
 
-def with_options(
-    command: Command, options: Sequence[inspect.Parameter], name: str, make: Callable[..., Any]
-) -> Command:
-    """*command* with *options*; it gets what *make* returns for their values as its keyword *name*."""
-
-    @wraps(command)
-    def with_values(**arguments: Any) -> None:
-        value = make(**{one.name: arguments.pop(one.name) for one in options})
-        command(**arguments, **{name: value})
-
-    hints, own = get_type_hints(command, include_extras=True), inspect.signature(command).parameters.values()
-    parameters = [*(one.replace(annotation=hints[one.name]) for one in own if one.name != name), *options]
-    with_values.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
-    with_values.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
-    return with_values
-
-
-def option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
-    """The option *name* of the type *kind*, with its *short* name and the *text* of its help."""
-    declared = typer.Option(*filter(None, (f"--{name.replace('_', '-')}", short)), help=text, show_default=False)
-    return inspect.Parameter(
-        name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, declared]
-    )
-
-
-def _view(*, output: str, json: bool, **others: Any) -> View:
+def _make_view(*, output: str, json: bool, **others: Any) -> View:
     view = View(Format.json if json else output, **others)
     if view.table and not view.is_data:
-        raise typer.BadParameter("--table chooses among the tables of -o csv, json, yaml or rows; add one of these")
+        raise typer.BadParameter("--table needs -o csv, json, yaml or rows")
     return view

@@ -1,4 +1,4 @@
-"""The warnings of the logger ``gxsim`` on standard error, such as what a long run will cost."""
+"""Print the warnings of the ``gxsim`` logger, such as the expected duration of a long run."""
 
 import logging
 from collections.abc import Iterator
@@ -9,8 +9,8 @@ from gxsim.cli.common.output import echo
 
 @contextmanager
 def printed_warnings() -> Iterator[None]:
-    """Print each warning of the logger ``gxsim`` within, once."""
-    logger, handler = logging.getLogger("gxsim"), _Warnings()
+    """Print each distinct warning logged within the block to standard error."""
+    logger, handler = logging.getLogger("gxsim"), _WarningHandler()
     logger.addHandler(handler)
     try:
         yield
@@ -18,7 +18,7 @@ def printed_warnings() -> Iterator[None]:
         logger.removeHandler(handler)
 
 
-class _Warnings(logging.Handler):
+class _WarningHandler(logging.Handler):
     def __init__(self) -> None:
         super().__init__()
         self.printed = set[str]()

@@ -20,6 +20,7 @@ from gxsim.loader.files.cache import results_of
 from gxsim.loader.files.skipped_files import recorded
 from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.util.memory_files import find_memory_file
 
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 SUFFIXES = (".yaml", ".yml", ".json")
@@ -112,6 +113,9 @@ def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
     """
     if str(path) == STDIN:
         yield from _unpacked("<stdin>", _standard_input(), notes)
+        return
+    if file := find_memory_file(path):
+        yield Text(file.name, file.read(), named=True)
         return
     location = Path(path)
     if location.is_dir():

@@ -1,5 +1,6 @@
-"""What ``gxsim snapshot`` says of the file that it has written."""
+"""The summary that ``gxsim snapshot`` prints."""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
@@ -10,9 +11,9 @@ from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, Origin
 from gxsim.util.units import counted
 
 MARKUP = str.maketrans("", "", "`*")
-ANONYMISED = "Names, addresses and images are replaced. Read the file before you send it."
+ANONYMISED = "Names, addresses and images are replaced. Review the file before you share it."
 VALUES_KEPT = "Warning: --keep-values saves passwords and tokens in plain text. Do not commit or share this file."
-_SKIP_HEADINGS = {FORBIDDEN: "Left out, as you may not list them:", LIST_FAILED: "Left out, as listing them failed:"}
+SKIP_HEADINGS = {FORBIDDEN: "Skipped (forbidden):", LIST_FAILED: "Skipped (listing failed):"}
 
 
 def format_redactions(count: int) -> str:
@@ -21,33 +22,35 @@ def format_redactions(count: int) -> str:
     return f"Redacted {count} {noun} (best effort). To share a snapshot, use --anonymise."
 
 
-def summary(objects: Sequence[Mapping[str, Any]], origin: Origin, file: str) -> Iterator[str]:
-    """What is in *file*, what could not be listed, and a question to ask; *file* is empty for standard output."""
-    kinds = len({obj["kind"] for obj in objects})
-    names = {"namespace": origin.namespace, "context": origin.context}
-    place = " of ".join(f"{kind} {name}" for kind, name in names.items() if name)
-    number = f"{counted(len(objects), 'object')} of {counted(kinds, 'kind')}"
-    yield f"Written: {f'{file}, ' if file else ''}{number}{f' in {place}' if place else ''}."
-    yield from _left_out(origin)
+def summary(objects: Sequence[Mapping[str, Any]], origin: Origin, file: str, notice: str = "") -> Iterator[str]:
+    """Yield what was saved, *notice*, what was skipped, and the next command. *file* is empty for standard output."""
+    sources = {"namespace": origin.namespace, "context": origin.context}
+    source = ", ".join(f"{kind} {name}" for kind, name in sources.items() if name)
+    saved = counted(len(objects), "object")
+    if source:
+        saved += f" from {source}"
+    yield f"Saved {saved} to {file or 'standard output'}."
+    if notice:
+        yield notice
+    yield from _skipped_kinds(origin)
     node = _busiest_node(objects)
     if node and file:
-        yield f"Ask: gxsim lose {node} -f {file}"
+        yield f"Next: {shlex.join(['gxsim', 'lose', node, '-f', file])}"
 
 
-def _left_out(origin: Origin) -> Iterator[str]:
-    """The kinds that are missing, and what an answer lacks without those that exist."""
+def _skipped_kinds(origin: Origin) -> Iterator[str]:
+    """Yield the kinds that could not be listed, with the effect on answers."""
     missing = [kind for kind in EXPORTED_KINDS if kind.name in origin.not_listed]
-    unknown = [kind.plural for kind in missing if origin.not_listed[kind.name] not in _SKIP_HEADINGS]
-    for reason, heading in _SKIP_HEADINGS.items():
+    for reason, heading in SKIP_HEADINGS.items():
         skipped = [kind for kind in missing if origin.not_listed[kind.name] == reason]
         if skipped:
             yield heading
-        for without, kinds in groupby(skipped, lambda kind: kind.without.translate(MARKUP)):
-            yield f"  {', '.join(kind.plural for kind in kinds)}: {without}"
+        for effect, kinds in groupby(skipped, lambda kind: kind.without.translate(MARKUP)):
+            yield f"  {', '.join(kind.plural for kind in kinds)}: {effect}"
     if "Pod" in origin.not_listed and not origin.namespace:
-        yield "Where you may list the pods of one namespace: gxsim snapshot -n NAMESPACE"
-    if unknown:
-        yield f"Left out, as the server does not know them: {', '.join(unknown)}."
+        yield "To save the pods of one namespace, run gxsim snapshot -n NAMESPACE."
+    if unknown := [kind.plural for kind in missing if origin.not_listed[kind.name] not in SKIP_HEADINGS]:
+        yield f"Skipped (unknown to the API server): {', '.join(unknown)}."
 
 
 def _busiest_node(objects: Sequence[Mapping[str, Any]]) -> str:

@@ -1,7 +1,6 @@
 """``gxsim snapshot``: a real kubectl lists a recorded cluster, and the file gives the answers of the recording."""
 
 import errno
-import gc
 import json
 import os
 import pty
@@ -25,7 +24,7 @@ from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, KINDS
 from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, Origin
-from gxsim.report.sections.snapshot import summary
+from gxsim.report.sections.snapshot import SKIP_HEADINGS, summary
 from tests.support.api_server import OBJECTS, RECORDING, Serve, listed, refused
 from tests.support.builders import Object
 from tests.support.cases.dependencies import deployment, obj, service
@@ -108,9 +107,9 @@ def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     about = document["metadata"]["gxsim"]
     kube_system = next(obj for obj in OBJECTS if obj["metadata"]["name"] == "kube-system")
     assert done.stderr.splitlines() == [
-        f"Written: cluster.json, {len(document['items'])} objects of 24 kinds in context prod.",
+        f"Saved {len(document['items'])} objects from context prod to cluster.json.",
         "Redacted 0 credentials (best effort). To share a snapshot, use --anonymise.",
-        "Ask: gxsim lose srv1117946 -f cluster.json",
+        "Next: gxsim lose srv1117946 -f cluster.json",
     ]
     assert len(lines) == len(document["items"]) + 2  # one object in each line
     assert (about["context"], about["cluster"]) == ("prod", kube_system["metadata"]["uid"])
@@ -125,7 +124,7 @@ def test_standard_output_takes_the_snapshot_where_it_is_redirected(serve: Serve)
     with open("out.json", "wb") as file:
         done = subprocess.run(COMMAND, stdout=file, stderr=subprocess.PIPE, text=True, check=True)
     items = json.loads(Path("out.json").read_text())["items"]
-    assert done.stderr.splitlines()[:-1] == [f"Written: {len(items)} objects of 24 kinds in context prod."]
+    assert done.stderr.splitlines()[:-1] == [f"Saved {len(items)} objects from context prod to standard output."]
 
 
 @pytest.mark.slow
@@ -173,20 +172,19 @@ def test_kinds_that_cannot_be_listed_are_named(serve: Serve) -> None:
     serve(unknown=["csistoragecapacities"], refused=refused("poddisruptionbudgets"))
     objects, origin = listed()
     assert origin.not_listed == {"PodDisruptionBudget": FORBIDDEN, "CSIStorageCapacity": UNKNOWN_KIND}
-    assert [*summary(objects, origin, "c.json")][1:-1] == [
-        "Left out, as you may not list them:",
-        "  PodDisruptionBudgets: no eviction is refused; drain says that budgets may refuse some",
-        "Left out, as the server does not know them: CSIStorageCapacities.",
-    ]
+    heading, forbidden, unknown = [*summary(objects, origin, "c.json")][1:-1]
+    assert heading == SKIP_HEADINGS[FORBIDDEN]
+    assert forbidden.startswith("  PodDisruptionBudgets: ")
+    assert "CSIStorageCapacities" in unknown
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("few_kinds")
 def test_without_the_right_to_list_all_pods_a_namespace_is_proposed(serve: Serve) -> None:
     serve(refused=refused("pods"))
-    assert "Where you may list the pods of one namespace: gxsim snapshot -n NAMESPACE" in [*summary(*listed(), "")]
+    assert "gxsim snapshot -n NAMESPACE" in "\n".join(summary(*listed(), ""))
     serve(refused=refused("pods", "nodes"))
-    with pytest.raises(ScenarioError, match="if you may read one namespace, add -n NAMESPACE"):
+    with pytest.raises(ScenarioError, match="gxsim snapshot -n NAMESPACE"):
         listed()
 
 
@@ -206,7 +204,7 @@ def test_one_namespace_comes_with_what_is_in_none(serve: Serve, refusals: dict[s
     ("context", "namespace", "problem"),
     [
         ("", "fabrik", "no such namespace; did you mean 'fabric'"),
-        ("", "--raw=/api", "no namespace can have this name"),
+        ("", "--raw=/api", "--raw=/api: .*namespace name"),
         ("--raw=/api", "", "context was not found for specified context: --raw=/api"),
     ],
 )
@@ -253,9 +251,8 @@ def test_without_kubectl_the_command_says_what_to_do(serve: Serve, monkeypatch: 
     monkeypatch.setenv("PATH", os.getcwd())
     done = subprocess.run(COMMAND, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr.startswith(
-        "error: kubectl: not found on PATH; install it, or run this where you have it: kubectl get"
-    )
+    assert done.stderr.startswith("error: kubectl: not found on PATH")
+    assert f"kubectl get {KINDS}" in done.stderr
 
 
 EXPIRED = """\
@@ -277,7 +274,7 @@ Unable to connect to the server: getting credentials: exec: executable aws faile
         ("exit 3", "exit code 3 without a message"),
         (
             "printf 'Please enter Username: '; echo error: EOF >&2; exit 1",
-            "the kubeconfig has no login for this cluster",
+            "the kubeconfig has no credentials for this cluster",
         ),
         (
             "echo Using context prod",
@@ -361,7 +358,7 @@ def test_pods_of_a_deleted_node_are_left_out(serve: Serve, tmp_path: Path) -> No
     serve([obj for obj in OBJECTS if (obj["kind"], obj["metadata"]["name"]) != ("Node", deleted)])
     said = list[str]()
     objects, origin = listed(say=said.append)
-    assert said == [f"Left out: 13 pods whose node was deleted ({deleted}); Kubernetes deletes them, too."]
+    assert said == [f"Skipped: 13 pods on deleted nodes ({deleted})."]
     write_file(objects, origin, tmp_path / "cluster.json")
     assert gxsim.lose(tmp_path / "cluster.json", others[0], duration_s=60, advise=False).tables
 
@@ -434,8 +431,8 @@ def test_a_kind_that_is_refused_after_its_first_page_is_left_out_whole(
     ("options", "kinds", "said"),
     [
         ({}, {"NodeMetrics", "PodMetrics"}, ""),
-        ({"unknown": ["NodeMetrics", "PodMetrics"]}, set(), "what nodes and pods use (the cluster has no metrics"),
-        ({"refused": {"NodeMetrics": (403, "nodes.metrics.k8s.io is forbidden")}}, {"PodMetrics"}, "what nodes use"),
+        ({"unknown": ["NodeMetrics", "PodMetrics"]}, set(), "usage of nodes and pods (the cluster has no metrics"),
+        ({"refused": {"NodeMetrics": (403, "nodes.metrics.k8s.io is forbidden")}}, {"PodMetrics"}, "usage of nodes ("),
         ({"refused": dict.fromkeys(("NodeMetrics", "PodMetrics"), (503, "it is down"))}, set(), "it is down"),
     ],
     ids=["both", "no server", "forbidden", "down"],
@@ -474,18 +471,6 @@ def test_ingresses_are_saved_where_their_classes_are_refused(serve: Serve, monke
     objects, origin = listed()
     assert ingress | {"metadata": metadata | {"annotations": {}}} in objects
     assert origin.not_listed == {"IngressClass": FORBIDDEN}
-
-
-@pytest.mark.slow
-def test_a_cluster_without_files_is_that_of_kubectl_and_leaves_no_file(serve: Serve) -> None:
-    serve(EMPTY_CLUSTER)
-    cluster = gxsim.cluster()
-    assert list(cluster.nodes.node) == sorted(NODES)
-    file = cluster._source.snapshot.path
-    assert file.stat().st_mode & 0o077 == 0
-    del cluster
-    gc.collect()
-    assert not file.exists()
 
 
 @pytest.mark.slow

@@ -1,0 +1,43 @@
+"""Take a snapshot of a live cluster without saving it."""
+
+from collections.abc import Callable, Sequence
+from functools import cache, partial
+from typing import Any
+
+from gxsim.analysis.snapshot.kubectl import Connection
+from gxsim.analysis.snapshot.redact import redact
+from gxsim.analysis.snapshot.running_cluster import list_objects
+from gxsim.analysis.snapshot.snapshot_file import encode_snapshot
+from gxsim.model.k8s.export_command import EXPORTED_KINDS, ExportedKind
+from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.util.memory_files import MemoryFile
+from gxsim.util.progress import LOAD, step
+from gxsim.util.shell_command import command_words
+
+LIVE_FILE = "<live>"  # where findings and errors name a file
+
+
+def live_snapshot(connection: Connection, warn: Callable[[str], None], namespace: str = "") -> MemoryFile:
+    """Return what ``gxsim snapshot`` would save, as a file in memory.
+
+    The cluster is contacted once, when the file is first read. *warn* receives warnings and login prompts.
+    """
+    options = command_words([], {"--context": [connection.context], "--kubeconfig": [connection.kubeconfig]})[1:]
+    return MemoryFile(LIVE_FILE, cache(partial(_read, connection, namespace, warn)), options or ("--live",))
+
+
+def list_cluster(connection: Connection, namespace: str, warn: Callable[[str], None]) -> tuple[list[Any], Origin]:
+    """Call ``list_objects``, and report the pending kinds as progress."""
+    with step(LOAD) as progress:
+
+        def advance(finished: int, pending: Sequence[ExportedKind]) -> None:
+            progress.subject = ", ".join(kind.plural for kind in pending)
+            progress.advance(finished, len(EXPORTED_KINDS))
+
+        return list_objects(connection, namespace, advance, warn)
+
+
+def _read(connection: Connection, namespace: str, warn: Callable[[str], None]) -> bytes:
+    objects, origin = list_cluster(connection, namespace, warn)
+    # Redacted although it is not saved: answers and pages can quote values.
+    return b"".join(encode_snapshot(redact(objects).objects, origin))

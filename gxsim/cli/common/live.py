@@ -1,0 +1,67 @@
+"""``--live``, ``--context`` and ``--kubeconfig``: read a live cluster wherever a command takes ``-f``."""
+
+from functools import partial, wraps
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from gxsim.cli.common.output import echo
+from gxsim.cli.common.view import Command, option, parameters_of, set_parameters
+from gxsim.errors import ScenarioError
+from gxsim.util.memory_files import mounted
+
+Context = Annotated[str, typer.Option(metavar="NAME", help="Read the cluster of this kubeconfig context.")]
+Kubeconfig = Annotated[
+    Path | None, typer.Option(metavar="FILE", exists=True, dir_okay=False, help="Read a cluster of this kubeconfig.")
+]
+LIVE_HELP = "Read the cluster of the current kubectl context. Nothing is changed or saved. -f adds files on top."
+INPUT_ARGUMENTS = ("scenario", "clusters")  # positional alternatives to -f
+INPUT_HINTS = (
+    "  --live     the cluster of your current kubectl context (read-only)",
+    "  -f FILE    a snapshot, manifests or a Scenario",
+    "  -f gx      the bundled example cluster",
+)
+SCENARIO_HINT = "  SCENARIO   a Scenario file, or a name from gxsim scenarios"
+
+
+def with_live_cluster(command: Command) -> Command:
+    """Add the live options to *command*, which receives the snapshot as the first path in ``filename``."""
+    parameters = parameters_of(command)
+    files = parameters["filename"]
+    needs_input = files.default is files.empty or any(name in parameters for name in INPUT_ARGUMENTS)
+
+    @wraps(command)
+    def run(*, live: bool, context: str | None, kubeconfig: Path | None, **arguments: Any) -> None:
+        if context == "":
+            raise typer.BadParameter("--context is empty; check for an unset shell variable")
+        if live or context or kubeconfig:
+            _run_live(command, arguments, context or "", kubeconfig)
+        elif needs_input and not any(arguments.get(name) for name in ("filename", *INPUT_ARGUMENTS)):
+            raise _no_input_error(takes_scenario="scenario" in arguments)
+        else:
+            command(**arguments)
+
+    added = [
+        option("live", bool, False, "", LIVE_HELP),
+        files.replace(name="context", default=None, annotation=Context),
+        files.replace(name="kubeconfig", default=None, annotation=Kubeconfig),
+    ]
+    set_parameters(run, [*(parameters | {"filename": files.replace(default=None)}).values(), *added])
+    return run
+
+
+def _no_input_error(*, takes_scenario: bool) -> ScenarioError:
+    error = ScenarioError("", "no input. Give one of:")
+    for hint in (SCENARIO_HINT, *INPUT_HINTS) if takes_scenario else INPUT_HINTS:
+        error.add_note(hint)
+    return error
+
+
+def _run_live(command: Command, arguments: dict[str, Any], context: str, kubeconfig: Path | None) -> None:
+    from gxsim.analysis.snapshot.kubectl import Connection  # start-up time
+    from gxsim.analysis.snapshot.live import live_snapshot
+
+    snapshot = live_snapshot(Connection(context=context, kubeconfig=kubeconfig), partial(echo, err=True))
+    with mounted(snapshot):
+        command(**arguments | {"filename": [Path(snapshot.name), *(arguments["filename"] or ())]})

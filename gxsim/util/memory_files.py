@@ -1,0 +1,33 @@
+"""Inputs that exist only in memory, such as the snapshot of a live cluster. They are named like any other file."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class MemoryFile:
+    """The file *name*, whose content *read* returns. *options* stand for ``-f NAME`` in a suggested command."""
+
+    name: str
+    read: Callable[[], bytes]
+    options: tuple[str, ...]
+
+
+_mounted: ContextVar[tuple[MemoryFile, ...]] = ContextVar("mounted", default=())
+
+
+@contextmanager
+def mounted(*files: MemoryFile) -> Iterator[None]:
+    """Make *files* readable by name within the block."""
+    token = _mounted.set((*files, *_mounted.get()))
+    try:
+        yield
+    finally:
+        _mounted.reset(token)
+
+
+def find_memory_file(path: object) -> MemoryFile | None:
+    """Return the mounted file that *path* names, if any."""
+    return next((file for file in _mounted.get() if file.name == str(path)), None)
