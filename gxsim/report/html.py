@@ -1,6 +1,7 @@
 """Show an Answer as HTML. Pages and notebook cells are built from the same fragments.
 
-Styles are inline, because notebook front ends drop style sheets. All text is escaped.
+Styles are inline, because notebook front ends drop style sheets. Only the tables of a page, which can be long, use
+the classes of ``templates/style.css``. All text is escaped.
 """
 
 from collections.abc import Iterable, Sequence
@@ -10,10 +11,11 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import MAX_FIXES
-from gxsim.report.text.grid import Cell, Grid, telling
+from gxsim.report.text.grid import Cell, Grid, Heading, telling
 from gxsim.report.text.printable import printable
 
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
+MAX_UNBROKEN_LENGTH, MAX_CELL_LENGTH = 32, 2000  # characters in a cell of a page
 # The rule is a translucent grey, which suits light and dark themes.
 CELL_STYLE = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top;border-bottom:1px solid #8884"
 TABLE_STYLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
@@ -66,6 +68,20 @@ def table_html(grid: Grid, max_rows: int | None = None) -> str:
     cut = [f"Showing {len(shown)} of {len(grid.rows)} rows."] if len(shown) < len(grid.rows) else []
     region = f'style="overflow-x:auto" tabindex="0" role="group" aria-label="{_text(grid.title)}"'
     return f"<div {region}>{table}</div>{paragraph(cut, small=True)}"
+
+
+def page_table_html(grid: Grid, max_rows: int | None = None) -> str:
+    """Return the first *max_rows* rows of *grid* as a table for a page, whose script sorts and searches it."""
+    if not grid.rows:
+        return ""
+    shown = grid.rows[:max_rows]
+    head = "".join(
+        f'<th scope="col"{_class_attribute("number" if column.numeric else "")}>{_text(column.title)}</th>'
+        for column in grid.columns
+    )
+    body = "".join(f"<tr>{''.join(map(_page_cell, cells, grid.columns))}</tr>\n" for cells in shown)
+    region = f'class="box" tabindex="0" role="group" aria-label="{_text(grid.title)}"'
+    return f"<div {region}><table><thead><tr>{head}</tr></thead><tbody>\n{body}</tbody></table></div>"
 
 
 def fixes_html(fixes: Sequence[Fix]) -> str:
@@ -122,6 +138,19 @@ def _table_cell(tag: str, cell: Cell, side: str) -> str:
     style = f"text-align:{side};{CELL_STYLE}" + (";white-space:nowrap" if is_unbreakable else "")
     sign = f'<b style="color:{LIGHT[cell.tone]}">{SIGNS[cell.tone]}</b>&nbsp;' if cell.tone in SIGNS else ""
     return f'<{tag} style="{style}">{sign}{_text(cell.text)}</{tag}>'
+
+
+def _page_cell(cell: Cell, column: Heading) -> str:
+    layout = "text" if len(cell.text) > MAX_UNBROKEN_LENGTH else ""
+    if column.numeric:
+        layout = "number"
+    text = cell.text if len(cell.text) <= MAX_CELL_LENGTH else f"{cell.text[:MAX_CELL_LENGTH]} …"
+    return f"<td{_class_attribute(layout, cell.tone)}>{_text(text)}</td>"
+
+
+def _class_attribute(*names: str) -> str:
+    classes = " ".join(filter(None, names))
+    return f' class="{classes}"' if classes else ""
 
 
 def _text(text: str) -> str:

@@ -1,20 +1,18 @@
-"""An answer that consists of sentences and tables as files: a page, the document, and a CSV file for each table."""
+"""Turn an Answer into files: a page, the JSON document, and a CSV file per table."""
 
 from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
 
 from gxsim.model.base.table import Table
-from gxsim.report.charts.palette import PALETTE
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import svg_file
 from gxsim.report.common import document
-from gxsim.report.common.footer import footer, input_lines
+from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.common.view import Answer
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
-from gxsim.report.text.printable import printable
-from gxsim.report.text.templating import page_template
-from gxsim.version import VERSION
-
-COMMAND = "Command"  # a last column with this title stands below the text of the cell before it
+from gxsim.report.text.grid import telling
+from gxsim.report.text.templating import render_page
 
 
 def answer_texts(
@@ -25,19 +23,14 @@ def answer_texts(
     question: str,
     pictures: Mapping[str, Picture] | None = None,
 ) -> dict[str, str]:
-    """The files of *answer* to a *question* about the input *name*, by their names; *pictures* have titles."""
-    assert answer.beginning is not None
-    beginning = answer.beginning.in_documents()
-    page = page_template("answer.html.j2").render(
-        name=name,
-        question=question,
-        sentences=answer.sentences,
-        lines=answer.lines,
-        grids=[*answer.grids(), *answer.details()],
-        command=COMMAND,
-        pictures={title: svg_file(picture, title) for title, picture in (pictures or {}).items()},
-        closing=[*answer.closing, *input_lines(beginning, full=True), *footer(beginning, full=True, missing=False)],
-        palette=PALETTE,
-        version=VERSION,
-    )
-    return {PAGE: printable(page), DOCUMENT: document.lines(answer.document()) + "\n"} | table_files(tables)
+    """Return the contents of the files by name. *name* is the input, and *pictures* are keyed by title."""
+    images = {title: svg_file(picture, title) for title, picture in (pictures or {}).items()}
+    page = render_page("answer.html.j2", name=name, question=question, pictures=images, **page_context(answer))
+    return {PAGE: page, DOCUMENT: document.lines(answer.document()) + "\n"} | table_files(tables)
+
+
+def page_context(answer: Answer) -> dict[str, Any]:
+    """Return the template variables for *answer*, without the folder names of this machine."""
+    if answer.beginning is not None:
+        answer = replace(answer, beginning=answer.beginning.in_documents())
+    return {"answer": answer, "caveats": ranked_caveats(answer), "details": [*map(telling, detail_grids(answer))]}

@@ -1,14 +1,27 @@
-"""The templates of the pages, in which every text is escaped."""
+"""Render the Jinja templates of the pages. Text is escaped unless it comes from ``gxsim.report.html``."""
 
 import json
 import re
+from collections.abc import Callable
+from functools import cache
+from typing import Any
 
-from jinja2 import Environment, PackageLoader, StrictUndefined, Template
+from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
+from gxsim.report import html
+from gxsim.report.charts.palette import PALETTE
+from gxsim.report.text.printable import printable
+from gxsim.version import VERSION
 
-def page_template(name: str) -> Template:
-    """The template in the file *name*."""
+
+def render_page(template: str, **context: Any) -> str:
+    """Return the page that the file *template* in ``report/templates`` gives for *context*."""
+    return printable(_environment().get_template(template).render(**context))
+
+
+@cache
+def _environment() -> Environment:
     environment = Environment(
         loader=PackageLoader("gxsim.report"),
         autoescape=True,
@@ -16,23 +29,29 @@ def page_template(name: str) -> Template:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters["breakable"] = _breakable
-    environment.filters["json"] = lambda value: json.dumps(value, separators=(",", ":"))
-    environment.filters["in_words"] = _in_words
-    environment.filters["with_code"] = _with_code
-    return environment.get_template(name)
+    environment.globals.update(palette=PALETTE, version=VERSION)
+    environment.filters.update(
+        verdict=_trusted(html.verdict_html),
+        table=_trusted(html.page_table_html),
+        fixes=_trusted(html.fixes_html),
+        code=_trusted(html.code),
+        json=lambda value: json.dumps(value, separators=(",", ":")),
+        backticks=_format_backticks,
+    )
+    return environment
 
 
-def _in_words(command: str) -> Markup:
-    """A command breaks between its words, not after the dashes of an option."""
-    return Markup(re.sub(r"\S*-\S*", r"<span>\g<0></span>", str(escape(command))))
+def _trusted(fragment: Callable[..., str]) -> Callable[..., Markup]:
+    """Wrap a function that escapes its own text, so that Jinja does not escape it again."""
+    return lambda *arguments: Markup(fragment(*arguments))
 
 
-def _with_code(text: str) -> Markup:
-    """What stands between backticks is code."""
+def _format_backticks(text: str) -> Markup:
     return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))
 
 
-def _breakable(text: str, least_letters: int = 1) -> Markup:
-    """Names of *least_letters* or more may break after a slash."""
-    return Markup(re.sub(rf"\S{{{least_letters},}}", lambda name: name[0].replace("/", "/<wbr>"), str(escape(text))))
+def page_template(name: str) -> Any:
+    """Return the template *name*."""
+    environment = _environment()
+    environment.filters.update(breakable=lambda text, _=1: text, in_words=str, with_code=_format_backticks)
+    return environment.get_template(name)
