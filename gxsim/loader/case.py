@@ -70,7 +70,7 @@ from gxsim.model.spec.scenario import DEFAULT_SEED, Scenario
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
-TAKEN_AS_FREE = "what they use of the nodes is taken as free"
+TAKEN_AS_FREE = "the resources they use are counted as free"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -218,7 +218,7 @@ def made_of(
             scenario = replace(scenario, faults=with_traces(scenario.faults, folder, inputs.digests))
         if not inputs.objects:
             raise document.error(
-                ("spec",), "the field 'manifests' is missing: files and folders of Kubernetes manifests"
+                ("spec",), "missing field 'manifests'; list the files and folders of Kubernetes manifests"
             )
     last = {id(overlay) for overlay in overlays}
     files = files_of_one_cluster([document for document in inputs.objects if id(document) not in last], inputs.notes)
@@ -277,7 +277,7 @@ def _with_assumptions(cluster: Cluster, objects: Sequence[Document]) -> tuple[Cl
     cluster, storage = with_missing_storage(with_shown_workloads(cluster, _without_replicas(objects)))
     cluster, scaled = with_autoscaled_replicas(cluster)
     cluster, required = with_required_objects(cluster)
-    check_size(cluster, " with the replicas that autoscalers set")
+    check_size(cluster, " after HPA scaling")
     unsure = [*notes_on_additions(cluster), *notes_on_priorities(cluster), *_notes_on_capacity(cluster)]
     unsure += [*notes_on_fractional_bytes(cluster), *notes_on_missing_drivers(cluster)]
     unsure += notes_on_refused_claims(cluster)
@@ -437,7 +437,7 @@ def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
     tracking = {driver.name for driver in cluster.csi_drivers if driver.storage_capacity}
     for storage_class in cluster.storage_classes:
         if storage_class.provisioner in tracking:
-            taken = f"any room is taken as enough for new volumes of class {storage_class.name}"
+            taken = f"storage capacity is assumed sufficient for new volumes of class {storage_class.name}"
             yield unknown_without("CSIStorageCapacity", "CSIStorageCapacities", taken)
 
 
@@ -458,11 +458,11 @@ def _notes_on_pods(cluster: Cluster) -> list[Note]:
     namespaces = only_namespaces(cluster)
     if "Node" in cluster.exported_kinds and "Pod" not in cluster.exported_kinds:
         are_placed = cluster.lacks("Pod")  # those of the workloads that it has
-        taken = "where they run is unknown; placed by gxsim" if are_placed else TAKEN_AS_FREE
+        taken = "their nodes are unknown, so placement is simulated" if are_placed else TAKEN_AS_FREE
         return [unknown_without("Pod", "pods", taken)]
     if cluster.taken_unix_s is None or not cluster.nodes or not namespaces:
         return []
-    subject = f"pods of other namespaces than {listed(namespaces, 3)}"
+    subject = f"pods outside {listed(namespaces, 3)}"
     return [unknown_without("Pod", subject, TAKEN_AS_FREE)]
 
 

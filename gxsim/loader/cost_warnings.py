@@ -35,33 +35,33 @@ def warn_of_cost(what: str, cost_s: float) -> None:
 def warn_of_placement(cluster: Cluster) -> None:
     """Warn where the workloads of *cluster* ask for so many new pods that placing them takes long."""
     pods = _desired_pods(cluster) - len(cluster.pods)
-    warn_of_cost(f"{pods:,} pods are to be placed", pods * PLACED_POD_S)
+    warn_of_cost(f"{pods:,} pods must be scheduled", pods * PLACED_POD_S)
 
 
 def warn_of_run(cluster: Cluster, horizon_s: float) -> None:
     """Warn where pods beyond what the nodes take, or those of CronJobs, make a run until *horizon_s* take long."""
     days = horizon_s / DAY_S
     pending = _desired_pods(cluster) - sum(node.allocatable.get("pods", 0) for node in cluster.nodes)
-    warn_of_cost(f"{pending:,} pods more than the nodes take are tried again", pending * PENDING_POD_S)
+    warn_of_cost(f"{pending:,} pods do not fit and will be retried", pending * PENDING_POD_S)
     jobs = pods = 0.0
     for workload in cluster.workloads:
         if workload.cron is not None and not workload.cron.suspend:
             starts = days * starts_per_day(workload.cron.schedule)
             jobs, pods = jobs + starts, pods + starts * workload.parallelism
-    warn_of_cost(f"CronJobs make up to {pods:,.0f} pods", max(jobs * JOB_S, pods * POD_OF_JOB_S))
+    warn_of_cost(f"CronJobs create up to {pods:,.0f} pods", max(jobs * JOB_S, pods * POD_OF_JOB_S))
 
 
 def warn_of_crash_loops(faults: Iterable[Fault], horizon_s: float) -> None:
     """Warn where containers crash for so long until *horizon_s* that playing their restarts takes long."""
     loops = (fault for fault in faults if fault.action == "crash-loop")
     restarts = sum(min(fault.duration_s or horizon_s, horizon_s - fault.at_s) for fault in loops) / BACK_OFF_S
-    warn_of_cost(f"each pod in a crash loop restarts some {restarts:,.0f} times", restarts * RESTART_S)
+    warn_of_cost(f"each crash-looping pod restarts about {restarts:,.0f} times", restarts * RESTART_S)
 
 
 def warn_of_requests(model: Model, horizon_s: float) -> None:
     """Warn where the populations of *model* send so many requests until *horizon_s* that playing them takes long."""
     requests = horizon_s * sum(population.rate for population in model.populations)
-    warn_of_cost(f"the populations send some {requests:,.0f} requests", requests * REQUEST_S)
+    warn_of_cost(f"the populations send about {requests:,.0f} requests", requests * REQUEST_S)
 
 
 def _desired_pods(cluster: Cluster) -> int:

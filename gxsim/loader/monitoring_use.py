@@ -9,13 +9,13 @@ from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
 
 WITH_PODS = ("Prometheus", "Alertmanager")  # kinds for which the operator makes a StatefulSet
-NO_PODS = "the operator that makes its pods; gxsim alerts and the dashboards of a run read its settings"
+NO_PODS = "its operator; only gxsim alerts and run dashboards read its settings"
 
 
 def with_monitoring_read(case: Case) -> Case:
     """*case* in which the objects that its monitoring reads no longer count as of a kind that is not modelled."""
     if case.model.alerts:
-        note = Note(category=NO_EFFECT, subject="the alerts of the Model", reason=ONLY_FOR_ALERTS)
+        note = Note(category=NO_EFFECT, subject="alerts in the Model", reason=ONLY_FOR_ALERTS)
         case = replace(case, notes=(*case.notes, note))
     documents = [one for one in case.objects if is_of_operator(one)]
     if not documents:

@@ -23,8 +23,8 @@ APPLY, DELETE_POLICY = ("Operation", "apply"), ("Operation", "delete-policy")
 AT_ONCE = (
     Note(  # left to the plugin by "NetworkPolicy's impact on existing connections" in the Kubernetes documentation
         category=ASSUMED,
-        subject="a changed network policy",
-        reason="it acts at once, also on open connections; some plugins let those go on",
+        subject="network policy changes",
+        reason="apply immediately, including to open connections; some plugins keep those open",
     )
 )
 

@@ -34,9 +34,9 @@ FOLLOWED = (
 # Those that decide where pods run, and that a run reads at its start only.
 FIXED = ("Node", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity", "RuntimeClass")
 ENDPOINTS = ("Endpoints", "EndpointSlice")
-NO_PART = "it is new or changed, and this kind has no part in a run"
-NOT_JUDGED = "it is new or changed, and permissions have no part in a run: gxsim diff judges them"
-FIRST_WEBHOOKS = "it is new or changed, and a run keeps the webhooks that it began with"
+NO_PART = "changes to this kind do not affect a run"
+NOT_JUDGED = "RBAC changes do not affect a run; review them with gxsim diff"
+FIRST_WEBHOOKS = "webhook changes do not take effect during a run"
 
 
 def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]]) -> Iterator[Note]:
@@ -70,8 +70,8 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
 
 
 def _refusal(source: str, subject: str, what: str) -> ScenarioError:
-    remedy = "gxsim whatif --apply answers this, or give it among the scenario's manifests"
-    return ScenarioError(f"{source}: {subject}", f"a run does not follow {what}; {remedy}")
+    remedy = "use gxsim whatif --apply, or list it under the scenario's manifests"
+    return ScenarioError(f"{source}: {subject}", f"a run cannot simulate {what}; {remedy}")
 
 
 def _unfollowed(obj: Object, kind: str, present: Object | None, cluster: Cluster) -> str:
@@ -79,13 +79,13 @@ def _unfollowed(obj: Object, kind: str, present: Object | None, cluster: Cluster
     if kind in FIXED:
         return f"a {'changed' if present else 'new'} {kind}"
     if kind == "Pod" and present:
-        return "a change of a Pod that exists"
+        return "a change to an existing Pod"
     if kind == "PriorityClass" and present and present.get("value") != obj.get("value"):
-        return "another value of a PriorityClass than an earlier file gives"
+        return "a change to the value of a PriorityClass"
     if kind in ENDPOINTS and any(_is_of(obj, service) for service in cluster.services):
-        return "other endpoints of a Service without a selector"
+        return "a change to the endpoints of a Service without a selector"
     if kind in (*CONFIGURING_KINDS, "ServiceAccount") and _is_awaited(obj, cluster):
-        return f"a {kind} that pods of the snapshot wait for"
+        return f"a new {kind} that pods in the snapshot are waiting for"
     return ""
 
 
@@ -113,18 +113,18 @@ def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -
     claims = {claim.key: claim for claim in before.claims if not claim.assumed}
     for claim in after.claims:
         if not claim.assumed and claims.get(claim.key, claim).size_bytes != claim.size_bytes:
-            yield claim.source, f"PersistentVolumeClaim {claim.key}", "another size of a claim"
+            yield claim.source, f"PersistentVolumeClaim {claim.key}", "a PVC resize"
     services = {service.key: service for service in before.services}
     for new in after.services:
         old = services.get(new.key, new)
         changes = {
-            "a selector that is added or removed": (old.selector is None) != (new.selector is None),
-            "other pods behind a peer of a ledger": new.key in peers and new.beside(old).live is not None,
-            "another sessionAffinity": old.session_affinity != new.session_affinity,
-            "another publishNotReadyAddresses": old.publish_not_ready_addresses != new.publish_not_ready_addresses,
-            "another externalTrafficPolicy": old.external_traffic_policy != new.external_traffic_policy,
-            "another internalTrafficPolicy": old.internal_traffic_policy != new.internal_traffic_policy,
-            "another trafficDistribution": old.traffic_distribution != new.traffic_distribution,
+            "adding or removing a selector": (old.selector is None) != (new.selector is None),
+            "a change to the pods behind a ledger peer": new.key in peers and new.beside(old).live is not None,
+            "a change to sessionAffinity": old.session_affinity != new.session_affinity,
+            "a change to publishNotReadyAddresses": old.publish_not_ready_addresses != new.publish_not_ready_addresses,
+            "a change to externalTrafficPolicy": old.external_traffic_policy != new.external_traffic_policy,
+            "a change to internalTrafficPolicy": old.internal_traffic_policy != new.internal_traffic_policy,
+            "a change to trafficDistribution": old.traffic_distribution != new.traffic_distribution,
         }
         yield from ((new.source, f"Service {new.key}", what) for what, differs in changes.items() if differs)
 
@@ -139,7 +139,7 @@ def _check_namespaces(clusters: list[Cluster], files: Mapping[str, tuple[list[Do
                 continue
             labels = objects.namespaces.get(name, {})
             if _own(known.setdefault(name, labels)) != _own(labels) and any(map(_selects_namespaces, clusters)):
-                what = "other labels of a Namespace where pods have a namespaceSelector"
+                what = "a change to Namespace labels while pods use a namespaceSelector"
                 raise _refusal(document.source, subject_of(document), what)
 
 

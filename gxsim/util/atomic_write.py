@@ -21,7 +21,7 @@ def check_folder(folder: Path, subject: Path) -> None:
         raise ScenarioError(str(subject), f"cannot be written: {error.strerror}") from None
     there = next(place for place in (real, *real.parents) if place.exists())
     if not (there.is_dir() and os.access(there, os.W_OK)):
-        problem = f"you may not write in {there}" if there.is_dir() else f"{there.name} is no folder"
+        problem = f"no write permission in {there}" if there.is_dir() else f"{there.name} is not a folder"
         raise ScenarioError(str(subject), f"cannot be written: {problem}")
 
 
@@ -31,7 +31,7 @@ def check_not_input(outputs: Iterable[Path], inputs: Iterable[str | Path], remed
     for of_input in map(os.stat, filter(os.path.isfile, inputs if present else ())):
         for path, of_output in present:
             if os.path.samestat(of_output, of_input):
-                raise ScenarioError(str(path), f"is a file of the input, and would be overwritten; {remedy}")
+                raise ScenarioError(str(path), f"is an input file and would be overwritten; {remedy}")
 
 
 def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -> None:
@@ -85,7 +85,7 @@ def _resolved(path: Path) -> Path:
     """*path* without links; raises OSError for a loop, for which ``Path.resolve`` has no one way in all versions."""
     real = Path(os.path.realpath(path))
     if any(map(os.path.islink, (real, *real.parents))):
-        raise OSError(errno.ELOOP, "a symbolic link in its path leads to itself", str(path))
+        raise OSError(errno.ELOOP, "the path contains a symbolic link loop", str(path))
     return real
 
 

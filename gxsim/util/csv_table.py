@@ -87,7 +87,7 @@ class CsvTable:
             if not name:
                 raise self.error(line, f"column {column!r}: expected a name, got an empty cell")
             if name in lines:
-                raise self.error(line, f"column {column!r}: {name!r} stands in line {lines[name]} already")
+                raise self.error(line, f"column {column!r}: {name!r} already appears on line {lines[name]}")
             lines[name] = line
         self.reject_total_row(column)
         return list(lines)
@@ -96,7 +96,7 @@ class CsvTable:
         """Raise ScenarioError if *column* labels the last row as the sum of the others."""
         for line, cells in self.rows[-1:]:
             if (name := cells[self._index(column)]).casefold() in _SUMS:
-                raise self.error(line, f"{name!r} looks like the sum of the rows above; leave it out")
+                raise self.error(line, f"{name!r} looks like a total row; remove it")
 
     def numbers(self, column: str) -> list[float]:
         """The numbers in *column*, times among them in seconds.
@@ -128,7 +128,7 @@ class CsvTable:
         values = self.numbers(column)
         for (line, _), value in zip(self.rows, values, strict=True):
             if not value.is_integer():
-                raise self.error(line, f"column {column!r}: expected a whole number, got {value:g}")
+                raise self.error(line, f"column {column!r}: expected an integer, got {value:g}")
         return [int(value) for value in values]
 
     def dicts(self) -> list[dict[str, str]]:
@@ -151,11 +151,11 @@ class CsvTable:
         if len(found) == 1:
             return found[0]
         if found:
-            raise self.error(self.header_line, f"the header has the column {column!r} {len(found)} times")
+            raise self.error(self.header_line, f"column {column!r} appears {len(found)} times in the header")
         names = [name for name in self.header if name]
         close = get_close_matches(column, names, n=1)
-        nearest = f"the nearest is {close[0]!r}" if close else f"the columns are {', '.join(map(repr, names))}"
-        raise self.error(self.header_line, f"there is no column {column!r}{_unit(column)}; {nearest}")
+        nearest = f"did you mean {close[0]!r}?" if close else f"available columns: {', '.join(map(repr, names))}"
+        raise self.error(self.header_line, f"column {column!r}{_unit(column)} not found; {nearest}")
 
     def _number(self, cell: str, column: str, line: int, unit_s: float | None = None) -> float:
         """The number in *cell*; in a column of times, whose unit is *unit_s*, also a duration or a date."""
@@ -164,7 +164,7 @@ class CsvTable:
             value = _time_s(cell, dates=not column.startswith("duration")) / unit_s if unit_s else math.nan
         if not 0 <= value < math.inf:
             got = repr(cell) if cell else "an empty cell"
-            problem = f"expected a number of at least 0, got {got}{_form(cell, column, is_time=unit_s is not None)}"
+            problem = f"expected a non-negative number, got {got}{_form(cell, column, is_time=unit_s is not None)}"
             raise self.error(line, f"column {column!r}{_unit(column)}: {problem}")
         return value
 
@@ -182,7 +182,7 @@ class CsvTable:
         if self.separator == "," and "," not in text and not has_decimal_commas:
             return readings["."]
         small, large = (f"{value:.12g}" for value in sorted(readings.values(), key=abs))
-        raise self.error(line, f"column {column!r}: {text!r} means {small} or {large}; write {text}0 or {large}")
+        raise self.error(line, f"column {column!r}: {text!r} could mean {small} or {large}; use {text}0 or {large}")
 
     @cached_property
     def _decimal_signs(self) -> dict[bool, set[str]]:
@@ -220,13 +220,13 @@ def parse_table(
     try:
         header = _find_header(text, is_header or count_columns)
     except csv.Error as error:
-        raise ScenarioError(file, f"expected a table in CSV: {error}") from None
+        raise ScenarioError(file, f"invalid CSV: {error}") from None
     table = CsvTable(
         file=file, field=field, asked=columns, header=header.names, header_line=header.line, separator=header.separator
     )
     table.rows.extend(_rows_under(table, text, pads_rows=pads_rows))
     if columns and not table.rows:
-        raise table.error(header.line, "there are no rows under the header" if header.names else "the file is empty")
+        raise table.error(header.line, "the table has no data rows" if header.names else "the file is empty")
     return table
 
 
@@ -264,13 +264,15 @@ def _rows_under(table: CsvTable, text: str, *, pads_rows: bool) -> Iterator[tupl
             if line == table.header_line or cells[:width] == table.header:
                 continue
             if len(cells) > width and any(cells[width:]):
-                problem = f"{len(_without_end(cells))} cells under {width} columns; a number with a comma needs quotes"
+                problem = (
+                    f"found {len(_without_end(cells))} cells for {width} columns; quote numbers that contain a comma"
+                )
                 raise table.error(line, problem)
             if len(cells) < width and not pads_rows:
                 raise table.error(line, f"expected {width} cells as in the header, got {len(cells)}")
             yield line, cells if len(cells) == width else (cells + [""] * width)[:width]
     except csv.Error as error:
-        raise table.error(line + 1, f"a quotation mark is missing or too much: {error}") from None
+        raise table.error(line + 1, f"unbalanced quotation marks: {error}") from None
 
 
 def _lines(text: str, separator: str, *, strict: bool, skip: int = 0) -> Iterator[tuple[int, list[str]]]:
@@ -334,10 +336,10 @@ def _time_s(cell: str, *, dates: bool) -> float:
 def _form(cell: str, column: str, *, is_time: bool) -> str:
     """How to write what *cell* seems to mean, as the end of an error."""
     if column.startswith("duration") and _CLOCK_OR_DATE.search(cell):
-        return "; write how long it lasts, such as 300 or 5m"
+        return "; use a duration such as 300 or 5m"
     if is_time and _CLOCK_OR_DATE.search(cell):
-        return "; write the time since the start, such as 300 or 5m, or a date such as 2026-12-20 02:05:00"
-    return "; write the number alone" if not is_time and _NUMBER_AND_UNIT.fullmatch(cell) else ""
+        return "; use an offset from the start, such as 300 or 5m, or a date such as 2026-12-20 02:05:00"
+    return "; omit the unit" if not is_time and _NUMBER_AND_UNIT.fullmatch(cell) else ""
 
 
 def normalise_name(name: str) -> str:

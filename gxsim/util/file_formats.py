@@ -18,7 +18,7 @@ class FileFormat:
         if version is None:
             return 1
         if not isinstance(version, int):
-            raise ScenarioError(source, f"expected a whole number as the {self.name} format, got {version!r}")
+            raise ScenarioError(source, f"expected an integer as the {self.name} format, got {version!r}")
         if version > self.version:
             problem = f"{self.name} format {version} was written by a newer gxsim"
             raise ScenarioError(source, f"{problem}; gxsim {VERSION} reads up to format {self.version}. Upgrade gxsim")

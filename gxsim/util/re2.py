@@ -153,5 +153,5 @@ def _category_ranges(name: str) -> Ranges:
             ranges.append((first, stop - 1))
         first = stop
     if not ranges:
-        raise re.error(f"gxsim knows the general categories of Unicode, as \\pL, and not \\p{{{name}}}")
+        raise re.error(f"only Unicode general categories such as \\pL are supported, not \\p{{{name}}}")
     return ranges

@@ -58,7 +58,7 @@ class Streams:
     def take(self, name: str) -> np.random.Generator:
         """The generator called *name*; each name is taken once per run."""
         if name in self._taken:
-            raise InvariantError(f"random stream {name!r} is taken twice")
+            raise InvariantError(f"random stream {name!r} is requested twice")
         self._taken.add(name)
         digest = hashlib.sha256(name.encode()).digest()
         key = tuple(int.from_bytes(digest[i : i + 4], "big") for i in range(0, 16, 4))

@@ -188,9 +188,9 @@ def _refuse_two_durations(text: str) -> None:
     """Raise TwoMeanings for ``1:30``, which may end in minutes or seconds, and for ``1M``: minutes or months."""
     if match := _COLON.fullmatch(text):
         first, second = map(int, match.groups())
-        raise TwoMeanings(f"{text!r} has two meanings: write {first}h{second}m or {first}m{second}s")
+        raise TwoMeanings(f"{text!r} is ambiguous; use {first}h{second}m or {first}m{second}s")
     if match := _MONTHS.fullmatch(text):
-        raise TwoMeanings(f"{text!r} has two meanings: write {match[1]}m (minutes) or {30 * int(match[1])}d (months)")
+        raise TwoMeanings(f"{text!r} is ambiguous; use {match[1]}m (minutes) or {30 * int(match[1])}d (months)")
 
 
 def refuse_comma(text: object) -> None:
@@ -199,7 +199,7 @@ def refuse_comma(text: object) -> None:
     if match:
         whole_part, rest, unit = match.groups()
         thousands = f" or {whole_part}{rest}{unit}" if len(rest) == 3 and whole_part.strip("-0") else ""
-        raise TwoMeanings(f"a comma has two meanings: write {whole_part}.{rest}{unit}{thousands}, got {text!r}")
+        raise TwoMeanings(f"the comma in {text!r} is ambiguous; use {whole_part}.{rest}{unit}{thousands}")
 
 
 def duration_unit_s(unit: str) -> Fraction | None:
@@ -240,12 +240,12 @@ def day(text: str) -> date:
     if parts:
         first, second, year = parts.groups()
         days = [f"{year}-{month:0>2}-{day:0>2}" for month, day in ((first, second), (second, first))]
-        raise TwoMeanings(f"{text!r} has two meanings: write {days[0]} or {days[1]}")
+        raise TwoMeanings(f"{text!r} is ambiguous; use {days[0]} or {days[1]}")
     try:
         parts = _YEAR_FIRST.fullmatch(text.strip())
         return date(*map(int, parts.group(1, 3, 4))) if parts else date.fromisoformat(text)
     except ValueError:
-        raise ValueError(f"expected a day such as 2026-01-31, got {text!r}") from None
+        raise ValueError(f"expected a date such as 2026-01-31, got {text!r}") from None
 
 
 def own_bytes(text: object) -> int:
@@ -264,7 +264,9 @@ def own_bytes(text: object) -> int:
     prefix = prefix.upper()
     if not binary:
         decimal = f"{number}{'k' if prefix == 'K' else prefix}"
-        raise TwoMeanings(f"{text!r} has two meanings: write {decimal} (powers of 1000) or {number}{prefix}i (of 1024)")
+        raise TwoMeanings(
+            f"{text!r} is ambiguous; use {decimal} (powers of 1000) or {number}{prefix}i (powers of 1024)"
+        )
     return whole(f"{number}{prefix}i")
 
 

@@ -25,9 +25,9 @@ _SCALARS |= dict.fromkeys(("string", "time"), str)
 _WORDS = {
     "object": "a mapping",
     "array": "a list",
-    "str": "a text",
-    "int | float": "a whole number",
-    "int | float | str": "a number or text",
+    "str": "a string",
+    "int | float": "an integer",
+    "int | float | str": "a number or string",
     "int": "a number",
     "float": "a number",
     "bool": "true or false",

@@ -188,7 +188,7 @@ def _failure(reason: str, settings: Sequence[Setting], demand: str, advice: str)
 
 
 def _annotation_fixes(keys: Iterable[str]) -> list[Fix]:
-    return [Fix(("metadata", "annotations", key), "write runtime/default, or remove it") for key in keys]
+    return [Fix(("metadata", "annotations", key), "set it to runtime/default, or remove it") for key in keys]
 
 
 # ---- baseline -------------------------------------------------------------------------------------------------------
@@ -211,7 +211,7 @@ def _app_armor(pod: Subject) -> Failure | None:
     return Failure(
         _plural("forbidden AppArmor profile", values),
         f"{setters} must not set AppArmor profile type to {_quoted(values)}",
-        [*_fixes(stated, "write RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
+        [*_fixes(stated, "set it to RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
     )
 
 
@@ -275,7 +275,7 @@ def _host_ports(pod: Subject) -> Failure | None:
         return None
     numbers = _values(ports)
     detail = f"{_uses('container', _containers(ports))} {_plural('hostPort', numbers)} {', '.join(numbers)}"
-    advice = "remove it and hostNetwork, which sets it" if pod.at("spec", "hostNetwork") else "remove it"
+    advice = "remove both it and hostNetwork, which implies it" if pod.at("spec", "hostNetwork") else "remove it"
     return Failure("hostPort", detail, _fixes(ports, advice))
 
 
@@ -343,7 +343,7 @@ def _unconfined_seccomp(pod: Subject) -> Failure | None:
         return _seccomp_annotations(pod)
     profiles = [s for s in pod.of_contexts("seccompProfile", "type") if s.value not in (None, *CONFINED)]
     demand = f"must not set securityContext.seccompProfile.type to {_quoted(_values(profiles))}"
-    return _failure("seccompProfile", profiles, demand, "write RuntimeDefault")
+    return _failure("seccompProfile", profiles, demand, "set it to RuntimeDefault")
 
 
 def _sysctls(pod: Subject) -> Failure | None:
@@ -368,7 +368,7 @@ def _privilege_escalation(pod: Subject) -> Failure | None:
         return None
     allowing = [s for s in pod.of_containers("securityContext", "allowPrivilegeEscalation") if s.value is not False]
     demand = "must set securityContext.allowPrivilegeEscalation=false"
-    return _failure("allowPrivilegeEscalation != false", allowing, demand, "write false")
+    return _failure("allowPrivilegeEscalation != false", allowing, demand, "set it to false")
 
 
 def _no_capabilities(pod: Subject) -> Failure | None:
@@ -377,7 +377,7 @@ def _no_capabilities(pod: Subject) -> Failure | None:
     keeping = [s for s in pod.of_containers("securityContext", "capabilities", "drop") if "ALL" not in (s.value or ())]
     kept = f'{_setters(keeping)} must set securityContext.capabilities.drop=["ALL"]' if keeping else ""
     added, fixes = _adding(pod, ("NET_BIND_SERVICE",))
-    fixes = [*_fixes(keeping, "write [ALL]"), *fixes]
+    fixes = [*_fixes(keeping, "set it to [ALL]"), *fixes]
     return Failure("unrestricted capabilities", "; ".join(filter(None, (kept, added))), fixes) if fixes else None
 
 
@@ -402,15 +402,15 @@ def _non_root(pod: Subject) -> Failure | None:
         return None
     reason, settings = "runAsNonRoot != true", pod.of_contexts("runAsNonRoot")
     as_root = [setting for setting in settings if setting.value is False]
-    stated = _failure(reason, as_root, "must not set securityContext.runAsNonRoot=false", "write true")
-    return stated or _unset(reason, settings, "must set securityContext.runAsNonRoot=true", "write true")
+    stated = _failure(reason, as_root, "must not set securityContext.runAsNonRoot=false", "set it to true")
+    return stated or _unset(reason, settings, "must set securityContext.runAsNonRoot=true", "set it to true")
 
 
 def _root_user(pod: Subject) -> Failure | None:
     if pod.has_user_namespace:
         return None
     as_root = [setting for setting in pod.of_contexts("runAsUser") if setting.value == 0]
-    return _failure("runAsUser=0", as_root, "must not set runAsUser=0", "write another user than 0")
+    return _failure("runAsUser=0", as_root, "must not set runAsUser=0", "use a non-zero user ID")
 
 
 def _confined_seccomp(pod: Subject) -> Failure | None:
@@ -418,7 +418,7 @@ def _confined_seccomp(pod: Subject) -> Failure | None:
         return None
     demand = 'must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"'
     settings = pod.of_contexts("seccompProfile", "type")
-    return _unconfined_seccomp(pod) or _unset("seccompProfile", settings, demand, "write RuntimeDefault")
+    return _unconfined_seccomp(pod) or _unset("seccompProfile", settings, demand, "set it to RuntimeDefault")
 
 
 CHECKS = (  # in the order of the server's message: by level, then by name (registry.go)

@@ -73,8 +73,8 @@ class Datastore:
     other_labels: Labels = ()
     has_volume: bool = False
     at_full: AtFull = "ends"
-    what: str = "a program with a volume is taken to end at its first failed write"
-    source: str = "chosen: what most databases do"
+    what: str = "an application with a volume is assumed to exit on its first failed write"
+    source: str = "assumed from the behaviour of most databases"
     quorum: Quorum | None = None
 
     def has_image(self, image_name: str) -> bool:
@@ -89,7 +89,7 @@ class Datastore:
         )
 
 
-WRITES_WAIT = "writes wait until there is room, reads go on"
+WRITES_WAIT = "writes block until space is freed; reads continue"
 FULL_MYSQL = "MySQL Reference Manual, 'How MySQL Handles a Full Disk'"
 ZOOKEEPER = Quorum(
     effect="reads and writes fail",
@@ -110,7 +110,7 @@ DATASTORES = (
             "timescaledb*",
         ),
         at_full="ends",
-        what="the server stops with a PANIC at its next WAL record, and cannot start until there is room",
+        what="the server PANICs on its next WAL write and cannot restart until space is freed",
         source="PostgreSQL manual, 'Disk Full Failure' and 'WAL Internals'; XLogWrite in xlog.c",
     ),
     Datastore(
@@ -124,56 +124,56 @@ DATASTORES = (
         name="Fabric peer",
         images=("fabric-peer",),
         at_full="ends",
-        what="the peer panics at its next block",
+        what="the peer panics on its next block",
         source="Fabric gossip/state/state.go: Panicf('Cannot commit block to the ledger')",
     ),
     Datastore(
         name="Fabric CA",
         images=("fabric-ca",),
         at_full="refuses",
-        what="enrolments fail, because the certificate cannot be stored",
+        what="enrolments fail because certificates cannot be stored",
         source="fabric-ca lib/certdbaccessor.go returns the database's error to the client",
     ),
     Datastore(
         name="CouchDB",
         images=("couchdb",),
         at_full="refuses",
-        what="writes are answered with an error, reads go on",
+        what="writes fail; reads continue",
         source="CouchDB couch_file.erl: append fails with enospc, the request with 500",
     ),
     Datastore(
         name="Redis",
         images=("redis", "redis-cluster", "redis-stack*", "valkey", "valkey-cluster"),
         at_full="refuses",
-        what="writes get MISCONF from the first snapshot or AOF write that fails, reads go on",
+        what="writes fail with MISCONF after the first failed snapshot or AOF write; reads continue",
         source="redis.conf: stop-writes-on-bgsave-error yes; aof_last_write_status in server.c",
     ),
     Datastore(
         name="Prometheus",
         images=("prometheus",),
         at_full="drops",
-        what="scrapes are lost, because their samples cannot be appended to the WAL; compaction fails; queries go on",
+        what="scrapes and compaction fail; queries continue",
         source="Prometheus tsdb/head_append.go Commit, scrape/scrape.go: the append's error fails the scrape",
     ),
     Datastore(
         name="Loki",
         images=("loki",),
         at_full="drops",
-        what="log lines stay in memory without WAL, chunks cannot be flushed; they are lost with the process",
+        what="logs stay in memory only and are lost if the process exits",
         source="Loki pkg/ingester/wal.go: loki_ingester_wal_disk_full_failures_total, writes go on",
     ),
     Datastore(
         name="Grafana",
         images=("grafana",),
         at_full="refuses",
-        what="SQLite refuses changes, dashboards can be read",
+        what="SQLite rejects writes; dashboards remain readable",
         source="SQLite result code SQLITE_FULL",
     ),
     Datastore(
         name="etcd",
         images=("etcd",),
         at_full="ends",
-        what="the member exits when it cannot write its WAL; its NOSPACE alarm is another fault, etcd-nospace",
+        what="the member exits when it cannot write its WAL (for the NOSPACE alarm, see the etcd-nospace fault)",
         source="etcd server/etcdserver/raft.go: Fatal('failed to save Raft hard state and entries')",
         quorum=Quorum(
             effect="reads and writes fail",
@@ -206,7 +206,7 @@ DATASTORES = (
         name="MongoDB",
         images=("mongo", "mongodb", "mongodb-community-server", "mongodb-enterprise-server", "percona-server-mongodb"),
         at_full="ends",
-        what="WiredTiger panics when it cannot write its journal, and the server aborts",
+        what="WiredTiger panics on a failed journal write, and the server aborts",
         source="WiredTiger src/log/log.c: WT_RET_PANIC('fatal log failure')",
         quorum=Quorum(
             effect="writes fail",
@@ -219,7 +219,7 @@ DATASTORES = (
         name="RabbitMQ",
         images=("rabbitmq",),
         at_full="refuses",
-        what="publishers are blocked by the disk alarm, consumers go on",
+        what="the disk alarm blocks publishers; consumers continue",
         source="rabbitmq.com/docs/disk-alarms",
         quorum=Quorum(
             effect="quorum queues stop",
@@ -231,7 +231,7 @@ DATASTORES = (
         name="Elasticsearch",
         images=("elasticsearch", "opensearch"),
         at_full="refuses",
-        what="indices are read-only from the flood-stage watermark on, searches go on",
+        what="indices become read-only at the flood-stage watermark; searches continue",
         source="Elasticsearch reference: cluster.routing.allocation.disk.watermark.flood_stage",
         quorum=Quorum(
             effect="writes fail",
@@ -269,7 +269,7 @@ DATASTORES = (
             )
         ),
         quorum=Quorum(
-            effect="partitions get no new leader",
+            effect="partition leaders cannot be elected",
             source="Kafka documentation, 'KRaft': a majority of controllers must live; labels of Strimzi and Bitnami",
             labels=(("strimzi.io/controller-role", "true"), ("app.kubernetes.io/component", "controller-eligible")),
         ),
@@ -317,7 +317,7 @@ DATASTORES = (
         images=("*ceph*",),
         labels=(("app", "rook-ceph-mon"),),  # rook pkg/operator/ceph/cluster/mon/mon.go: AppName
         other_labels=(("mon_canary", "true"),),  # which only finds out where a monitor fits
-        what="a monitor shuts down when 5% of its disk are free",
+        what="a monitor shuts down at 5% free disk space",
         source="Ceph Monitor Config Reference: mon_data_avail_crit",
         quorum=Quorum(
             effect="its volumes hang",
@@ -332,7 +332,7 @@ DATASTORES = (
         what="its configuration stays in memory",
         source="sentinelFlushConfig in sentinel.c: a warning in the log",
         quorum=Quorum(
-            effect="no failover: writes fail if the master was lost",
+            effect="failover is impossible, so writes fail if the master is down",
             source="Redis documentation, 'High availability with Redis Sentinel': a majority authorises a failover",
             peer_ports=(26379,),
         ),

@@ -151,7 +151,7 @@ class DiskPressure:
 
     def _remove_images(self, state: ClusterState, node: int, amount_bytes: float, now: float) -> None:
         self.disks.collect_images(node, amount_bytes, now)
-        message = f"removed {amount_bytes / 1e9:.1f} GB of images that no container uses"
+        message = f"removed {amount_bytes / 1000000000.0:.1f} GB of unused images"
         state.emit(Event(now, "Node", state.nodes[node].name, "ImageGarbageCollected", message))
 
     def _evict(self, state: ClusterState, node: int, now: float) -> bool:

@@ -51,6 +51,6 @@ def why_not_mounted(state: ClusterState, pod: int) -> str:
     name = state.nodes[node].name
     for claim, lost in lost_volumes_of(state, pod).items():
         if not lost.starts_empty:
-            return f"the path of the volume of claim {claim} does not exist on {name} any more"
+            return f"the volume path of PVC {claim} no longer exists on {name}"
     paths = () if state.pod_static[pod] else required_paths(state, pod, but=(*DEVICES, "Socket"))
-    return next((f"hostPath {path} does not exist on {name} any more" for path in paths), "")
+    return next((f"hostPath {path} no longer exists on {name}" for path in paths), "")

@@ -58,7 +58,7 @@ class NoSpace:
         """Take note of disks that are full now, or have room again."""
         for node in turn(self.disks, self.full, now):
             reason, message = (
-                ("SpaceLeft", "there is room on the disk again") if self.writable[node] else ("NoSpaceLeft", NO_SPACE)
+                ("SpaceLeft", "disk space is available again") if self.writable[node] else ("NoSpaceLeft", NO_SPACE)
             )
             state.emit(Event(now, "Node", state.nodes[node].name, reason, message))
 

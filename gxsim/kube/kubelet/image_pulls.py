@@ -92,12 +92,12 @@ class Images:
         """The same for one *container* among those that are ``never_pulled``."""
         image, policy, name = container.image, container.image_pull_policy, state.nodes[node].name
         if policy == "Always":
-            return Unpullable(image, BACK_OFF, f"no registry has image {image}, and its imagePullPolicy is Always")
+            return Unpullable(image, BACK_OFF, f"image {image} is not in any registry, and imagePullPolicy is Always")
         if self.has(state, node, image):
             return None
         if policy == "Never":
-            return Unpullable(image, NEVER_PULLED, f"image {image} is not on {name}, and its imagePullPolicy is Never")
-        return Unpullable(image, BACK_OFF, f"image {image} is not on {name}, and no registry has it")
+            return Unpullable(image, NEVER_PULLED, f"image {image} is not on {name}, and imagePullPolicy is Never")
+        return Unpullable(image, BACK_OFF, f"image {image} is not on {name} or in any registry")
 
     def is_known(self, state: ClusterState, node: int, image: str) -> bool:
         """Whether the input says if *image* is on *node*: the Model names its nodes, or the node lists all it has."""

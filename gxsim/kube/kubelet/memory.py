@@ -288,7 +288,7 @@ class NodeMemory:
         victim = state.pod_key(pods[worst]) if worst < len(pods) else list(hogs)[worst - len(pods)]
         state.emit(Event(now, "Node", name, "SystemOOM", f"System OOM encountered, victim process: {victim}"))
         if worst < len(pods):
-            self._end(state, pods[worst], now, "Out of memory: the node has none left")
+            self._end(state, pods[worst], now, "Node out of memory")
         else:
             self.release(node, victim, now)
         return True

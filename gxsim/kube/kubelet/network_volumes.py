@@ -64,7 +64,7 @@ class NetworkVolumes:
         self.disks.advance(now)
         for row in () if self.disks.have_room else turn(self.disks, self.full, now):
             reason, message = (
-                ("SpaceLeft", "there is room on the volume again")
+                ("SpaceLeft", "volume space is available again")
                 if self.full.writable[row]
                 else ("NoSpaceLeft", NO_SPACE)
             )

@@ -79,7 +79,7 @@ class ReplicationSlots:
                 disks, row = self._disk(member)
                 if serves[number] and not keeps and disks.filled_bytes(_name(member), row, now):
                     disks.empty(_name(member), row, now)
-                    state.emit(_event(member, now, "WalReleased", "the WAL that was kept for a standby is removed"))
+                    state.emit(_event(member, now, "WalReleased", "WAL retained for a standby was removed"))
                     released = True
             self._note_filling(replication, slot, serves, now)
         return released
@@ -129,10 +129,12 @@ class ReplicationSlots:
             slot.keeps_s, slot.dropped = math.inf, False
         elif serves[slot.primary] and self._drops_s(replication, slot, now) <= now + TOLERANCE_S:
             slot.keeps_s, slot.dropped = math.inf, True
-            state.emit(_event(primary, now, "SlotDropped", "the slot is given up; its standby needs a new base copy"))
+            state.emit(
+                _event(primary, now, "SlotDropped", "replication slot dropped; the standby needs a new base backup")
+            )
         elif serves[slot.primary] and math.isinf(slot.keeps_s) and not slot.dropped:
             slot.keeps_s = now
-            state.emit(_event(primary, now, "WalRetained", "WAL is kept for the replication slot of a standby"))
+            state.emit(_event(primary, now, "WalRetained", "WAL is retained for a standby's replication slot"))
         writes = serves[slot.primary] and math.isfinite(slot.keeps_s) and not self._is_full(primary, now)
         for member in replication.members:
             rate_bytes = replication.wal_rate_bytes if writes and member is primary else 0.0

@@ -36,7 +36,7 @@ def enforcement_note(cluster: Cluster) -> Note | None:
     plugins = set(_plugins(cluster))
     own_kinds = sorted(plugins & set(WITH_OWN_KINDS))
     if own_kinds and not _has_kinds_of_plugin(cluster):
-        reason = f"the cluster is taken to have none of the kinds of {own_kinds[0].title()}, which a snapshot lacks"
+        reason = f"snapshots omit {own_kinds[0].title()} policy kinds; assumed to have none"
         return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
         return None
@@ -46,12 +46,16 @@ def enforcement_note(cluster: Cluster) -> Note | None:
         why = "" if any(map(K3S_OTHER_PLUGIN.search, arguments)) else "K3s runs with --disable-network-policy"
     else:
         why = f"the Amazon VPC CNI runs without {AWS_ENABLED}" if AWS_CNI in plugins else ""
-    why = why or ("flannel enforces none" if FLANNEL in plugins else "")
+    why = why or ("flannel does not enforce them" if FLANNEL in plugins else "")
     if why and _shows_all_agents(cluster):
-        reason = f"{why}, and no other plugin runs that enforces them: every connection is allowed"
+        reason = f"{why}, and no other plugin enforces them, so all connections are allowed"
         return Note(category=NO_EFFECT, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
-    doubt = f"{why}, and the input shows no plugin that does" if why else "the input shows no network plugin that does"
-    reason = f"the cluster is taken to enforce them; {doubt}"
+    doubt = (
+        f"{why}, and the input shows no plugin that enforces them"
+        if why
+        else "the input shows no network plugin that enforces them"
+    )
+    reason = f"assumed to be enforced, but {doubt}"
     return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
 
 
@@ -66,7 +70,7 @@ def ignored_policies(cluster: Cluster) -> list[NetworkPolicy]:
 def tier_notes(cluster: Cluster) -> Iterator[Note]:
     """Which policies of the tiers Admin and Baseline have no effect; else for each kind what speaks for its effect."""
     if ignored := ignored_policies(cluster):
-        who = "the controller of K3s" if _k3s_enforces(cluster) else KUBE_ROUTER
+        who = "the K3s network policy controller" if _k3s_enforces(cluster) else KUBE_ROUTER
         reason = f"{who} ignores this kind, and the input shows no other network plugin"
         note = Note(category=NO_EFFECT, subject="", reason=reason, about=ABOUT_SERVICES, first=True)
         yield from (replace(note, subject=policy.title, source=policy.source) for policy in ignored)
@@ -76,12 +80,12 @@ def tier_notes(cluster: Cluster) -> Iterator[Note]:
     for kind in kinds:
         if able := min((plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())), default=""):
             needed = TIER_KINDS[able][kind]
-            doubt = f"that depends on the release and the settings of {able}{f' ({needed})' * bool(needed)}"
+            doubt = f"support depends on the version and settings of {able}{f' ({needed})' if needed else ''}"
         elif plugins == {KUBE_ROUTER}:
-            doubt = "kube-router, which is also the controller of K3s, ignores it, but the input may lack other plugins"
+            doubt = "kube-router (also used by K3s) ignores it, but the input may omit other plugins"
         else:
-            doubt = "only some network plugins do, and the input shows none that is known to"
-        reason = f"the cluster is taken to enforce this kind; {doubt}"
+            doubt = "the input shows no network plugin known to support it"
+        reason = f"assumed to be enforced; {doubt}"
         yield Note(category=ASSUMED, subject=kind, reason=reason, about=ABOUT_SERVICES)
 
 
@@ -89,7 +93,7 @@ def block_notes(cluster: Cluster) -> Iterator[Note]:
     """That Cilium reads an ipBlock in another way: Documentation/network/kubernetes/policy.rst in cilium/cilium."""
     rules = (rule for policy in cluster.network_policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
     if any(rule.peers and rule.peers.blocks for rule in rules) and CILIUM in _plugins(cluster):
-        reason = "it is taken to match the addresses of pods and nodes; with Cilium's defaults it matches neither"
+        reason = "assumed to match pod and node addresses; by default Cilium matches neither"
         yield Note(category=ASSUMED, subject="ipBlock", reason=reason, about=ABOUT_SERVICES)
 
 
@@ -150,11 +154,11 @@ def namespace_notes(cluster: Cluster) -> Iterator[Note]:
         if requirement.key != NAMESPACE_LABEL
     }
     if asked and cluster.lacks("Namespace"):
-        taken = f"which namespaces have the labels that they select ({listed(sorted(asked), 3)})"
+        taken = f"which namespaces have the selected labels ({listed(sorted(asked), 3)})"
         yield unknown_without("Namespace", SUBJECT, taken)
     elif "Namespace" not in cluster.exported_kinds:
         for key in sorted(asked.keys() - {key for labels in cluster.namespaces.values() for key in labels}):
-            reason = f"no namespace has the label {key} that it selects, as no Namespace of the input has it"
+            reason = f"no Namespace in the input has the selected label {key}"
             policy = asked[key]
             yield Note(
                 category=ASSUMED, subject=policy.title, reason=reason, source=policy.source, about=ABOUT_SERVICES

@@ -52,9 +52,9 @@ class Verdict:
 
 
 NO_POLICY = Verdict(allowed=True, clause=("no policy restricts it",))
-NOT_ENFORCED = Verdict(allowed=True, clause=("the network plugin enforces no policy",))
-ITSELF = Verdict(allowed=True, clause=("a pod always reaches itself",))
-OWN_NODE = Verdict(allowed=True, clause=("a node always reaches its own pods",))
+NOT_ENFORCED = Verdict(allowed=True, clause=("the network plugin does not enforce policies",))
+ITSELF = Verdict(allowed=True, clause=("a pod can always reach itself",))
+OWN_NODE = Verdict(allowed=True, clause=("a node can always reach its own pods",))
 
 
 def verdict_of(egress: Side, ingress: Side, asked: PortSet) -> Verdict:
@@ -74,7 +74,9 @@ def unless_on_one_node(verdict: Verdict) -> Verdict:
     """The *verdict* for a source on the network of a node that may be that of the target."""
     if verdict.allowed:
         return verdict
-    return replace(verdict, allowed=True, is_certain=False, clause=(*verdict.clause, ", unless both run on one node"))
+    return replace(
+        verdict, allowed=True, is_certain=False, clause=(*verdict.clause, ", unless both run on the same node")
+    )
 
 
 def _first(ports: PortSet) -> PortSet:
@@ -90,7 +92,7 @@ def _acceptance(sides: Iterable[Side], port: PortSet) -> Verdict:
     accepting = {name: max(found, key=lambda one: one.match) for name, found in by_side.items() if found}
     if not accepting:
         return NO_POLICY
-    why = _join([(*_by_rule(decision), f" admits the {name}") for name, decision in accepting.items()])
+    why = _join([(*_by_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
     return _with_deciders(Verdict(allowed=True, clause=why), list(accepting.values()))
 
 
@@ -101,7 +103,7 @@ def _refusal(side: Side, ports: PortSet) -> Verdict:
     verdict = _with_deciders(Verdict(allowed=False, side=side.name, clause=()), [denial])
     if denial.rule:
         return replace(verdict, clause=(*_by_rule(denial), f" denies {TO_IT[side.name]}"))
-    why = (*_titles(denial.policies), f" {'admits' if len(denial.policies) == 1 else 'admit'} no {TO_IT[side.name]}")
+    why = (*_titles(denial.policies), f" {'does' if len(denial.policies) == 1 else 'do'} not allow {TO_IT[side.name]}")
     if not any(policy.rules(side.name) for policy in denial.policies):
         return replace(verdict, clause=why)
     if (near_miss := _near_miss(side, denial.policies)) is None:
@@ -109,7 +111,7 @@ def _refusal(side: Side, ports: PortSet) -> Verdict:
     policy, rule = near_miss
     place: Clause = (rule.path,) if len(denial.policies) == 1 else (f"{rule.path} of ", policy)
     return replace(
-        verdict, near_miss=near_miss, clause=(*why, " on this port (", *place, f" admits {_ports_text(rule, side)})")
+        verdict, near_miss=near_miss, clause=(*why, " on this port (", *place, f" allows {_ports_text(rule, side)})")
     )
 
 
@@ -132,7 +134,7 @@ def _doubt(side: Side, port: PortSet) -> Verdict:
     unmatched = [one for one in decisions if one.match == MAYBE]
     why: Clause
     if unread:
-        why = *_titles(unread[0].policies[:1]), f", whose rules are not modelled, may decide on {TO_IT[side.name]}"
+        why = *_titles(unread[0].policies[:1]), f" (rules not simulated) may allow or deny {TO_IT[side.name]}"
     elif unmatched:
         why = *_by_rule(unmatched[0]), f" depends on {_unknown(unmatched[0], side)}"
     else:
@@ -149,7 +151,7 @@ def _unknown(decision: Decision, side: Side) -> str:
     assert peers is not None
     kinds = {"address": peers.blocks, "node": peers.nodes, "domain name": peers.domain_names}
     what = [name for name, given in kinds.items() if given] or ["namespace labels"]
-    return f"the {' or '.join(what)} of the {'source' if side.name == INGRESS else 'target'}, which the input lacks"
+    return f"the {' or '.join(what)} of the {'source' if side.name == INGRESS else 'target'}, which is not in the input"
 
 
 def _with_deciders(verdict: Verdict, decisions: Sequence[Decision]) -> Verdict:

@@ -228,7 +228,9 @@ class ClusterState(PodColumns):
 
     def bind(self, pod: int, node: int) -> None:
         """Give *pod* to *node*, whose resources it takes from now on."""
-        self._changing(pod, self.pod_node[pod] == PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "is bound or over")
+        self._changing(
+            pod, self.pod_node[pod] == PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "is already bound or finished"
+        )
         if not self.node_exists[node]:
             raise InvariantError(f"pod {self.pod_names[pod]} is bound to a deleted node")
         self.pod_node[pod] = node
@@ -242,7 +244,9 @@ class ClusterState(PodColumns):
         rows, node_rows = np.array(pods), np.array(nodes)
         waiting = self.pod_exists[rows] & (self.pod_node[rows] == PENDING) & (self.pod_phase[rows] <= PHASE_RUNNING)
         if not (waiting & self.node_exists[node_rows]).all():
-            raise InvariantError(f"pods from {self.pod_key(pods[0])} on are bound or over, or their nodes are deleted")
+            raise InvariantError(
+                f"pods from {self.pod_key(pods[0])} on are already bound or finished, or their nodes are deleted"
+            )
         self.pod_node[rows] = node_rows
         np.add.at(self.requested, node_rows, self._templates.requests[self.pod_template[rows]])
         np.add.at(self.scored_requested, node_rows, self._templates.scored[self.pod_template[rows]])
@@ -259,7 +263,7 @@ class ClusterState(PodColumns):
 
     def answer(self, pod: int) -> None:
         """The application in the containers of *pod* has started up."""
-        self._changing(pod, bool(self.pod_running[pod]), "does not run")
+        self._changing(pod, bool(self.pod_running[pod]), "is not running")
         self.pod_answering[pod] = True
 
     def crash(self, pod: int, exit_code: int = EXIT_ERROR) -> None:
@@ -365,7 +369,7 @@ class ClusterState(PodColumns):
 
     def finish(self, pod: int, phase: int) -> None:
         """The containers have ended for good (``PHASE_SUCCEEDED`` or ``PHASE_FAILED``); the resources are free."""
-        self._changing(pod, self.pod_phase[pod] <= PHASE_RUNNING, "is over already")
+        self._changing(pod, self.pod_phase[pod] <= PHASE_RUNNING, "is already finished")
         self._release(pod)
         self.pod_phase[pod] = phase
         self.pod_running[pod] = self.pod_ready[pod] = False
@@ -419,7 +423,7 @@ class ClusterState(PodColumns):
     def repair(self, node: int) -> None:
         """One fault of *node* is over."""
         if self.node_down[node] < 1:
-            raise InvariantError(f"node {self.nodes[node].name} is repaired but was not down")
+            raise InvariantError(f"node {self.nodes[node].name} was repaired but was not down")
         self.node_down[node] -= 1
 
     def stop_kubelet(self, node: int) -> None:
@@ -429,7 +433,7 @@ class ClusterState(PodColumns):
     def start_kubelet(self, node: int) -> None:
         """One fault of the kubelet of *node* is over."""
         if self.node_kubelet_down[node] < 1:
-            raise InvariantError(f"the kubelet of {self.nodes[node].name} is started but was not down")
+            raise InvariantError(f"the kubelet on {self.nodes[node].name} was started but was not down")
         self.node_kubelet_down[node] -= 1
 
     @property
@@ -583,7 +587,7 @@ class ClusterState(PodColumns):
             if not np.array_equal(total, column):
                 raise InvariantError(f"{name} differs from the sum over bound pods")
         self._never(self.pod_ready & (self.pod_phase != PHASE_RUNNING), "is Ready but not Running")
-        self._never(self.pod_running & (self.pod_node == PENDING), "runs but is bound nowhere")
+        self._never(self.pod_running & (self.pod_node == PENDING), "is running but not bound to a node")
         self._never(self.pod_running & ~self.pod_exists, "runs but does not exist")
         self._never(self.pod_stalled < 0, "has a negative count of stalls")
         if (self.node_down < 0).any() or (self.node_kubelet_down < 0).any():
@@ -600,7 +604,7 @@ class ClusterState(PodColumns):
     def _changing(self, pod: int, allowed: bool, problem: str) -> None:
         """Refuse what is not allowed; otherwise note that the row changes."""
         if not self.pod_exists[pod]:
-            raise InvariantError(f"pod {self.pod_key(pod)} does not exist any more")
+            raise InvariantError(f"pod {self.pod_key(pod)} no longer exists")
         if not allowed:
             raise InvariantError(f"pod {self.pod_key(pod)} {problem}")
         self.touched.append(pod)

@@ -113,7 +113,7 @@ class Degradations:
             (degradation for degradation in self.open if (degradation.fault, degradation.near) == (fault, near)), None
         )
         if oldest is None:
-            raise InvariantError(f"{fault} ends where it had not begun")
+            raise InvariantError(f"{fault} ended without having started")
         self.open.remove(oldest)
         self.over.append(replace(oldest, end_s=now))
         self.revision += 1

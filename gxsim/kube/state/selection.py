@@ -15,7 +15,7 @@ from gxsim.kube.state.names import pods_by_root, roots
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 
-NO_ENDPOINTS = "it has no selector, so that its pods are unknown"  # a Service whose endpoints nothing gives
+NO_ENDPOINTS = "it has no selector, so its pods are unknown"  # a Service whose endpoints nothing gives
 ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # kinds that need a ready pod only behind a Service
 Periods = list[tuple[float, list[int]]]  # from when on which pods belong to a set
 
@@ -231,5 +231,5 @@ def with_unknown_pods(state: ClusterState) -> dict[str, str]:
         if service.selector is None and service.endpoints is None:
             reasons[name] = NO_ENDPOINTS
         elif service.endpoints and not service.outside_endpoints and not selected(state, service).any():
-            reasons[name] = "no selector, and its endpoints name pods that are not in the input"
+            reasons[name] = "it has no selector, and its endpoints refer to pods that are not in the input"
     return reasons

@@ -29,7 +29,7 @@ def notes_on_additions(cluster: Cluster) -> Iterator[Note]:
             yield Note(
                 category=ASSUMED,
                 subject=f"{workload.kind} {workload.key}",
-                reason=f"{listed(fields)} of its pods are taken as added by admission",
+                reason=f"its pods' {listed(fields)} are assumed to come from admission",
                 source=workload.source,
                 missing=(workload.kind,),
             )

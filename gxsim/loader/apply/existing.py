@@ -47,7 +47,7 @@ def find_retained(documents: Sequence[Document], notes: list[Note]) -> list[Docu
     retained = []
     for identity, manifest in _manifests_among([version for group in existing.values() for version in group]).items():
         if identity not in applied and (tool := retaining_tool([version.value for version in existing[identity]])):
-            reason = f"its manifest is removed, but it is marked for {tool} to keep, so it stays in the cluster"
+            reason = f"removed from the manifests but annotated for {tool} to keep, so it stays in the cluster"
             notes.append(Note(category=ASSUMED, subject=subject_of(manifest), reason=reason, first=True))
             retained.append(manifest)
     return retained

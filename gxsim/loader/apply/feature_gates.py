@@ -15,13 +15,10 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 
 MAX_UNAVAILABLE = (
-    "maxUnavailable of its rollingUpdate needs a feature gate that is taken to be off; a Model sets it with "
-    "controlPlane.maxUnavailableStatefulSet"
+    "rollingUpdate.maxUnavailable needs a feature gate that is assumed off; set "
+    "controlPlane.maxUnavailableStatefulSet in a Model"
 )
-POD_LEVEL = (
-    "its pod-level resources need a feature gate that is taken to be off; a Model sets it with "
-    "controlPlane.podLevelResources"
-)
+POD_LEVEL = "pod-level resources need a feature gate that is assumed off; set controlPlane.podLevelResources in a Model"
 
 
 def without_gated_fields(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:

@@ -38,8 +38,8 @@ def kept_fields(live: Object, manifest: Object, after: Object, *, autoscaled: bo
     if not names:
         return ""
     return (
-        f"keeps {listed(names)}, which the manifest lacks, as kubectl apply does; helm upgrade removes what the last "
-        "release had, and so does gxsim if the snapshot is taken with --show-managed-fields"
+        f"keeps {listed(names)} although the manifest omits it, as kubectl apply does; to simulate helm upgrade, "
+        "take the snapshot with --show-managed-fields"
     )
 
 

@@ -348,7 +348,7 @@ def _newly_changed(
         return live
     _note_kept(document, kept_fields(before, manifest, after, autoscaled=autoscaled), flaws)
     if before["kind"] == "Node":
-        _note_kept(document, "a manifest changes the Node of the snapshot", flaws, NoteCode.MANIFEST_CHANGES)
+        _note_kept(document, "a manifest changes this Node from the snapshot", flaws, NoteCode.MANIFEST_CHANGES)
     return document, after
 
 
@@ -377,7 +377,7 @@ def _is_accepted(document: Document, obj: Object, namespace: str, namespaces: Co
         return True
     problems = readable(obj)[1]
     if namespace and "kube-system" in namespaces and namespace not in namespaces:
-        hint = f"create it first, or add its manifest: kubectl create namespace {namespace}"
+        hint = f"add its manifest, or run kubectl create namespace {namespace}"
         problems.append(Violation("metadata.namespace", f'namespaces "{namespace}" not found', "", hint))
     if problems:
         flaws.refuse(document, problems)
@@ -449,8 +449,8 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
     if isinstance(value, str) and document.named:
         siblings = (other for other in documents if other.file == document.file)
         if not any(isinstance(other.value, dict) for other in siblings):
-            expected = "Kubernetes objects in YAML or JSON, or usage in CSV with a header such as pod,cpu,memory"
-            raise ScenarioError(document.source, f"expected {expected}; got plain text")
+            expected = "Kubernetes objects in YAML or JSON, or usage data in CSV with a header such as pod,cpu,memory"
+            raise ScenarioError(document.source, f"expected {expected}, got plain text")
     if not isinstance(value, dict):
         flaws.leave_out(document, (), f"expected a Kubernetes object, got {type(value).__name__}")
         return False
@@ -459,33 +459,33 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
         _check_kustomization(document, documents)
         return False
     if is_rule_test(value):
-        flaws.leave_out(document, (), "these are tests of rules; run them with gxsim alerts --test")
+        flaws.leave_out(document, (), "this is a rule test file; run it with gxsim alerts --test")
         return False
     for name in ("apiVersion", "kind"):
         if not isinstance(value.get(name), str):
             others = {str(key).lower(): key for key in value if key != name}
             near = get_close_matches(name.lower(), others, n=1, cutoff=0.85)
-            hint = f"; {others[near[0]]!r} is no field of it" if near and "metadata" in value else ""
+            hint = f"; unknown field {others[near[0]]!r}" if near and "metadata" in value else ""
             reason = f"expected the object's {name}, got {value.get(name)!r}{hint}"
             flaws.leave_out(document, (name,), reason, needed=bool(hint))
             return False
     version, kind = str(version), str(kind)
     if version.startswith("gxsim/"):
-        raise document.error(("kind",), f"a gxsim {kind} is no manifest; name it in the scenario instead")
+        raise document.error(("kind",), f"a gxsim {kind} is not a manifest; reference it from the scenario instead")
     listed = kind.capitalize() if kind.lower() == "list" else kind
     if listed.endswith("List") and listed.removesuffix("List") in ("", *KINDS, *READERS):
         if listed != kind:
-            raise document.error(("kind",), f"no API has the kind {kind!r}; did you mean {listed!r}?")
+            raise document.error(("kind",), f"unknown kind {kind!r}; did you mean {listed!r}?")
         if value.get("items", 0) in (None, []):
             return False  # an empty list, such as `kubectl get` gives where there is nothing
-        raise document.error(("items",), f"expected the objects of the {kind} as a list{_meant_items(value)}")
+        raise document.error(("items",), f"expected a list of items in the {kind}{_meant_items(value)}")
     meant = mistaken_kind(version, kind)
     if meant is not None:
-        raise document.error(("kind",), f"no API has the kind {kind!r} in {version!r}; did you mean {meant!r}?")
+        raise document.error(("kind",), f"unknown kind {kind!r} in {version!r}; did you mean {meant!r}?")
     metadata = value.get("metadata")
     named = isinstance(metadata, dict) and (metadata.get("name") or metadata.get("generateName"))
     if not named and _is_modelled(value):
-        flaws.leave_out(document, ("metadata",), "has no metadata.name", needed=kind == "Node")
+        flaws.leave_out(document, ("metadata",), "metadata.name is missing", needed=kind == "Node")
         return False
     return True
 
@@ -493,7 +493,7 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
 def _meant_items(value: Mapping[str, Any]) -> str:
     """The field of a List that was to be its ``items``, if one is near."""
     near = next((name for name in value if str(name).lower() in ("items", "item") and name != "items"), "")
-    return f"; {near!r} is no field of it" if near else ""
+    return f"; unknown field {near!r}" if near else ""
 
 
 def _hook(obj: Object) -> str:
@@ -507,7 +507,7 @@ def _hook(obj: Object) -> str:
     if not isinstance(annotations, dict):
         return ""
     hooks = ((tool, annotations[name]) for name, tool in HOOKS.items() if name in annotations)
-    return next((f"a hook: {tool} runs it at {event} only" for tool, event in hooks), "")
+    return next((f"{tool} hook that runs only at {event}" for tool, event in hooks), "")
 
 
 def _check_kustomization(document: Document, documents: Sequence[Document]) -> None:
@@ -518,7 +518,7 @@ def _check_kustomization(document: Document, documents: Sequence[Document]) -> N
     if listed and not value.keys() - {"apiVersion", "kind", "metadata", "resources"}:
         return
     shown = folder if str(folder) != "." else "FOLDER"
-    raise document.error((), f"the folder has to be built first: kubectl kustomize {shown} | gxsim … -f -")
+    raise document.error((), f"build the folder first: kubectl kustomize {shown} | gxsim … -f -")
 
 
 def _named(key: Identity, obj: Object, taken: Mapping[Identity, Any]) -> tuple[Identity, Object]:
@@ -527,7 +527,7 @@ def _named(key: Identity, obj: Object, taken: Mapping[Identity, Any]) -> tuple[I
     for name in _generated_names(prefix):
         if (*key[:3], name) not in taken:
             return (*key[:3], name), {**obj, "metadata": {**obj["metadata"], "name": name}}
-    raise AssertionError("names never end")
+    raise AssertionError("unreachable: the names are unbounded")
 
 
 def _generated_names(prefix: str) -> Iterator[str]:
@@ -537,8 +537,8 @@ def _generated_names(prefix: str) -> Iterator[str]:
 
 
 def _note_repetition(before: Document, later: Document, flaws: Flaws) -> None:
-    holds = f"the one in {later.file} holds" if later.file != before.file else f"the last one, at {later.source}, holds"
-    reason = f"given twice with different content: {holds}"
+    holds = f"using the one in {later.file}" if later.file != before.file else f"using the last one, at {later.source}"
+    reason = f"defined twice with different content; {holds}"
     subject, files = subject_of(before), (later.file,)
     note = Note(
         category=NO_EFFECT,
@@ -681,7 +681,7 @@ def _unreadable(obj: Object, error: Exception) -> Sequence[Violation]:
         problems = undecodable(obj) or violations(default_fields(obj))
     except READ_ERRORS:
         problems = []
-    missing = f"the field {error} is missing" if isinstance(error, KeyError) else str(error)
+    missing = f"missing field {error}" if isinstance(error, KeyError) else str(error)
     return problems or [Violation("", f"cannot be read: {missing}", UNDECODABLE)]
 
 

@@ -17,7 +17,7 @@ UNKNOWN_CLASS = StorageClass(
     name="unknown", provisioner=UNKNOWN_DISKS, binding_mode="WaitForFirstConsumer", assumed=True
 )
 MISSING = ("PersistentVolumeClaim", "PersistentVolume")
-REASON = "taken to exist, as the snapshot has no claims of its namespace"
+REASON = "assumed to exist because the snapshot has no PVCs in its namespace"
 
 
 class Use(NamedTuple):

@@ -31,10 +31,7 @@ from gxsim.util.units import listed
 LABEL = f"{PREFIX}{ENFORCE}"
 SUBJECT = "Pod Security"  # with which the subject of each note begins
 ON_SINCE = 23  # the minor version in which the feature gate PodSecurity became beta (CHANGELOG-1.23)
-DROPPED = (
-    "whether new pods meet it: the gxsim that anonymised the snapshot dropped their securityContext. None is refused; "
-    "a new snapshot tells"
-)
+DROPPED = "the anonymised snapshot lacks securityContext, so new pods are assumed to comply; take a new snapshot"
 
 
 class Objects:
@@ -187,25 +184,30 @@ class Namespace:
     def notes(self, shown: NamespaceSecurity) -> Iterator[Note]:
         """What is assumed or unknown of it, as far as that decides whether a pod is refused."""
         if self.minor < ON_SINCE:
-            yield self._note(NO_EFFECT, f"it is off by default before v1.{ON_SINCE}; {self.release.reason}")
+            yield self._note(NO_EFFECT, f"disabled by default before v1.{ON_SINCE}; {self.release.reason}")
             return
         if self.name in self.running.without_contexts:
             yield replace(self._note(UNKNOWN, DROPPED), first=True)
             return
         for pod in self._admitted_anyway()[:1]:
             exempt = f"RuntimeClass {runtime_class(pod.template)}" if shown.is_judged else "the namespace"
-            reason = f"{exempt} is taken to be exempt: Pod {pod.name} violates it and was created after the label"
+            reason = (
+                f"{exempt} is assumed exempt: Pod {pod.name} violates the level but was created after the label was set"
+            )
             yield self._note(ASSUMED, reason)
         refused = self._violating(shown)
         plain = self._violating(replace(shown, repairs=frozenset(), workloads={}))
         if repaired := [name for name in plain if name not in refused]:
-            reason = "violate it as written; a webhook is taken to change new pods as it changed those that run"
+            reason = "violate it as written; a webhook is assumed to mutate new pods like the running ones"
             yield self._note(ASSUMED, f"the pods of {listed(repaired, 3)} {reason}")
         if refused:
-            exemptions = "the API server is taken to have no exemption for them"
+            exemptions = "assumed not to be exempt"
             yield self._note(ASSUMED, f"new pods of {listed(refused, 3)} violate it; {exemptions}")
         if self._violating(replace(shown, server_minor=None)) != refused:
-            yield self._note(ASSUMED, f"judged as in v1.{self.minor}, unlike in later versions; {self.release.reason}")
+            yield self._note(
+                ASSUMED,
+                f"evaluated with the rules of v1.{self.minor}, which differ from later versions; {self.release.reason}",
+            )
 
     def _violating(self, shown: NamespaceSecurity) -> list[str]:
         """Kind and name of the workloads whose new pods are refused, if that is what is *shown*."""

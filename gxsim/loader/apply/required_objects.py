@@ -148,11 +148,11 @@ def _marked(template: PodTemplate, required: Required) -> PodTemplate:
 
 def _note(required: Required, source: str, *, missing: bool, first: bool) -> Note:
     """That *required* is *missing*, or is taken to exist; the latter is said *first* where it is new to a cluster."""
-    effect = "are refused" if required.kind == ACCOUNT else "do not start"
+    effect = "are rejected" if required.kind == ACCOUNT else "cannot start"
     if missing:
-        reason = f"missing, as the input lists the {required.kind}s of its namespace: new pods that need it {effect}"
+        reason = f"not among the {required.kind}s of its namespace; new pods that need it {effect}"
     else:
-        reason = f"not in the input and taken to exist; else new pods {effect}"
+        reason = f"not in the input but assumed to exist; otherwise new pods {effect}"
     about = "" if missing or first or required.kind == ACCOUNT else ABOUT_START_UPS
     return Note(
         category=ASSUMED, subject=required.subject, reason=reason, source=source, about=about, first=missing or first

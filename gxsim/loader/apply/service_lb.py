@@ -97,7 +97,7 @@ def service_lb(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any],
         service = objects[index]
         daemon_set = _daemon_set(service, labelled=labelled, is_second=first[name_of(service)] != index)
         place = f"Service {namespace_of(service)}/{name_of(service)}"
-        reason = f"made by ServiceLB of K3s, which takes the ports of {place} on every node"
+        reason = f"created by K3s ServiceLB, which binds the ports of {place} on every node"
         yield (
             index,
             daemon_set,

@@ -17,7 +17,7 @@ DEFAULT = "default"  # name of the default class where no claim has one
 # What the scheduler says of a pod whose claims wait for no pod, or for a class that does not exist (PreFilter in
 # kubernetes pkg/scheduler/framework/plugins/volumebinding/volume_binding.go).
 UNBOUND = "unbound immediate PersistentVolumeClaims"
-NO_CLASS = unknown_without("StorageClass", "StorageClasses", "new claims wait for one")  # beside nodes that are planned
+NO_CLASS = unknown_without("StorageClass", "StorageClasses", "new PVCs stay Pending")  # beside nodes that are planned
 _IS_PART: ContextVar[bool] = ContextVar("is_part", default=False)
 
 
@@ -100,7 +100,7 @@ def _with_shown_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
 
 def note_on_class(assumed: StorageClass) -> Note:
     """What the answer rests on in place of a class that a claim or a manifest names."""
-    reason = f"new volumes are taken to be made by {assumed.provisioner}, for any node"
+    reason = f"new volumes are assumed to be provisioned by {assumed.provisioner} and reachable from any node"
     return Note(category=ASSUMED, subject=f"StorageClass {assumed.name}", reason=reason, missing=("StorageClass",))
 
 
@@ -192,10 +192,10 @@ def notes_on_refused_claims(cluster: Cluster) -> Iterator[Note]:
     for workload in cluster.workloads:
         for own in workload.claim_templates:
             claim = Claim(namespace=workload.namespace, **{f.name: getattr(own, f.name) for f in fields(own)})
-            claims.append((f"claims {own.name} of StatefulSet {workload.key}", claim))
+            claims.append((f"PVCs {own.name} of StatefulSet {workload.key}", claim))
     for subject, claim in claims:
         known = classes.get(claim.storage_class or "")
         if known and (why := why_not_provisioned(claim, known, cluster)):
             is_made_by_hand = any(volume.storage_class == known.name and not volume.claim for volume in cluster.volumes)
-            reason = f"{known.provisioner} makes no volume for it: {why}"
+            reason = f"{known.provisioner} cannot provision it: {why}"
             yield Note(category=ASSUMED, subject=subject, reason=reason, source=claim.source, first=not is_made_by_hand)

@@ -49,7 +49,7 @@ def with_assumed(
                 category=ASSUMED,
                 subject=f"--{flag.name}",
                 value=flag.text,
-                reason=f"a flag of {flag.subject}",
+                reason=f"from a flag of {flag.subject}",
                 source=flag.source,
                 about=ABOUT_NODE_LOSS,
             )
@@ -80,9 +80,11 @@ def _quota_note(database: HostGrowth, default_bytes: int) -> Note:
     """What is taken for the quota of etcd; one whose *database* is larger than the default has another."""
     quota = format_quantity(default_bytes, "binary")
     if database.level_bytes[0] >= default_bytes:
-        reason = f"{database.name!r} of hostGrowth is larger than etcd's default of {quota}; state the quota"
+        reason = (
+            f"hostGrowth entry {database.name!r} exceeds etcd's default quota of {quota}; set controlPlane.etcdQuota"
+        )
         return Note(category=UNKNOWN, subject=ETCD_QUOTA, reason=reason, about=ABOUT_ETCD)
-    reason = f"the default of etcd's --quota-backend-bytes, for {database.name!r} of hostGrowth"
+    reason = f"default of etcd's --quota-backend-bytes, applied to hostGrowth entry {database.name!r}"
     return Note(category=ASSUMED, subject=ETCD_QUOTA, value=quota, reason=reason, about=ABOUT_ETCD)
 
 

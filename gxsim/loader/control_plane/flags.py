@@ -89,7 +89,7 @@ def notes_on_feature_gates(objects: Iterable[tuple[Document, Mapping[str, Any]]]
         except READ_ERRORS:  # listed where the object itself is read
             continue
         for gate in (gate.strip() for gates in FEATURE_GATES.findall(line) for gate in gates.split(",")):
-            subject, reason = f"--feature-gates {gate}", "the defaults of the version are taken instead"
+            subject, reason = f"--feature-gates {gate}", "the version's defaults are used instead"
             notes.setdefault(gate, Note(category=NOT_MODELLED, subject=subject, reason=reason, source=document.source))
     return list(notes.values())
 

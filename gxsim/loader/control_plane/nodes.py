@@ -103,8 +103,8 @@ def without_nodes(model: Model, gone: Collection[str]) -> tuple[Model, tuple[Not
     )
     if not (removed := [name for name in servers if name in gone]):
         return model, ()
-    others = listed(left, 3) if (left := staying(servers)) else "other machines, to which it has to be moved first"
-    reason = f"it loses {listed(removed, 3)}, and is taken to go on with {others}"
+    others = listed(left, 3) if (left := staying(servers)) else "other machines; move it there first"
+    reason = f"loses {listed(removed, 3)} but keeps running on {others}"
     code = NoteCode.CONTROL_PLANE_CONTINUES
     return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True, code=code),)
 
@@ -142,24 +142,20 @@ def _api_servers(cluster: Cluster, programs: Mapping[str, Sequence[Pod]]) -> Pla
 
 def _doubt(cluster: Cluster, servers: Sequence[str]) -> str:
     """What speaks against it that the control plane runs on *servers*, as labels say; empty where nothing does."""
-    taken = f"taken to run on {listed(servers, 3)}, as labels say"
+    taken = f"assumed to run on {listed(servers, 3)}, based on node labels"
     if cluster.api_servers and not _place(_nodes_by_host(cluster.api_servers, cluster)).nodes:
-        return f"{taken}, although no node has the address of an API server, {listed(cluster.api_servers, 3)}"
+        return f"{taken}, although no node has an API server address ({listed(cluster.api_servers, 3)})"
     if not cluster.api_servers and any("+k0s" in node.kubelet_version for node in cluster.nodes):
         # docs.k0sproject.io/stable/FAQ: "Why doesn't kubectl get nodes list the k0s controllers?"
-        return (
-            f"{taken}; controllers of k0s without pods are no nodes, kubectl get endpointslices -A -o json shows them"
-        )
+        return f"{taken}; k0s controllers without a kubelet appear only in kubectl get endpointslices -A -o json"
     return ""
 
 
 def _why_outside(cluster: Cluster) -> str:
     if cluster.api_servers:
         addresses = listed(cluster.api_servers, 3)
-        return (
-            f"runs on none of the nodes, as none has the address of an API server, {addresses}; it is taken to live on"
-        )
-    return "runs on none of the nodes, as none has a role or a pod of it; it is taken to live on"
+        return f"assumed external and always up, because no node has an API server address ({addresses})"
+    return "assumed external and always up, because no node has a control-plane role or pod"
 
 
 # ---- etcd -----------------------------------------------------------------------------------------------------------
@@ -173,21 +169,19 @@ def _etcd(cluster: Cluster, servers: Place, programs: Mapping[str, Sequence[Pod]
         return _by_address(cluster, servers, remote)
     running = {pod.node_name for name in ETCD_PROGRAMS for pod in programs.get(name, ())}
     if running:
-        return Etcd(Place(tuple(sorted(running))), "static pods of etcd")
+        return Etcd(Place(tuple(sorted(running))), "etcd static pods")
     labelled = tuple(sorted(node.name for node in cluster.nodes if ETCD in node.labels))
     if labelled:
-        return Etcd(Place(labelled, servers.outside), f"label {ETCD} of the nodes")
+        return Etcd(Place(labelled, servers.outside), f"node label {ETCD}")
     nodes = [node for node in cluster.nodes if node.name in servers.nodes]
     if _share_database(nodes):
-        return Etcd(
-            Place(), "", "K3s servers without a role for it share a database outside, which is taken to live on"
-        )
-    beside = Etcd(servers, "nodes of the control plane")
+        return Etcd(Place(), "", "K3s servers without the etcd role use an external datastore, assumed always up")
+    beside = Etcd(servers, "control-plane nodes")
     if hosts or len(servers.nodes) + servers.outside == 1:
         return beside
     if any(MICROK8S in node.labels for node in nodes):
         return beside._replace(assumed=_dqlite(len(nodes)))
-    return beside._replace(assumed="taken to run on each node of the control plane; nothing in the input shows it")
+    return beside._replace(assumed="assumed to run on every control-plane node; the input does not show it")
 
 
 def _by_address(cluster: Cluster, servers: Place, hosts: Sequence[str]) -> Etcd:
@@ -195,16 +189,16 @@ def _by_address(cluster: Cluster, servers: Place, hosts: Sequence[str]) -> Etcd:
 
     Names that no node has may be those of the control plane's nodes in another network, if there are as many.
     """
-    source, nodes = "--etcd-servers of the API server", _nodes_by_host(hosts, cluster)
+    source, nodes = "the API server's --etcd-servers flag", _nodes_by_host(hosts, cluster)
     place = _place(nodes)
     if not place.outside:
         return Etcd(place, source)
     if not place.nodes and len(hosts) == len(servers.nodes) and not any(_is_ip(host) for host in hosts):
-        return Etcd(servers, source, f"{listed(hosts, 3)} are taken to be the nodes of the control plane")
+        return Etcd(servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
     strangers = [host for host, node in nodes.items() if not node]
     members = f"its member{'s' if len(strangers) > 1 else ''} at {listed(strangers, 3)}"
-    verbs = "run outside these nodes and are" if len(strangers) > 1 else "runs outside these nodes and is"
-    return Etcd(place, source, f"{members} {verbs} taken to live on")
+    verbs = "are external and" if len(strangers) > 1 else "is external and"
+    return Etcd(place, source, f"{members} {verbs} assumed always up")
 
 
 def _share_database(servers: Collection[Node]) -> bool:
@@ -222,8 +216,11 @@ def _dqlite(servers: int) -> str:
     """
     if servers == 3:
         return ""
-    voters = "one votes" if servers < 3 else "three vote"
-    return f"MicroK8s has dqlite in its place: {voters}, the input does not say which; all {servers} are taken to vote"
+    voters = "one voter" if servers < 3 else "three voters"
+    return (
+        f"MicroK8s uses dqlite with {voters}, which the input does not identify; all {servers} nodes are assumed to "
+        "vote"
+    )
 
 
 # ---- pods and addresses ---------------------------------------------------------------------------------------------

@@ -23,7 +23,7 @@ class ClusterRelease(NamedTuple):
     source: str = ""
 
 
-UNNAMED = ClusterRelease(Release(33, "k3s"), "no node says which version it runs")  # as ControlPlane and Kubelet are
+UNNAMED = ClusterRelease(Release(33, "k3s"), "no node reports its version")  # as ControlPlane and Kubelet are
 
 
 def release_of(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = False) -> ClusterRelease:
@@ -33,7 +33,7 @@ def release_of(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = False
     server. For kubelets the version of the oldest node counts.
     """
     if model.kubernetes:
-        return ClusterRelease(Release.parse(model.kubernetes), f"the model says {model.kubernetes}")
+        return ClusterRelease(Release.parse(model.kubernetes), f"the Model sets {model.kubernetes}")
     known = sorted(
         node_releases(nodes), key=lambda entry: (not has_control_plane_label(entry[0]), -entry[1].minor, entry[0].name)
     )

@@ -48,9 +48,7 @@ class SchedulerConfiguration:
                 others = tuple(other.scheduler_name for other in self.profiles if other is not profile)
                 return replace(profile, other_names=others)
         names = [profile.scheduler_name for profile in self.profiles]
-        raise ScenarioError(
-            "profiles", f"no profile is called {scheduler_name!r}; {unknown_name(scheduler_name, names)}"
-        )
+        raise ScenarioError("profiles", f"profile {scheduler_name!r} not found; {unknown_name(scheduler_name, names)}")
 
 
 def read_scheduler_configuration(path: str | Path, digests: dict[str, str] | None = None) -> SchedulerConfiguration:
@@ -84,17 +82,17 @@ class _Reader:
         given = read_typed(declared.KubeSchedulerConfiguration, self._document, without_nulls(self._document.value))
         self._list_percentage((), given.percentage_of_nodes_to_score)
         if given.extenders:
-            self._list_unmodelled(("extenders",), "extenders are not asked")
+            self._list_unmodelled(("extenders",), "scheduler extenders are not called")
         self._list_changed((), given, ("pod_initial_backoff_seconds", "pod_max_backoff_seconds"), POD_BACKOFF)
         election, durations = given.leader_election, ("lease_duration", "renew_deadline", "retry_period")
-        self._list_changed(("leaderElection",), election, durations, "controlPlane.{} of a Model says it")
+        self._list_changed(("leaderElection",), election, durations, "set controlPlane.{} in a Model instead")
         entries = given.profiles or (declared.Profile(),)
         profiles = tuple(self._profile(("profiles", i), profile) for i, profile in enumerate(entries))
         names = [p.scheduler_name for p in profiles]
         for index, name in enumerate(names):
             if name in names[:index]:
                 raise self._document.error(
-                    ("profiles", index, "schedulerName"), f"the scheduler name {name!r} is given twice; use each once"
+                    ("profiles", index, "schedulerName"), f"duplicate scheduler name {name!r}; names must be unique"
                 )
         return SchedulerConfiguration(profiles=profiles, unmodelled=tuple(self._unmodelled))
 
@@ -122,7 +120,7 @@ class _Reader:
         for point in fields(plugins):
             name, given = point.encode_name, getattr(plugins, point.name)
             if given != declared.PluginSet() and name not in ("multiPoint", *self._plugins_at, "queueSort", "bind"):
-                self._list_unmodelled((*path, name), "follows the plugin's filter or score")
+                self._list_unmodelled((*path, name), "determined by the plugin's filter or score setting")
             sets[name] = self._set((*path, name), given)
         everywhere, dropped = sets["multiPoint"]
         active = {}
@@ -195,7 +193,7 @@ class _Reader:
                     hard_pod_affinity_weight=args.hard_pod_affinity_weight,
                     ignore_preferred_terms_of_existing_pods=args.ignore_preferred_terms_of_existing_pods,
                 )
-        self._list_unmodelled(path, f"arguments of {entry.name} change no placement here")
+        self._list_unmodelled(path, f"{entry.name} arguments do not affect simulated placement")
         return profile
 
     def _check_pod_fields(self, path: Steps, depth: int, **spec: Any) -> None:

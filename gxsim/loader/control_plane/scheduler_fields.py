@@ -16,13 +16,13 @@ from gxsim.model.k8s.scheduler_profile import StrategyType
 
 Duration = Annotated[str, Meta(pattern=r"^(0|([0-9.]+(ns|us|µs|ms|s|m|h))+)$", description="a duration such as 15s")]
 Name = Annotated[str, Meta(min_length=1, description="a name")]
-Positive = Annotated[int, Meta(ge=1, lt=2**31, description="a whole number of at least 1, within 32 bits")]
-NotNegative = Annotated[int, Meta(ge=0, description="a whole number of at least 0")]
+Positive = Annotated[int, Meta(ge=1, lt=2**31, description="a positive 32-bit integer")]
+NotNegative = Annotated[int, Meta(ge=0, description="a non-negative integer")]
 Percentage = Annotated[int, Meta(ge=0, le=100, description="a percentage from 0 to 100")]
-UpTo10 = Annotated[int, Meta(ge=0, le=10, description="a whole number from 0 to 10")]
-UpTo100 = Annotated[int, Meta(ge=0, le=100, description="a whole number from 0 to 100")]  # of a weight, 0 means 1
+UpTo10 = Annotated[int, Meta(ge=0, le=10, description="an integer from 0 to 10")]
+UpTo100 = Annotated[int, Meta(ge=0, le=100, description="an integer from 0 to 100")]  # of a weight, 0 means 1
 # A hundred times the weight is a total score, which the scheduler keeps in 32 bits; 0 means 1.
-PluginWeight = Annotated[int, Meta(ge=0, le=2**31 // 100, description=f"a whole weight up to {2**31 // 100}")]
+PluginWeight = Annotated[int, Meta(ge=0, le=2**31 // 100, description=f"an integer weight up to {2**31 // 100}")]
 
 
 class Header(Fields):
@@ -40,7 +40,7 @@ class Resource(Fields):
 
 class BalancedResource(Fields):
     name: str
-    weight: Annotated[int, Meta(ge=0, le=1, description="the weight 1")] = 1
+    weight: Annotated[int, Meta(ge=0, le=1, description="a weight of 1")] = 1
 
 
 class ShapePoint(Fields):
@@ -53,7 +53,7 @@ class RequestedToCapacityRatio(Fields):
 
     def __post_init__(self) -> None:
         if any(left.utilization >= right.utilization for left, right in pairwise(self.shape)):
-            raise ValueError("expected points by ascending utilization")
+            raise ValueError("points must be in ascending order of utilization")
 
 
 class ScoringStrategy(Fields):
@@ -63,7 +63,7 @@ class ScoringStrategy(Fields):
 
     def __post_init__(self) -> None:
         if self.type == "RequestedToCapacityRatio" and not self.requested_to_capacity_ratio.shape:
-            raise ValueError("expected requestedToCapacityRatio.shape with its points")
+            raise ValueError("requestedToCapacityRatio.shape must list at least one point")
 
 
 class NodeResourcesFitArgs(Header):
@@ -86,11 +86,11 @@ class PodTopologySpreadArgs(Header):
 
     def __post_init__(self) -> None:
         if self.defaulting_type == "System" and self.default_constraints:
-            raise ValueError("defaultConstraints go with defaultingType: List; set it or leave them out")
+            raise ValueError("defaultConstraints require defaultingType: List; set it or remove them")
         if any(max(one.max_skew, one.min_domains or 0) >= 2**31 for one in self.default_constraints):
-            raise ValueError("maxSkew and minDomains are whole numbers within 32 bits")
+            raise ValueError("maxSkew and minDomains must be 32-bit integers")
         if any(constraint.label_selector for constraint in self.default_constraints):
-            raise ValueError("a default constraint has no labelSelector; it follows the pod's Services")
+            raise ValueError("a default constraint must not set labelSelector; it is derived from the pod's Services")
 
 
 class InterPodAffinityArgs(Header):

@@ -27,7 +27,7 @@ _CUT_OFF = (EOFError, OSError, zlib.error, lzma.LZMAError, tarfile.TarError, zip
 def check_growth(name: str, packed_bytes: int, unpacked_bytes: int) -> None:
     """Raise ScenarioError where the file or folder *name* has become far larger than any export does."""
     if unpacked_bytes > max(SMALL_BYTES, MOST_TIMES * packed_bytes):
-        raise ScenarioError(name, f"it becomes more than {MOST_TIMES} times as large, which no export does{RAISE}")
+        raise ScenarioError(name, f"expands to more than {MOST_TIMES} times its compressed size{RAISE}")
 
 
 def decompressed(name: str, data: bytes, packed_bytes: int) -> bytes:
@@ -54,7 +54,7 @@ def members(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, by
             check_growth(name, packed_bytes, unpacked_bytes)
             yield member, content
     except RuntimeError:  # what zipfile raises for want of a password
-        raise ScenarioError(name, "the archive has a password; unpack it and name the folder") from None
+        raise ScenarioError(name, "the archive is password-protected; extract it and pass the folder") from None
     except _CUT_OFF:
         raise _damaged(name) from None
 
@@ -69,7 +69,7 @@ def _content(name: str, file: IO[bytes] | io.BufferedIOBase, packed_bytes: int) 
 
 
 def _damaged(name: str) -> ScenarioError:
-    return ScenarioError(name, "the file is damaged or ends in the middle; copy it again")
+    return ScenarioError(name, "the file is corrupt or truncated; copy it again")
 
 
 def _of_tar(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, bytes | None]]:

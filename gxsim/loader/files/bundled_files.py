@@ -38,7 +38,9 @@ def carried(purpose: str, path: Path, read: Callable[[], T]) -> T:
         except ScenarioError as error:
             files[key] = error
     if key not in files:
-        raise ScenarioError(str(path), "was not read before the study began, and workers read no files")
+        raise ScenarioError(
+            str(path), "was not loaded before the study started, and worker processes cannot read files"
+        )
     if isinstance(result := files[key], ScenarioError):
         raise ScenarioError(*result.args)
     return result

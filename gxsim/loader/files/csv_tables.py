@@ -26,5 +26,5 @@ def read_table(
 
 def _read_text(file: Path, field: str, digests: dict[str, str] | None) -> str:
     if not file.exists():
-        raise ScenarioError(field or str(file), f"there is no file {str(file)!r}{nearest_file(file)}")
+        raise ScenarioError(field or str(file), f"file {str(file)!r} not found{nearest_file(file)}")
     return text_of(file, digests, otherwise=EXCEL_ENCODING)

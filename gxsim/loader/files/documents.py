@@ -59,9 +59,9 @@ _PRINTED = re.compile(
 _BUNDLED_CUSTOM_RESOURCES = re.compile(r"(?:^|/)cluster-resources/custom-resource(?:s/|-definitions\.)")
 _WRITTEN_BY_HAND = 1 << 20  # longer JSON comes from a program, which gives no field twice
 _LINE_END = b"\n"
-_DAMAGED = "no server returns it so: save the snapshot again"
-_ENDS_EARLY = "the file ends in the middle; the command that wrote it was cut off: save it again"
-_EMPTY = "there is nothing in it; the command that was to write it has failed"
+_DAMAGED = "the snapshot is corrupt; save it again"
+_ENDS_EARLY = "the file is truncated; save it again"
+_EMPTY = "the input is empty; check the command that produced it"
 _DECODER = json.JSONDecoder()
 _SHORT = {"pvs": "PersistentVolume", "pvcs": "PersistentVolumeClaim", "ingress": "Ingress"}
 _RESOURCES = {
@@ -297,7 +297,9 @@ def _usage_documents(text: Text, notes: list[Note], *, whole: bool) -> Iterator[
     """The document with the measured usage in *text*; none where *whole* objects are asked for, or it is not meant."""
     try:
         if whole:
-            raise ScenarioError(text.name, "is measured usage, which a snapshot does not hold; keep it beside that")
+            raise ScenarioError(
+                text.name, "contains usage data, which cannot be part of a snapshot; keep it as a separate file"
+            )
         yield _usage_document(text.name, read_usage(text.name, text.data), named=text.named)
     except ScenarioError as error:
         if text.named:
@@ -331,13 +333,13 @@ def subject_of(document: Document) -> str:
 def _printed(match: re.Match[bytes]) -> str:
     """What kubectl printed in place of objects, and what to do."""
     if match["error"]:
-        return f"what kubectl says when it fails: {match['error'].decode(errors='replace')}"
+        return f"a kubectl error message: {match['error'].decode(errors='replace')}"
     if match["internal"]:
         # Only what clusters of that time know; one kind more, and kubectl writes nothing.
         kinds = "nodes,pods,services,endpoints,deployments,replicasets,statefulsets,daemonsets,pv,pvc"
-        what = "what kubectl cluster-info dump prints before version 1.14, which does not say of what kind objects are"
-        return f"{what}; save them by kubectl get {kinds} --all-namespaces -o json"
-    what = "the table that kubectl get prints" if match["table"] else "what kubectl describe prints"
+        what = "output of kubectl cluster-info dump before 1.14, which omits object kinds"
+        return f"{what}; use kubectl get {kinds} --all-namespaces -o json"
+    what = "table output of kubectl get" if match["table"] else "output of kubectl describe"
     return f"{what}; save the cluster with {SNAPSHOT}"
 
 
@@ -363,7 +365,7 @@ def _parse_or_skip(text: Text, variables: Mapping[str, str], notes: list[Note], 
     try:
         return list(documents)
     except ScenarioError as error:
-        notes.append(skipped(text.name, f"skipped, {error.problem}"))
+        notes.append(skipped(text.name, f"skipped: {error.problem}"))
         return ()
 
 
@@ -406,10 +408,14 @@ def implied_header(file: str) -> Mapping[str, str]:
 def _message_hint(data: bytes) -> str:
     """What to do about a merge conflict, or a message of kubectl around the objects; empty where there is none."""
     if _CONFLICT.search(data):
-        return "; git has marked a merge conflict in it: resolve that first"
+        return "; resolve the git merge conflict first"
     lines = data.strip().splitlines() or [b""]
     message = next((line for line in (lines[0], lines[-1]) if _MESSAGE.match(line)), None)
-    return f"; save it without 2>&1, as kubectl says here: {message.decode(errors='replace')}" if message else ""
+    return (
+        f"; save it without 2>&1, which added this kubectl message: {message.decode(errors='replace')}"
+        if message
+        else ""
+    )
 
 
 # ---- YAML ----------------------------------------------------------------------------------------------------------
@@ -425,13 +431,13 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
         where = text.name if error.line is None else f"{text.name}:{error.line}"
         # kubectl writes a List, and ends it with a line end.
         cut_off = b"\nitems:" in data and not data.endswith(b"\n") and (error.line or 0) >= data.count(b"\n")
-        hint = "; the file may end in the middle: save it again" if cut_off else ""
+        hint = "; the file may be truncated, so save it again" if cut_off else ""
         hint = _message_hint(data) or hint
         if error.line and re.match(rb" *\t", b"".join(data.split(b"\n")[error.line - 1 : error.line])):
-            hint = "; the line is indented with a tab: write spaces"
+            hint = "; indent with spaces instead of tabs"
         elif b"{{" in data:
-            hint = "; if it is a template of Helm, render it first: helm template FOLDER | gxsim … -f -"
-        raise ScenarioError(where, f"not YAML: {error.problem}{hint}") from None
+            hint = "; if this is a Helm template, render it first: helm template FOLDER | gxsim … -f -"
+        raise ScenarioError(where, f"invalid YAML: {error.problem}{hint}") from None
 
 
 def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
@@ -444,25 +450,23 @@ def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) ->
     if not values:
         values, cut = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
-        reason = "has no line end at its end, so that it may have been cut off; save it again if objects are missing"
+        reason = "has no final newline and may be truncated; save it again if objects are missing"
         notes.append(Note(category=UNKNOWN, subject=text.name, reason=reason, files=(text.name,)))
     for number, (value, line, node, repeated, appended) in enumerate(values):
         if isinstance(value, dict) and isinstance(value.get("items"), list) and value.keys() == {"apiVersion", "items"}:
             # kubectl sorts the fields of a List: kind and metadata come last.
             end = f"{text.name}:{data.count(_LINE_END) + 1}"
-            raise ScenarioError(
-                end, "the file ends in the middle: kind: List, which kubectl writes last, is missing; save it again"
-            )
+            raise ScenarioError(end, "the file is truncated (the final kind: List is missing); save it again")
         if appended and _is_manifest(value):
-            problem = "a further object begins without --- before it, so that kubectl reads only the last one; add ---"
+            problem = "missing --- between objects, so kubectl would read only the last one; add ---"
             raise ScenarioError(f"{text.name}:{line}", problem)
-        notes += _repeated_notes(text.name, value, repeated, "not YAML: ")
+        notes += _repeated_notes(text.name, value, repeated, "invalid YAML: ")
         yield from _opened(Document(value, text.name, node, line, named=text.named), node, pages)
         if number not in cut:
             continue
         header, origin = _header(value), origin_of(value.get("metadata"), f"{text.name}:{line}")
         for item, bounds in read_items(data, cut[number]):
-            notes += _repeated_notes(text.name, value, item.repeated, "not YAML: ")
+            notes += _repeated_notes(text.name, value, item.repeated, "invalid YAML: ")
             place = Passage(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
             obj = {**header, **item.value} if isinstance(item.value, dict) else item.value
             yield from _opened(
@@ -484,8 +488,8 @@ def _repeated_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], 
     """What to say of keys that are given twice; in gxsim's own documents they are refused, after *problem*."""
     if repeated and _is_own(value):
         line, key = repeated[0]
-        raise ScenarioError(f"{name}:{line}", f"{problem}the key {key!r} is given twice")
-    reason = "given twice; the last value holds"
+        raise ScenarioError(f"{name}:{line}", f"{problem}duplicate key {key!r}")
+    reason = "duplicate key; using the last value"
     return [Note(category=NO_EFFECT, subject=key, reason=reason, source=f"{name}:{line}") for line, key in repeated]
 
 
@@ -665,7 +669,7 @@ def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
     try:
         return _VALUE.decode(raw)
     except msgspec.DecodeError as error:
-        raise ScenarioError(f"{file}:{line}", f"not JSON: {_AT_BYTE.sub('', str(error))}") from None
+        raise ScenarioError(f"{file}:{line}", f"invalid JSON: {_AT_BYTE.sub('', str(error))}") from None
 
 
 def _repeated_in(file: str, raw: msgspec.Raw, line: int) -> list[Note]:
@@ -687,7 +691,7 @@ def _malformed(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonErro
     position = _AT_BYTE.search(str(error))
     line = data.count(b"\n", 0, begin + int(position[1]) if position else len(data)) + 1
     problem = _AT_BYTE.sub("", str(error)).removeprefix("JSON is malformed: ")
-    return _JsonError(f"not JSON: {problem}", line, False)
+    return _JsonError(f"invalid JSON: {problem}", line, False)
 
 
 def _lines_before(text: str, path: Sequence[str | int]) -> int:

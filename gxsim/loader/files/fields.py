@@ -35,12 +35,12 @@ MOST_NAMES = 40  # that are listed where none is near
 _UNITS = {
     "duration": (duration_s, "a duration such as 250ms, 5m or 2h"),
     "bytes": (own_bytes, "a quantity such as 512Mi or 20G"),
-    "cpu": (cpu_milli, "a cpu quantity such as 500m or 2"),
+    "cpu": (cpu_milli, "a CPU quantity such as 500m or 2"),
     "rate": (bytes_per_s, "a rate such as 10mbit, 1mbps (bytes) or 2Mi"),
     "percentage": (fraction, "a percentage from 0 to 100, such as 5 or 5%"),
 }
 WRITERS = {"duration": human_duration, "bytes": human_bytes}  # by the unit of a field
-_PLAIN = {str: "text", int: "a whole number", float: "a number", bool: "true or false"}
+_PLAIN = {str: "a string", int: "an integer", float: "a number", bool: "true or false"}
 
 
 def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
@@ -96,7 +96,7 @@ def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
 def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
     """Raises ScenarioError at the field that is wrong."""
     if not isinstance(value, dict):
-        raise document.error(path, f"expected fields of {cls.__name__}, got {_quoted(value)}")
+        raise document.error(path, f"expected a mapping of {cls.__name__} fields, got {_quoted(value)}")
     hints, declared = _declaration(cls)
     for name in value:
         if name not in declared:
@@ -107,7 +107,7 @@ def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
             values[field.name] = _read_value(hints[field.name], value[name], field, document, (*path, name))
         elif field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
             raise document.error(
-                path, f"the field {name!r} is missing: {field.metadata['doc'][0].lower()}{field.metadata['doc'][1:]}"
+                path, f"missing field {name!r}: {field.metadata['doc'][0].lower()}{field.metadata['doc'][1:]}"
             )
     try:
         return cls(**values)
@@ -174,7 +174,7 @@ def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document
 def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
     if not isinstance(value, list):
         is_range = hints == (float, float) and isinstance(value, str | int | float)
-        hint = f"; write both ends, as in [{value}, {value}]" if is_range else ""
+        hint = f"; give both ends of the range, as in [{value}, {value}]" if is_range else ""
         raise document.error(path, f"expected a list, got {_quoted(value)}{hint}")
     if len(hints) == 2 and hints[1] is Ellipsis:
         return tuple(_read_value(hints[0], v, field, document, (*path, i)) for i, v in enumerate(value))

@@ -125,7 +125,7 @@ def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
         yield from (_in_file(text, location, content) for text in _unpacked(str(location), content, notes))
     else:
         if str(path).startswith(("http:/", "https:/")):
-            raise ScenarioError(str(path), "addresses are not read; expected for example: curl -sL URL | gxsim … -f -")
+            raise ScenarioError(str(path), "URLs are not supported; use curl -sL URL | gxsim … -f -")
         raise ScenarioError(str(path), "no such file or folder" + nearest_file(location))
 
 
@@ -139,7 +139,7 @@ def text_of(file: Path, digests: dict[str, str] | None = None, *, otherwise: str
         digests[str(file)] = hashlib.sha256(content).hexdigest()
     text = _utf8(str(file), _decompressed(str(file), content), otherwise).decode()
     if "\0" in text:
-        raise ScenarioError(str(file), "is no text file; if it is a spreadsheet, save its table as CSV")
+        raise ScenarioError(str(file), "not a text file; export spreadsheets as CSV")
     return text
 
 
@@ -190,7 +190,7 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
             continue
         if substitute.surrounds(path, folder):
             is_meant = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
-            reason = "the kustomization does not list it; name it with -f if it belongs to the input" * is_meant
+            reason = "not listed in the kustomization; pass it with -f to include it" * is_meant
             if reason and _is_of_unused_kustomization(path, folder, substitute):
                 others.append(replace(skipped(str(path), reason), first=False))
                 continue
@@ -205,8 +205,8 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
             reason = _why_skipped(parts, partial(_begin_of, path))
         others += [skipped(str(path), reason)] if reason else []
     if not chosen and folder not in substitute.texts and not any(map(substitute.has, folder.rglob("*"))):
-        inside = f"; {others[0].subject} is in it: {others[0].reason}" if others else ""
-        raise ScenarioError(str(folder), f"the folder holds no {', '.join(SUFFIXES)} file{inside}")
+        inside = f"; skipped {others[0].subject}: {others[0].reason}" if others else ""
+        raise ScenarioError(str(folder), f"the folder contains no {', '.join(SUFFIXES)} file{inside}")
     notes += others
     packed_bytes = unpacked_bytes = 0
     for file in _without_overlays(chosen, folder, notes):
@@ -250,8 +250,8 @@ def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:
     if _is_hidden(parts):
         return ""
     if is_folder:
-        return "links to folders are not followed; name it with -f if it belongs to the input"
-    return "it is a link, and what it leads to is not read" if _is_manifest(parts[-1]) or "." not in parts[-1] else ""
+        return "symbolic links to folders are not followed; pass it with -f to include it"
+    return "symbolic link, not followed" if _is_manifest(parts[-1]) or "." not in parts[-1] else ""
 
 
 def _why_skipped(parts: tuple[str, ...], begin: Callable[[], bytes]) -> str:
@@ -263,14 +263,14 @@ def _why_skipped(parts: tuple[str, ...], begin: Callable[[], bytes]) -> str:
     if _is_hidden(parts):
         is_of_tool = any(part.startswith(_OF_TOOLS) for part in parts)
         is_meant = not is_of_tool and _is_manifest(name) and _may_be_manifest(begin())
-        return "hidden files and folders are not read; name it with -f if it belongs to the input" if is_meant else ""
+        return "hidden files and folders are skipped; pass it with -f to include it" if is_meant else ""
     if name.endswith(_ARCHIVES):
-        return "archives in a folder are not opened; name it with -f if it belongs to the input"
+        return "archives inside a folder are skipped; pass it with -f to include it"
     is_text = name.endswith(_TEXT) and name.removesuffix(_TEXT).endswith(SUFFIXES)
     if is_text or (not name.endswith(_NO_INPUT) and _may_be_manifest(begin())):
-        return "its name does not end in .yaml, .yml or .json; rename it, or name it with -f, if it belongs here"
+        return "not a .yaml, .yml or .json file; pass it with -f to include it"
     if not name.endswith(_NO_INPUT) and is_usage(_decoded(begin()).encode()):
-        return "measured usage in a folder or archive is not read; name it with -f if it belongs to the input"
+        return "usage data inside a folder or archive is skipped; pass it with -f to include it"
     return ""
 
 
@@ -299,7 +299,7 @@ def _without_overlays(files: list[Path], folder: Path, notes: list[Note]) -> lis
         return files
     parts = overlays[0].relative_to(folder).parts
     overlay_folder = folder.joinpath(*parts[: parts.index("overlays") + 1])
-    reason = f"overlays are environments to choose from; name one, such as -f {overlays[0].parent}"
+    reason = f"overlays are alternative environments; choose one, such as -f {overlays[0].parent}"
     named = (str(overlay_folder), str(overlays[0].parent))
     notes.append(recorded(Note(category=NO_EFFECT, subject=str(overlay_folder), reason=reason, files=named)))
     chosen = set(files) - set(overlays)
@@ -331,7 +331,7 @@ def _unpacked(name: str, data: bytes, notes: list[Note]) -> Iterator[Text]:
             reason = _why_skipped(parts, BytesIO(content[:_FIRST_BYTES]).getvalue)
         notes += [skipped(inner, reason)] if reason else []
     if not count:
-        raise ScenarioError(name, f"the archive holds no {', '.join(SUFFIXES)} file")
+        raise ScenarioError(name, f"the archive contains no {', '.join(SUFFIXES)} file")
 
 
 def _decompressed(name: str, data: bytes, packed_bytes: int = 0) -> bytes:
@@ -345,7 +345,7 @@ def _decompressed(name: str, data: bytes, packed_bytes: int = 0) -> bytes:
         data = decompressed(name, data, packed_bytes)
         if not data.startswith(_COMPRESSED_MAGIC):
             return data
-    raise ScenarioError(name, f"it is compressed more than {_MOST_LAYERS} times; unpack it")
+    raise ScenarioError(name, f"more than {_MOST_LAYERS} layers of compression; extract it first")
 
 
 def _is_manifest(name: str) -> bool:

@@ -11,7 +11,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import NO_EFFECT, Note
 
 RULES, PROMETHEUS, ALERTMANAGER = "rule file", "configuration of Prometheus", "configuration of Alertmanager"
-ONLY_FOR_ALERTS = "except on gxsim alerts and the dashboards of a run"
+ONLY_FOR_ALERTS = "used only by gxsim alerts and run dashboards"
 OPERATOR_GROUP = "monitoring.coreos.com"
 OPERATOR_KINDS = (
     *("Prometheus", "PrometheusRule", "ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig"),

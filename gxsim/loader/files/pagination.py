@@ -47,6 +47,6 @@ class Pages:
             if (page.kind, page.resource_version) not in self._ended:
                 kind = KINDS[page.kind]
                 command = f"kubectl get {kind.plural}{' -A' if kind.namespaced else ''} -o json"
-                rest = "more of them follow" if page.rest is None else f"{page.rest} more of them are missing"
-                problem = f"one page of the {kind.plural} only, {rest} (metadata.continue)"
-                raise ScenarioError(page.source, f"{problem}; save them all: {command}")
+                rest = "more remain" if page.rest is None else f"{page.rest} are missing"
+                problem = f"contains only one page of {kind.plural}, and {rest} (metadata.continue)"
+                raise ScenarioError(page.source, f"{problem}; save all pages with {command}")

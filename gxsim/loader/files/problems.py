@@ -53,11 +53,11 @@ class Flaws:
         first = violations[0]
         more = f" (and {len(violations) - 1} more)" if len(violations) > 1 else ""
         variable = _VARIABLE.search(first.message)
-        remedy = f"give {variable[1]} a value with --set-var {variable[1]}=VALUE" if variable else first.hint
+        remedy = f"set {variable[1]} with --set-var {variable[1]}=VALUE" if variable else first.hint
         hint = f"; {remedy}" if remedy else ""
         path = f"{first.path}: " if first.path else ""
         problem = f"{path}{first.message}{hint}"
-        effect = "; the live object stays as it is" if is_update and not variable else ""
+        effect = "; the live object is unchanged" if is_update and not variable else ""
         self.leave_out(document, steps(first.path), problem + effect + more, needed=needed, rejection=problem + more)
         has_variable = variable or _VARIABLE.search(str(value_at(document.value, steps(first.path))))
         if not has_variable and not document.is_live:

@@ -35,7 +35,7 @@ def check_size(cluster: Cluster, cause: str = "") -> None:
     *cause* says what made it so large, where it was not before.
     """
     if len(cluster.nodes) > MOST_NODES:
-        raise ScenarioError("the input", f"it has {len(cluster.nodes):,} nodes; gxsim simulates {at_most(MOST_NODES)}")
+        raise ScenarioError("the input", f"has {len(cluster.nodes):,} nodes; gxsim simulates {at_most(MOST_NODES)}")
     pods = len(cluster.pods)
     for workload in cluster.workloads:
         if workload.kind == "DaemonSet":
@@ -45,7 +45,8 @@ def check_size(cluster: Cluster, cause: str = "") -> None:
             pods += workload.parallelism if workload.kind in ("Job", "CronJob") else workload.replicas
         if pods > MOST_PODS:
             problem = (
-                f"{workload.kind} {workload.key} makes it {pods:,} pods{cause}; gxsim simulates {at_most(MOST_PODS)}"
+                f"{workload.kind} {workload.key} brings the total to {pods:,} pods{cause}; gxsim simulates "
+                f"{at_most(MOST_PODS)}"
             )
             raise ScenarioError(workload.source, problem)
 
@@ -55,7 +56,7 @@ def check_growth(cluster: Cluster, factor: int, field: str) -> None:
     replicas = sum(workload.replicas for workload in cluster.workloads if workload.owner is None)
     for count, noun, most in ((len(cluster.nodes), "nodes", MOST_NODES), (replicas, "replicas", MOST_PODS)):
         if count * factor > most:
-            problem = f"{factor:,} times {count:,} {noun} are {count * factor:,}; gxsim simulates {at_most(most)}"
+            problem = f"{factor:,} times {count:,} {noun} is {count * factor:,}; gxsim simulates {at_most(most)}"
             raise ScenarioError(field, problem)
 
 
@@ -64,8 +65,8 @@ def check_members(model: Model, cluster: Cluster) -> None:
     for index, group in enumerate(model.consensus_groups):
         members = _members(group, cluster)
         if members > MOST_MEMBERS:
-            problem = f"{group.name!r} has {members:,} members, each of which asks all others for their vote"
-            raise ScenarioError(f"consensusGroups[{index}]", f"{problem}; gxsim plays {at_most(MOST_MEMBERS)}")
+            problem = f"{group.name!r} has {members:,} members"
+            raise ScenarioError(f"consensusGroups[{index}]", f"{problem}; gxsim simulates {at_most(MOST_MEMBERS)}")
 
 
 def _members(group: ConsensusGroup, cluster: Cluster) -> int:
@@ -82,7 +83,7 @@ def _members(group: ConsensusGroup, cluster: Cluster) -> int:
 def check_rows(file: str, rows: int) -> None:
     """Raise ScenarioError where the table in *file* has more *rows* than gxsim reads."""
     if rows > MOST_ROWS:
-        raise ScenarioError(file, f"it has {rows:,} lines; gxsim reads {at_most(MOST_ROWS)}")
+        raise ScenarioError(file, f"has {rows:,} lines; gxsim reads {at_most(MOST_ROWS)}")
 
 
 def check_schedules(scenario: Scenario) -> None:
@@ -93,7 +94,7 @@ def check_schedules(scenario: Scenario) -> None:
         starts = max(0.0, scenario.horizon_s - fault.at_s) / period_s if period_s else 0.0
         if starts > MOST_STARTS:
             field = "schedule" if fault.schedule_s else "mtbf"
-            problem = f"it begins {starts:,.0f} times until the horizon; gxsim plays {at_most(MOST_STARTS)}"
+            problem = f"occurs {starts:,.0f} times within the horizon; gxsim simulates {at_most(MOST_STARTS)}"
             raise ScenarioError(f"faults[{index}].{field}", problem)
 
 
@@ -110,7 +111,7 @@ def check_steps(scenario: Document) -> None:
         with suppress(RecursionError):  # the reader refuses it
             steps += steps_of(fault)
         if steps > MOST_STEPS:
-            problem = f"it makes it {steps:,} steps of Workflows; gxsim plays {at_most(MOST_STEPS)}"
+            problem = f"brings the total to {steps:,} Workflow steps; gxsim simulates {at_most(MOST_STEPS)}"
             raise scenario.error(("spec", "faults", index, "steps"), problem)
 
 
@@ -123,24 +124,24 @@ def check_horizon(horizon_s: float, where: str | Argument) -> None:
     """Raise ScenarioError about *where* if a run until *horizon_s* is longer than gxsim plays."""
     days = horizon_s / DAY_S
     if days > MOST_DAYS:
-        problem = f"in {days:,.0f} days each Pending pod is tried {days * TRIES_PER_DAY:,.0f} times"
-        raise ScenarioError(where, f"{problem}; the days that gxsim plays are {at_most(MOST_DAYS)}")
+        problem = f"each Pending pod would be retried {days * TRIES_PER_DAY:,.0f} times in {days:,.0f} days"
+        raise ScenarioError(where, f"{problem}; the number of days can be {at_most(MOST_DAYS)}")
 
 
 def check_forecast(days: int, draws: int) -> None:
     """Raise ScenarioError where a forecast has more *days* in all its *draws* than gxsim computes."""
     drawn = max(days, 365) * draws  # what a loss costs is drawn as often, however near the horizon is
     if drawn > MOST_DRAWN_DAYS:
-        problem = f"{draws:,} draws of {max(days, 365):,} days are {drawn:,} days for each disk"
-        remedy = f"; gxsim computes {at_most(MOST_DRAWN_DAYS)}; or ask for fewer with "
+        problem = f"{draws:,} samples of {max(days, 365):,} days make {drawn:,} days per disk"
+        remedy = f"; gxsim computes {at_most(MOST_DRAWN_DAYS)}, or use fewer with "
         raise ScenarioError(Argument("horizon_days"), problem, remedy, Argument("paths"))
 
 
 def check_commands(rate: float, duration_s: float) -> None:
     """Raise ScenarioError where a channel is to be tried at a *rate* that makes more commands than gxsim plays."""
     if not rate * duration_s <= MOST_COMMANDS:
-        problem = f"a try of {duration_s:g} s has {rate * duration_s:,.0f} commands"
-        raise ScenarioError(Argument("rates"), f"{problem}; gxsim plays {at_most(MOST_COMMANDS)}")
+        problem = f"a trial of {duration_s:g} s has {rate * duration_s:,.0f} commands"
+        raise ScenarioError(Argument("rates"), f"{problem}; gxsim simulates {at_most(MOST_COMMANDS)}")
 
 
 def check_jobs(cluster: Cluster, horizon_s: float) -> None:
@@ -150,8 +151,8 @@ def check_jobs(cluster: Cluster, horizon_s: float) -> None:
         if workload.cron is not None and not workload.cron.suspend:
             jobs += horizon_s / DAY_S * starts_per_day(workload.cron.schedule)
         if jobs > MOST_JOBS:
-            problem = f"CronJob {workload.key} makes it some {jobs:,.0f} Jobs until the end of the run"
-            raise ScenarioError(workload.source, f"{problem}; gxsim plays {at_most(MOST_JOBS)}")
+            problem = f"CronJob {workload.key} brings the total to about {jobs:,.0f} Jobs"
+            raise ScenarioError(workload.source, f"{problem}; gxsim simulates {at_most(MOST_JOBS)}")
 
 
 def check_requests(model: Model, horizon_s: float) -> None:
@@ -160,7 +161,7 @@ def check_requests(model: Model, horizon_s: float) -> None:
         for number, change in enumerate(station.changes):
             starts = max(0.0, horizon_s - change.at_s) / change.every_s if change.every_s else 0.0
             if starts > MOST_STARTS:
-                problem = f"it comes {starts:,.0f} times until the horizon; gxsim plays {at_most(MOST_STARTS)}"
+                problem = f"occurs {starts:,.0f} times within the horizon; gxsim simulates {at_most(MOST_STARTS)}"
                 raise ScenarioError(f"stations[{index}].changes[{number}].every", problem)
     rates = [
         (f"populations[{index}].{field}", rate)
@@ -170,8 +171,8 @@ def check_requests(model: Model, horizon_s: float) -> None:
     rates += [(f"ledgers[{index}].rate", ledger.rate or 0.0) for index, ledger in enumerate(model.ledgers)]
     for field, rate in rates:
         if rate * horizon_s > MOST_REQUESTS:
-            sent = f"{rate * horizon_s:,.0f} requests until the horizon"
-            raise ScenarioError(field, f"it sends up to {sent}; gxsim plays {at_most(MOST_REQUESTS)}")
+            sent = f"{rate * horizon_s:,.0f} requests within the horizon"
+            raise ScenarioError(field, f"sends up to {sent}; gxsim simulates {at_most(MOST_REQUESTS)}")
 
 
 def _highest_rates(population: Population) -> Iterator[tuple[str, float]]:

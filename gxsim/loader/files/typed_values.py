@@ -21,8 +21,8 @@ from gxsim.loader.files.fields import unknown_name
 T = TypeVar("T")
 Path = tuple[str | int, ...]
 _PLAIN = {
-    str: "text",
-    int: "a whole number",
+    str: "a string",
+    int: "an integer",
     float: "a number",
     bool: "true or false",
     list: "a list",
@@ -102,7 +102,7 @@ def _misfit(kind: Any, value: Any, path: Path, error: ValidationError, strict: b
         misspelt = get_close_matches(missing, [name for name in value if name not in declared], n=1)
         if misspelt:
             return Misfit((*path, *misspelt), f"unknown field; did you mean {missing!r}?")
-        return Misfit(path, f"the field {missing!r} is missing")
+        return Misfit(path, f"missing field {missing!r}")
     if isinstance(plain, type) and plain not in _PLAIN and not declared:
         return Misfit(path, str(error))  # of the class
     return Misfit(path, f"expected {_expected(kind)}, got {value!r:.60}")

@@ -119,7 +119,7 @@ def _documents(loader_class: Any, text: bytes, *, has_aliases: bool) -> Iterator
                 value = values.value(node)
                 if values.has_aliases:
                     if not has_aliases:
-                        raise YamlError("expected no alias")
+                        raise YamlError("aliases are not allowed")
                     _check_aliases(node, expanded, len(text))
                 if value is not None:
                     first, last = node.start_mark.line, node.end_mark.line
@@ -139,7 +139,7 @@ def _check_aliases(node: yaml.Node, expanded: Counter[str], written: int) -> Non
         expanded[unit] += size
         most = max(bound, written)
         if expanded[unit] > most:
-            raise YamlError(f"its aliases stand for {expanded[unit]:,} {unit}; expected {at_most(most)}", 1)
+            raise YamlError(f"aliases expand to {expanded[unit]:,} {unit}; expected {at_most(most)}", 1)
 
 
 def _size(node: yaml.Node, known: dict[int, tuple[int, int]]) -> tuple[int, int]:
@@ -228,7 +228,7 @@ class _Values:
             return self._loader.construct_object(node, deep=True) if tag in _RESOLVED else node.value
         result = self._made.get(id(node))
         if result is _BEGUN:
-            raise yaml.MarkedYAMLError(problem="an alias names what it stands in", problem_mark=node.start_mark)
+            raise yaml.MarkedYAMLError(problem="recursive alias", problem_mark=node.start_mark)
         if result is None:
             self._made[id(node)] = _BEGUN
             is_mapping = isinstance(node, yaml.MappingNode)
@@ -249,7 +249,9 @@ class _Values:
                     continue
                 key = _key(key)
             elif not isinstance(key, str):
-                raise yaml.MarkedYAMLError(problem="a key is a list or a mapping", problem_mark=key_node.start_mark)
+                raise yaml.MarkedYAMLError(
+                    problem="a key must not be a list or a mapping", problem_mark=key_node.start_mark
+                )
             if key in result:
                 self._repeated.append((key_node.start_mark.line + 1, key))
             result[key] = self.value(value_node)

@@ -36,9 +36,9 @@ def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[li
         where, nodes = Argument("node_shapes", shape), by_name(result, "Node")
         name, count = name_and_count(where)
         if not nodes:
-            raise ScenarioError(where, "the input has no node to copy; describe one, for example ", EXAMPLE)
+            raise ScenarioError(where, "the input has no node to copy; specify one, for example ", EXAMPLE)
         if name.removeprefix("node/") not in nodes:
-            raise ScenarioError(where, f"there is no node {name!r}; {unknown_name(name, list(nodes))}")
+            raise ScenarioError(where, f"node {name!r} not found; {unknown_name(name, list(nodes))}")
         result += twins(result, nodes[name.removeprefix("node/")], count)
     return result, [shape for shape in texts if not asks_for_twins(shape)]
 

@@ -44,15 +44,15 @@ def notes_on_missing_drivers(cluster: Cluster) -> Iterator[Note]:
     for driver in dict.fromkeys(storage_class.provisioner for storage_class in cluster.storage_classes):
         if names := [name for name in cluster.nodes_without_driver(driver) if name in open_to_all]:
             reason = (
-                f"not in the CSINode of {listed(names)}: pods with new volumes of it are kept off there; "
-                "kube-scheduler may choose such a node, on which they do not start"
+                f"not in the CSINode of {listed(names)}; gxsim keeps pods with new volumes off those nodes, but "
+                "kube-scheduler may not"
             )
             yield Note(category=ASSUMED, subject=f"CSI driver {driver}", reason=reason)
 
 
 def _reason(limits: Mapping[str, int]) -> str:
     amounts = listed([f"{counted(limit, 'volume')} of {driver}" for driver, limit in limits.items()])
-    return f"attaches {amounts}, the least of the other nodes; volumes=N in the shape sets it"
+    return f"attaches {amounts}, the lowest limit among the other nodes; set volumes=N in the node shape to override"
 
 
 def _least_limits(csi_nodes: Sequence[CSINode]) -> dict[str, int]:

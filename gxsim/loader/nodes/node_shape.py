@@ -46,7 +46,7 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     missing = [name for name in REQUIRED if name not in fields]
     if missing:
         raise ScenarioError(
-            Argument("node_shapes", shape), f"{missing[0]} is missing; expected for example {EXAMPLE.value}"
+            Argument("node_shapes", shape), f"{missing[0]} is missing; expected a node shape such as {EXAMPLE.value}"
         )
     try:
         allocatable = {
@@ -80,7 +80,7 @@ def _machine_type(shape: str, fields: Mapping[str, str]) -> MachineType | None:
         return None
     known = machine_types().get(fields[TYPE].lower())
     if known is None or not (known.allocatable_memory_mib or fields.keys() >= {*REQUIRED}):
-        problem = f"gxsim does not know what {fields[TYPE]} leaves for pods; give amounts such as cpu=8,memory=32Gi"
+        problem = f"the allocatable resources of {fields[TYPE]} are unknown; specify them, such as cpu=8,memory=32Gi"
         raise ScenarioError(Argument("node_shapes", shape), problem)
     return known
 
@@ -120,7 +120,7 @@ def _check_sense(shape: str, fields: Mapping[str, str], amounts: Mapping[str, in
         problem = f"{amounts['count']:,} nodes; gxsim simulates {at_most(MOST_NODES)}"
         raise ScenarioError(Argument("node_shapes", shape), problem)
     if amounts["cpu"] > MOST_CPU_MILLI:
-        problem = f"no node has {fields['cpu']} CPUs; did you mean {amounts['cpu'] // 1000}m?"
+        problem = f"{fields['cpu']} CPUs is implausible for a node; did you mean {amounts['cpu'] // 1000}m?"
         raise ScenarioError(Argument("node_shapes", shape), problem)
     least = dict.fromkeys(amounts, 0) | {"cpu": LEAST_CPU_MILLI, "memory": LEAST_MEMORY_BYTES, "count": 1}
     if amounts["ephemeral-storage"]:
@@ -132,7 +132,7 @@ def _check_sense(shape: str, fields: Mapping[str, str], amounts: Mapping[str, in
             unit = {"cpu": "", "memory": "Gi", "storage": "Gi"}.get(name)
             unit = "Mi" if unit and amount >= 2048 and written.isdecimal() else unit
             likely = f"; did you mean {written.rstrip('mMiB ')}{unit}?" if unit is not None and amount > 0 else ""
-            problem = f"no node has {written} as its {name}{likely}"
+            problem = f"{written} is an implausible {name} value for a node{likely}"
             if name == "count":
                 problem = f"expected a count of at least 1, got {written}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
@@ -154,7 +154,7 @@ def _fields(shape: str) -> dict[str, str]:
             problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
         if fields.setdefault(name, value) != value:
-            raise ScenarioError(Argument("node_shapes", shape), f"{name} is given twice: {fields[name]} and {value}")
+            raise ScenarioError(Argument("node_shapes", shape), f"{name} is set twice: {fields[name]} and {value}")
     return fields
 
 
@@ -171,5 +171,7 @@ def nodes_of_shapes(shapes: Sequence[str], taken: Container[str] = ()) -> tuple[
     nodes = tuple(node for shape in shapes for node in nodes_of_shape(shape, taken))
     twice = next((name for name, count in Counter(node.name for node in nodes).items() if count > 1), None)
     if twice is not None:
-        raise ScenarioError(Argument("node_shapes"), f"two nodes are named {twice!r}; give each shape a name=")
+        raise ScenarioError(
+            Argument("node_shapes"), f"duplicate node name {twice!r}; set a distinct name= in each node shape"
+        )
     return nodes

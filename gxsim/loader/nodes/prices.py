@@ -26,7 +26,7 @@ class Price(NamedTuple):
 def read_price(text: str) -> Price:
     """The price in ``0.38`` or ``0.38 EUR``; raises ValueError."""
     if not (match := _WRITTEN.fullmatch(text.strip())):
-        raise ValueError(f"expected a price for an hour such as 0.38 or 0.38 EUR, got {text!r}")
+        raise ValueError(f"expected an hourly price such as 0.38 or 0.38 EUR, got {text!r}")
     return Price(float(match[1]), (match[2] or "").upper())
 
 
@@ -60,7 +60,7 @@ def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
         else node
         for node, price in zip(nodes, prices, strict=True)
     ]
-    reason = f"in {currencies[1]}, as the others are"
+    reason = f"in {currencies[1]}, like the other prices"
     return named, [Note(category=ASSUMED, subject="prices without a currency", reason=reason, first=True)]
 
 

@@ -59,8 +59,8 @@ def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
     if not (alike or known):
         names = [*(machine_type_of(node.labels) for node in nodes), *(one.type for one in machine_types().values())]
         nearest = nearest_name(name, [*filter(None, names), *(node.name for node in nodes)])
-        hint = f"did you mean {nearest!r}?" if nearest else "give its amounts, such as cpu=8,memory=32Gi"
-        raise ScenarioError(shape, f"no node is or has {name!r}, and gxsim knows no such machine type; {hint}")
+        hint = f"did you mean {nearest!r}?" if nearest else "specify its resources, such as cpu=8,memory=32Gi"
+        raise ScenarioError(shape, f"{name!r} is not a node or a known machine type; {hint}")
     workers = [node for node in alike if node.labels.keys().isdisjoint(ROLES)]
     models = [node for node in workers if node.is_plain] or workers or ([] if known else alike)
     models = [node for node in models if fields.get("zone") in (None, node.labels.get(ZONE))]
@@ -89,7 +89,7 @@ def notes_on_zones(nodes: Sequence[Node]) -> Iterator[Note]:
     """That those of *nodes* which are made from a shape have no zone, where others have one."""
     without = [node.name for node in nodes if node.source == SOURCE and ZONE not in node.labels]
     if without and any(ZONE in node.labels for node in nodes):
-        reason = "in no zone, so without pods that need one or a volume in one; zone= in the shape gives it"
+        reason = "have no zone, so they cannot run pods with zonal constraints or volumes; set zone= in the node shape"
         yield Note(category=ASSUMED, subject=listed(without), reason=reason)
 
 
@@ -100,8 +100,8 @@ def notes_on_types(nodes: Iterable[Node]) -> Iterator[Note]:
         if known:
             cpu, memory = human_cpu(node.allocatable["cpu"]), human_bytes(node.allocatable["memory"])
             reason = (
-                f"{cpu} CPU and {memory} for {node.allocatable['pods']} pods, by the rules of "
-                f"{PLATFORMS[known.provider]} unless given; no taints, and no labels of a node pool"
+                f"{cpu} CPU, {memory} and {node.allocatable['pods']} pods ({PLATFORMS[known.provider]} defaults "
+                "unless overridden), without taints or node pool labels"
             )
-            reason += "; in the zones with the fewest nodes unless given" * (ZONE in node.labels)
+            reason += "; placed in the zones with the fewest nodes unless zone= is set" * (ZONE in node.labels)
             yield Note(category=ASSUMED, subject=f"new nodes {known.type}", reason=reason)

@@ -30,7 +30,7 @@ from gxsim.model.k8s.network_policy import (
 from gxsim.model.k8s.selectors import LabelSelector
 
 Number = Annotated[int, Meta(ge=1, le=LAST_PORT, description="a port from 1 to 65535")]
-Priority = Annotated[int, Meta(ge=0, le=1000, description="a whole number from 0 to 1000")]
+Priority = Annotated[int, Meta(ge=0, le=1000, description="an integer from 0 to 1000")]
 Protocol = Literal["TCP", "UDP", "SCTP"]
 
 
@@ -158,7 +158,7 @@ _SPECS: dict[str, type[_Spec | _BaselineSpec]] = {
 def cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkPolicy:
     """A policy of one of the three kinds; raises Misfit for what an API server refuses."""
     if not (obj.get("metadata") or {}).get("name"):
-        raise Misfit(("metadata",), "the field 'name' is missing")
+        raise Misfit(("metadata",), "missing field 'name'")
     spec: _Spec | _BaselineSpec = exactly_typed(_SPECS[obj["kind"]], obj.get("spec") or {}, ("spec",))
     _check_one_field(spec.subject, ("spec", "subject"))
     return NetworkPolicy(
@@ -189,7 +189,7 @@ def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule
 
 def _peers(peers: Sequence[_Subject], path: Path) -> Peers:
     if not peers:
-        raise Misfit(path, "expected at least one peer; {namespaces: {}} is every pod")
+        raise Misfit(path, "expected at least one peer; use {namespaces: {}} to match every pod")
     pods, blocks, nodes, names = [], list[IPBlock](), [], list[str]()
     for number, peer in enumerate(peers):
         _check_one_field(peer, (*path, number))
@@ -255,7 +255,7 @@ def _earlier_port(port: _EarlierPort, path: Path) -> PolicyPort:
 
 def _of_range(protocol: str, ports: _Range, path: Path) -> PolicyPort:
     if ports.end < ports.start:
-        raise Misfit(path, f"expected an end above the start {ports.start}, got {ports.end}")
+        raise Misfit(path, f"end must be greater than start ({ports.start}), got {ports.end}")
     return PolicyPort(protocol=protocol, first=ports.start, last=ports.end)
 
 

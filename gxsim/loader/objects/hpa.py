@@ -48,7 +48,7 @@ def with_autoscaled_replicas(cluster: Cluster) -> tuple[Cluster, list[Note]]:
         if autoscaler is not None and (autoscaler.applied or workload.live or not workload.uid):
             replicas = autoscaler.replicas(workload.replicas, _live_replicas(workload))
             if replicas != workload.replicas:
-                reason = f"{KIND} {autoscaler.name} sets {replicas} replicas in place of {workload.replicas}"
+                reason = f"{KIND} {autoscaler.name} sets {replicas} replicas instead of {workload.replicas}"
                 subject = f"{workload.kind} {workload.key}"
                 notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
                 workload = _scaled(workload, replicas)

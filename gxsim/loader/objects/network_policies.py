@@ -64,8 +64,8 @@ def notes_on_unstated_namespaces(cluster: Cluster, documents: Iterable[Document]
             continue
         if others := sorted({template.namespace for template in templates if selects(template.labels)}):
             reason = (
-                f"it names no namespace and selects no pod in {DEFAULT_NAMESPACE}, but would in {listed(others)}; "
-                "write metadata.namespace"
+                f"has no namespace and selects no pods in {DEFAULT_NAMESPACE}, but would in {listed(others)}; set "
+                "metadata.namespace"
             )
             yield Note(category=NO_EFFECT, subject=policy.title, reason=reason, source=policy.source, first=True)
 
@@ -116,7 +116,7 @@ def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
 def _block(written: Object) -> IPBlock:
     block = IPBlock(written["cidr"], tuple(written.get("except") or ()))
     if not all(map(network, (block.cidr, *block.excepted))):
-        raise ValueError(f"expected CIDRs such as 10.0.0.0/8 in the ipBlock {block.cidr}")
+        raise ValueError(f"ipBlock {block.cidr}: expected CIDRs such as 10.0.0.0/8")
     return block
 
 

@@ -25,7 +25,7 @@ def autoscaler_of(cluster: Cluster) -> str:
 
 def unmodelled_autoscalers(cluster: Cluster) -> tuple[Unmodelled, ...]:
     """All that add nodes to *cluster*, as entries of what is not modelled."""
-    reason = "adds nodes for pods that fit on none"
+    reason = "adding nodes for Pending pods"
     names = dict.fromkeys(_autoscalers(cluster))
     return tuple(Unmodelled(kind=name, name="", source="", reason=reason) for name in names)
 

@@ -11,9 +11,9 @@ Object = Mapping[str, Any]
 
 JOB_CONTROLLER = "kubernetes.io/job-controller"  # JobControllerName in k8s.io/api batch/v1/types.go
 NODE_PORTS = range(30_000, 32_768)  # DefaultServiceNodePortRange in kubernetes pkg/kubeapiserver/options/options.go
-NO_SOURCE = "whether the dataSource of its volume exists, without which it gets none"
-UNREAD_RULES = "its rules: the connections of the pods that it selects may be allowed or refused"
-IN_GRAPH = "in the dependency graph; only the requests of paths follow it"
+NO_SOURCE = "whether its volume's dataSource exists"
+UNREAD_RULES = "its rules, which may allow or deny connections of the selected pods"
+IN_GRAPH = "in the dependency graph; it applies only to request paths"
 TOPOLOGY_MODES = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
 # Resources whose number gxsim counts as controllers create them, and those that no controller of Kubernetes creates.
 COUNTED = frozenset(
@@ -30,12 +30,12 @@ def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
     namespace = metadata.get("namespace")
     name = f"{namespace}/{metadata['name']}" if namespace else metadata["name"]
     if kind == "ResourceQuota" and (keys := sorted(filter(_is_uncounted, spec.get("hard") or ()))):
-        reason = f"{', '.join(keys)}: what controllers create is neither counted nor refused"
+        reason = f"enforcement of {', '.join(keys)} for objects that controllers create"
         yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
     elif kind == "Service":
         ports = (port.get("nodePort") for port in spec.get("ports") or ())
         if not metadata.get("uid") and any(port and port not in NODE_PORTS for port in ports):
-            reason = "whether its nodePort is allowed: by default the API server refuses one outside 30000-32767"
+            reason = "whether its nodePort is allowed (the default range is 30000-32767)"
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
         for field, reason in _of_service(spec, metadata.get("annotations") or {}):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason, about=ABOUT_SERVICES, field=field)
@@ -74,11 +74,11 @@ def _of_service(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
     if spec.get("internalTrafficPolicy") == "Local":
         yield "internalTrafficPolicy", f"internalTrafficPolicy Local {IN_GRAPH}"
     if has_topology_mode(annotations):
-        yield "annotations", "topology-mode Auto: callers prefer pods of their own zone"
+        yield "annotations", "topology-mode Auto (same-zone routing)"
     elif spec.get("trafficDistribution"):
         yield "trafficDistribution", f"trafficDistribution {spec['trafficDistribution']} {IN_GRAPH}"
     if spec.get("loadBalancerSourceRanges"):
-        yield "loadBalancerSourceRanges", "loadBalancerSourceRanges: the load balancer refuses other clients"
+        yield "loadBalancerSourceRanges", "loadBalancerSourceRanges (client filtering)"
 
 
 def _of_stateful_set(spec: Object) -> Iterator[str]:
@@ -99,4 +99,4 @@ def _of_job(spec: Object) -> Iterator[str]:
     rules = (spec.get("podFailurePolicy") or {}).get("rules") or ()
     patterns = [pattern for rule in rules for pattern in rule.get("onPodConditions") or ()]
     if any(p.get("type") != "DisruptionTarget" or p.get("status") in ("False", "Unknown") for p in patterns):
-        yield "onPodConditions of its podFailurePolicy other than DisruptionTarget"
+        yield "podFailurePolicy.onPodConditions other than DisruptionTarget"

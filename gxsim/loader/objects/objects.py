@@ -413,7 +413,7 @@ REVISION = "deployment.kubernetes.io/revision"  # annotation of a Deployment, an
 READ_ERRORS = (AttributeError, KeyError, TypeError, ValueError)  # what a reader raises where a field has another shape
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "CronJob")
 POLICIES = ("NetworkPolicy", "Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ServiceAccount")
-PARTLY_MODELLED = {"HorizontalPodAutoscaler": "its bounds count, but replicas do not follow the load"}
+PARTLY_MODELLED = {"HorizontalPodAutoscaler": "scaling with load; only minReplicas and maxReplicas apply"}
 # Their existence changes nothing: what is read of them, if anything, is read before.
 NAMED_ONLY = (
     *("ConfigMap", "Secret", "Endpoints", "EndpointSlice", "Event", "Lease", "ControllerRevision", "PodTemplate"),

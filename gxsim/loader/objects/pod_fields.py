@@ -13,12 +13,12 @@ from gxsim.model.spec.model import Model
 
 OS_LABEL = "kubernetes.io/os"
 FIELDS = {  # of a pod spec that is not empty or false, and what is not known because of it
-    "resourceClaims": "which nodes have the devices of its resourceClaims",
-    "readinessGates": "when the readinessGates of new pods are met; taken to be at once",
-    "workloadRef": "which pods are scheduled together (workloadRef)",
-    "schedulingGroup": "which pods are scheduled together (schedulingGroup)",
+    "resourceClaims": "device availability for its resourceClaims",
+    "readinessGates": "readinessGates of new pods; assumed to pass immediately",
+    "workloadRef": "gang scheduling (workloadRef)",
+    "schedulingGroup": "gang scheduling (schedulingGroup)",
 }
-RESTART_RULES = "after which exits its containers restart (restartPolicyRules)"
+RESTART_RULES = "container restartPolicyRules"
 
 SAFE_SYSCTLS = {  # which every kubelet allows (kubernetes pkg/kubelet/sysctl/safe_sysctls.go)
     "kernel.shm_rmid_forced",
@@ -75,19 +75,19 @@ def _reasons(template: PodTemplate) -> Iterator[tuple[str, str]]:
     if template.scheduler_name != "default-scheduler":
         yield (
             "schedulerName",
-            f"which nodes its scheduler {template.scheduler_name} chooses; kube-scheduler's rules are taken",
+            f"custom scheduler {template.scheduler_name}; kube-scheduler's rules are used instead",
         )
     if why := template.why_never_ready:
-        yield "containers", f"the error of its pods, which never get ready: {why}"
+        yield "containers", f"an error that keeps its pods from becoming Ready: {why}"
     if spec.get("hostUsers") is False:
-        yield "hostUsers", "which nodes support user namespaces (hostUsers)"
+        yield "hostUsers", "node support for user namespaces (hostUsers)"
     system = (spec.get("os") or {}).get("name")
     if system not in (None, "linux") and OS_LABEL not in template.node_selector:
-        yield "os", f"that only nodes with {system} run its pods (os); a nodeSelector for {OS_LABEL} tells"
+        yield "os", f"spec.os, which restricts its pods to {system} nodes; add a nodeSelector for {OS_LABEL}"
     for source in sorted({name for volume in template.volumes for name in ATTACHED_SOURCES.intersection(volume)}):
         yield (
             "volumes",
-            f"that its {source} volume stays attached to one node: pods on others do not start, also after a loss",
+            f"exclusive attachment of its {source} volume, which blocks pods on other nodes even after a node failure",
         )
     yield from _reasons_of_security(spec)
     yield from _reasons_of_containers(template, spec)
@@ -96,10 +96,10 @@ def _reasons(template: PodTemplate) -> Iterator[tuple[str, str]]:
 def _reasons_of_disks(template: PodTemplate) -> Iterator[tuple[str, str]]:
     """The limits at which the kubelet evicts a pod (localStorageEviction in kubernetes pkg/kubelet/eviction)."""
     if template.limits.get("ephemeral-storage"):
-        yield "limits", "evictions of its pods when they write more than limits.ephemeral-storage"
+        yield "limits", "eviction for exceeding limits.ephemeral-storage"
     empty_dirs = [volume["emptyDir"] or {} for volume in template.volumes if "emptyDir" in volume]
     if any(source.get("sizeLimit") and source.get("medium") != "Memory" for source in empty_dirs):
-        yield "sizeLimit", "evictions of its pods when an emptyDir grows beyond its sizeLimit"
+        yield "sizeLimit", "eviction for exceeding an emptyDir sizeLimit"
 
 
 def _reasons_of_security(spec: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -119,9 +119,9 @@ def _reasons_of_containers(template: PodTemplate, spec: Mapping[str, Any]) -> It
     containers = spec.get("containers") or ()
     hooks = [container.get("lifecycle") or {} for container in containers]
     if any(hook.get("postStart") for hook in hooks):
-        yield "postStart", "how long its postStart hooks take; taken to be over at once"
+        yield "postStart", "duration of its postStart hooks; assumed to be 0"
     if any(hook.get("preStop") and not own.pre_stop_s for hook, own in zip(hooks, template.containers, strict=True)):
-        yield "preStop", "how long its preStop hooks take; taken to be over at once"
+        yield "preStop", "duration of its preStop hooks; assumed to be 0"
     if any(container.get("restartPolicyRules") for container in containers):
         yield "restartPolicyRules", RESTART_RULES
 
@@ -137,10 +137,10 @@ def assumed_runtime_classes(
         name = _runtime_class(obj)
         if name and context.runtime_class(name) is None:
             subject = f"{obj['kind']} {namespace_of(obj)}/{obj['metadata'].get('name')}"
-            reason = f"no RuntimeClass {name} in the input; taken to add neither overhead nor a node selector"
+            reason = f"RuntimeClass {name} is not in the input; assumed to add no overhead or node selector"
             unseen = bool(live) and name not in map(_runtime_class, live)
             if unseen:  # plugin/pkg/admission/runtimeclass/admission.go
-                reason += f'; if the cluster lacks it, no pod is created: RuntimeClass "{name}" not found'
+                reason += f'; if the cluster lacks it, pods are rejected: RuntimeClass "{name}" not found'
             yield Note(category=ASSUMED, subject=subject, reason=reason, first=unseen)
 
 

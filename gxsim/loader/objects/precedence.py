@@ -94,5 +94,5 @@ def as_manifest(obj: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _note(file: str, original: str) -> Note:
-    reason = f"taken as manifests that are applied to the objects in {original}"
+    reason = f"treated as manifests applied on top of {original}"
     return Note(category=ASSUMED, subject=f"edited objects in {file}", reason=reason, files=(file, original))

@@ -88,10 +88,10 @@ def notes_on_stated_priorities(
     for document, obj in objects:
         spec = _spec_of_new_pods(obj)
         if spec and (refusal := refused_priority(spec, context)):
-            unless = "" if _knows_class(spec, context) else ", unless a default class gives the same"
+            unless = "" if _knows_class(spec, context) else " unless a default PriorityClass has the same value"
             subject = f"priority of {subject_of(document)}"
-            reason = f"an API server refuses its pods{unless}: {refusal}"
-            reason += "" if refused else "; gxsim creates them with the latter"
+            reason = f"the API server would reject its pods{unless}: {refusal}"
+            reason += "" if refused else "; gxsim uses the computed value"
             category = ASSUMED if refused else NO_EFFECT
             yield Note(category=category, subject=subject, reason=reason, source=document.source, first=True)
 
@@ -121,7 +121,7 @@ def notes_on_priorities(cluster: Cluster) -> Iterator[Note]:
             sources.setdefault(template.priority_class_name, source)
     for name, source in sources.items():
         if missing_priority_class(name, known) is None:
-            yield unknown_without("PriorityClass", f"PriorityClass {name}", "its value is taken as 0", source)
+            yield unknown_without("PriorityClass", f"PriorityClass {name}", "its value is assumed to be 0", source)
 
 
 def _is_unresolved(template: PodTemplate) -> bool:

@@ -17,7 +17,7 @@ from gxsim.util.units import listed
 GROUP = "admissionregistration.k8s.io"
 # Defaults of failurePolicy and timeoutSeconds: kubernetes pkg/apis/admissionregistration/{v1,v1beta1}/defaults.go.
 DEFAULTS, BETA_DEFAULTS = ("Fail", 10), ("Ignore", 30)
-DECISIONS = "what its webhooks decide or change"
+DECISIONS = "the decisions and mutations of its webhooks"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +33,9 @@ class Request:
 NEW_POD = Request("CREATE", "pods")
 UNFOLLOWED = {  # other requests of a run, which gxsim lets pass whether or not their webhook answers
     "evictions": Request("CREATE", "pods", "eviction"),
-    "deletes of pods": Request("DELETE", "pods"),
-    "bindings of pods": Request("CREATE", "pods", "binding"),
-    "new claims": Request("CREATE", "persistentvolumeclaims"),
+    "pod deletions": Request("DELETE", "pods"),
+    "pod bindings": Request("CREATE", "pods", "binding"),
+    "new PVCs": Request("CREATE", "persistentvolumeclaims"),
     "new ReplicaSets": Request("CREATE", "replicasets", group="apps"),
     "new Jobs": Request("CREATE", "jobs", group="batch"),
 }
@@ -83,9 +83,9 @@ def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], dec
         for hook in (hook for hook in given.closed if _is_called(hook, NEW_POD)):
             webhook = _webhook(given, hook)
             if webhook is None:
-                assumptions = ["taken to answer, as it is called at a url"]
+                assumptions = ["assumed available because it is called by URL"]
             elif unknown := _unknown_pods(cluster, webhook.service):
-                assumptions = [f"taken to answer, as its Service {webhook.service} {unknown}"]
+                assumptions = [f"assumed available because its Service {webhook.service} {unknown}"]
             else:
                 webhooks.append(webhook)
                 assumptions = list(_assumed_matches(hook, webhook, cluster.namespaces.keys() - declared))
@@ -125,7 +125,7 @@ def _unmodelled(given: Configuration) -> Iterator[Unmodelled]:
     yield given.unmodelled(DECISIONS)
     requests = [name for name, asked in UNFOLLOWED.items() if any(_is_called(hook, asked) for hook in given.closed)]
     if requests:
-        yield given.unmodelled(f"that {listed(requests)} are refused while its webhook does not answer", ABOUT_SERVICES)
+        yield given.unmodelled(f"rejection of {listed(requests)} while its webhook is down", ABOUT_SERVICES)
 
 
 def _is_called(hook: kubernetes.Webhook, request: Request) -> bool:
@@ -163,7 +163,7 @@ def _unknown_pods(cluster: Cluster, key: str) -> str:
 def _assumed_matches(hook: kubernetes.Webhook, webhook: Webhook, undeclared: Collection[str]) -> Iterator[str]:
     """What is assumed of which pods *webhook* matches; of *undeclared* namespaces the input has only the names."""
     if hook.match_conditions:
-        yield "its matchConditions are taken to hold for every pod"
+        yield "its matchConditions are assumed to match every pod"
     keys = sorted({requirement.key for requirement in webhook.namespace_selector.requirements} - {NAMESPACE_LABEL})
     if keys and undeclared:
-        yield f"{listed(sorted(undeclared), 3)}: no Namespace in the input; taken to have no label {listed(keys)}"
+        yield f"no Namespace object for {listed(sorted(undeclared), 3)}; assumed not to have the label {listed(keys)}"

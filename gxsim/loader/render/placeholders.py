@@ -51,7 +51,7 @@ def stand_in(field: str, otherwise: str = "stand-in") -> str:
 
 def stand_in_note(subject: str, taken: str, remedy: str = "") -> Note:
     """That *subject* is missing, and what is *taken* for it."""
-    reason = f"not given, taken as {taken}" + (f"; {remedy} gives it" if remedy else "")
+    reason = f"not provided; assumed {taken}" + (f"; set it with {remedy}" if remedy else "")
     return doubt(subject, reason)
 
 

@@ -142,11 +142,13 @@ class Rendering:
                 if refusing_constraint(str(error)):
                     continue
                 raise
-            subject = f"version of Kubernetes for {f'chart {self.chart}' if self.chart else 'helmCharts'}"
-            reason = f"taken as {self.kube_version}, which kubeVersion {constraint} allows"
+            subject = f"Kubernetes version for {f'chart {self.chart}' if self.chart else 'helmCharts'}"
+            reason = f"assumed {self.kube_version} to satisfy kubeVersion {constraint}"
             if known:
                 own = known.removesuffix(f".{LATEST_PATCH}")
-                self.notes.append(doubt(subject, f"{reason}; Helm refuses the chart on this cluster, which runs {own}"))
+                self.notes.append(
+                    doubt(subject, f"{reason}; Helm would reject the chart on this cluster, which runs {own}")
+                )
             else:
                 self.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
             return objects
@@ -191,8 +193,8 @@ def renderings_of(
             for made in one.objects:
                 other = makers.setdefault(made.identity, folder)
                 if other != folder and made.identity[0] in ("Deployment", "StatefulSet", "DaemonSet"):
-                    what = f"{other} and {folder} both make {made.identity[0]} {made.identity[2]}"
-                    raise ScenarioError(str(given), f"{what}; name the one that is meant for this cluster")
+                    what = f"{other} and {folder} both produce {made.identity[0]} {made.identity[2]}"
+                    raise ScenarioError(str(given), f"{what}; pass only the one for this cluster")
             found.append(one)
     return found
 
@@ -342,14 +344,14 @@ def _command(folder: Path, values: Sequence[Path] = (), release: str = "", names
         tool, command = "helm", ["helm", "template", *options, release or _release(folder)]
     if not shutil.which(command[0]):
         instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
-        raise ScenarioError(str(folder), f"needs {tool}, {MISSING_TOOL}; install it, or {instead}")
+        raise ScenarioError(str(folder), f"requires {tool}, {MISSING_TOOL}; install it, or {instead}")
     return command
 
 
 def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
     folder, command = one.folder, _command(one.folder) + ["--enable-helm"] * one.runs_helm
     if one.runs_helm and not shutil.which("helm"):
-        raise ScenarioError(str(folder), f"its helmCharts need helm, {MISSING_TOOL}; install it")
+        raise ScenarioError(str(folder), f"helmCharts requires helm, {MISSING_TOOL}; install it")
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         # A kustomization around the user's asks for the origins, so that no file of theirs is written to.
         around = Path(temporary).resolve() / "around"
@@ -377,7 +379,7 @@ def _built(one: Rendering, command: Sequence[str], around: Path, folder: Path) -
         return _printed([*command, str(around)], one.folder)
     except ScenarioError as error:
         if _OUTSIDE in str(error) and "--load-restrictor" not in command:
-            reason = "reads files outside its folder, so built with --load-restrictor LoadRestrictionsNone"
+            reason = "reads files outside its folder, so it was built with --load-restrictor LoadRestrictionsNone"
             one.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
             return _built(one, [*command, "--load-restrictor", "LoadRestrictionsNone"], around, folder)
     # Says what is wrong in the user's terms, or works with a version that has no origins.
@@ -411,7 +413,7 @@ def _with_stand_ins(one: Rendering, top: Path) -> Path:
     for file, names in plugins.items():
         others = [name for name in _words(contents[file]["generators"]) if name not in names]
         path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
-        one.notes += [stand_in_note(f"key for the Secrets of {name}", "not needed") for name in names]
+        one.notes += [stand_in_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
     return path_below(top, one.folder)
 
 
@@ -460,7 +462,7 @@ def _chart_text(chart: Rendering) -> str:
                 asked = required_values(str(error), chart.files, chart.folder, chart.chart)
                 path = next((path for path in asked if path not in chart.missing_values and _lacks(chart, path)), None)
                 if path is None:
-                    remedy = "; if it lacks a value, give that with ", Argument("values", "FILE")
+                    remedy = "; if a value is missing, provide it with ", Argument("values", "FILE")
                     raise ScenarioError(*error.args, *remedy) from None
                 chart.missing_values.append(path)
                 subject = f"value {'.'.join(path)} of chart {chart.chart}"
@@ -490,7 +492,7 @@ def _of_chart(chart: Rendering) -> Iterator[Rendered]:
         chart.is_upgrade = False
         chart.is_upgrade_unknown = any(map(_RELEASE_STATE.search, templates))
         output = _chart_text(chart)
-        reason = "rendered as an install: it uses lookup, and helm template --is-upgrade fails without the cluster"
+        reason = "rendered as an install because its lookup calls fail in helm template --is-upgrade"
         chart.notes.append(doubt(f"upgrade of chart {chart.chart}", reason))
     parts = [CHART, *_SOURCE.split(output)]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
@@ -505,7 +507,7 @@ def _printed(command: Sequence[str], folder: Path) -> str:
             command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", check=False
         )
     except OSError as error:
-        raise ScenarioError(str(folder), f"{command[0]} cannot be run: {error.strerror}") from None
+        raise ScenarioError(str(folder), f"cannot run {command[0]}: {error.strerror}") from None
     if done.returncode:
         raise ScenarioError(str(folder), f"{command[0]} {command[1]} failed: {' '.join(done.stderr.split())}")
     return done.stdout
@@ -517,7 +519,7 @@ def _objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
     try:
         yield from (value for value, *_ in yaml_documents(text.encode()) if isinstance(value, dict))
     except YamlError as error:
-        raise ScenarioError(str(folder), f"what it is rendered to is not YAML: {error.problem}") from None
+        raise ScenarioError(str(folder), f"the rendered output is invalid YAML: {error.problem}") from None
 
 
 def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:

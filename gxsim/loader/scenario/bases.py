@@ -43,12 +43,12 @@ def layers_of(document: Document, digests: dict[str, str] | None = None) -> list
         file, is_bundled = _file_of_base(last)
         if os.path.realpath(file) in (os.path.realpath(layer.document.file) for layer in layers):
             cycle = " > ".join([*(Path(layer.document.file).name for layer in layers), file.name])
-            raise last.document.error(("spec", "base"), f"the bases form a cycle: {cycle}")
+            raise last.document.error(("spec", "base"), f"circular base scenarios: {cycle}")
         with named_in(last.document, "base"):
             base = read_one(file, digests)
         if base.kind != "Scenario":
             found = f"a {base.kind}" if base.kind else "none"
-            raise last.document.error(("spec", "base"), f"expected a Scenario, but {file} holds {found}")
+            raise last.document.error(("spec", "base"), f"expected a Scenario, but {file} contains {found}")
         scenario = read_kind(base, "Scenario")
         layers.append(Layer(document=base, scenario=scenario, is_bundled=is_bundled or last.is_bundled))
     return layers[::-1]
@@ -74,7 +74,7 @@ def _file_of_base(layer: Layer) -> tuple[Path, bool]:
     if name in bundled_files():
         return bundled_files()[name], True
     if file.is_dir():
-        problem = f"expected a scenario file or a bundled name, got the folder {name!r}; list that under manifests"
+        problem = f"expected a scenario file or bundled name, got the folder {name!r}; list folders under manifests"
     elif file.suffix:
         problem = f"no such file: {name}{nearest_file(file)}"
     else:

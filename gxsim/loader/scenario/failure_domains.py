@@ -15,16 +15,16 @@ def domain_rows(name: str, domains: Sequence[FailureDomain], nodes: Sequence[Nod
     """
     indices = [index for index, domain in enumerate(domains) if domain.name == name]
     if not indices:
-        hint = unknown_name(name, [d.name for d in domains]) if domains else "name it under failureDomains of a Model"
-        raise ScenarioError(path, f"there is no failure domain {name!r}; {hint}")
+        hint = unknown_name(name, [d.name for d in domains]) if domains else "define it under failureDomains in a Model"
+        raise ScenarioError(path, f"failure domain {name!r} not found; {hint}")
     domain, place = domains[indices[0]], f"failureDomains[{indices[0]}]"
     if len(indices) > 1:
-        raise ScenarioError(f"failureDomains[{indices[1]}].name", f"{name!r} is the name of {place} already")
+        raise ScenarioError(f"failureDomains[{indices[1]}].name", f"{name!r} is already the name of {place}")
     names = [node.name for node in nodes]
     for index, node in enumerate(domain.nodes):
         others = [other for other in names if other not in domain.nodes] or names
         if node not in names:
-            raise ScenarioError(f"{place}.nodes[{index}]", f"there is no node {node!r}; {unknown_name(node, others)}")
+            raise ScenarioError(f"{place}.nodes[{index}]", f"node {node!r} not found; {unknown_name(node, others)}")
     check_node_labels(domain.node_selector, nodes, f"{place}.nodeSelector")
     rows = [row for row, node in enumerate(nodes) if domain.has(node)]
     if not rows:
@@ -38,6 +38,6 @@ def check_node_labels(labels: Mapping[str, str], nodes: Sequence[Node], path: st
         values = sorted({node.labels[key] for node in nodes if key in node.labels})
         if not values:
             keys = sorted({key for node in nodes for key in node.labels})
-            raise ScenarioError(path, f"there is no node label {key!r}; {unknown_name(key, keys)}")
+            raise ScenarioError(path, f"node label {key!r} not found; {unknown_name(key, keys)}")
         if value not in values:
-            raise ScenarioError(f"{path}.{key}", f"there is no value of {key} {value!r}; {unknown_name(value, values)}")
+            raise ScenarioError(f"{path}.{key}", f"no node has {key} set to {value!r}; {unknown_name(value, values)}")

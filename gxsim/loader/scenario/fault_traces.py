@@ -24,7 +24,7 @@ def refuse_empty_traces(scenario: Document) -> None:
     """Raise ScenarioError for a fault with ``trace: []``, which would else have no time at all and begin at once."""
     for i, fault in enumerate(scenario.value["spec"].get("faults") or ()):
         if fault.get("trace") == []:
-            problem = "is empty; leave the fault out, or write the begin and duration of each occurrence"
+            problem = "must not be empty; list the start and duration of each occurrence, or remove the fault"
             raise scenario.error(("spec", "faults", i, "trace"), problem)
 
 

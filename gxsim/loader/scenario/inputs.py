@@ -125,7 +125,7 @@ class Inputs:
             elif _normal(document.file) in explained:
                 continue
             elif _is_object(document):
-                reason = f"a {document.kind} is no manifest"
+                reason = f"a {document.kind} is not a manifest"
                 self.notes.append(
                     Note(category=NO_EFFECT, subject=document.file, reason=reason, files=(document.file,))
                 )
@@ -153,21 +153,21 @@ class Inputs:
         documents = self.own[kind]
         named = self.named(kind)
         if len(named) > 1 and kind == "Scenario":
-            raise named[1].error((), f"a second Scenario beside {named[0].file}; name one of them")
+            raise named[1].error((), f"found a second Scenario in addition to {named[0].file}; pass only one")
         if named:
             chosen = named[-1]
         elif not documents:
             return None
         elif kind == "Scenario" and len(documents) > 1:
             names = listed([PurePath(document.file).name for document in documents], 3)
-            reason = f"the folder holds several, and none is taken; name one: {names}"
+            reason = f"the folder contains several, so none is used; pass one of {names}"
             self.notes.append(Note(category=NO_EFFECT, subject="Scenarios", reason=reason))
             return None
         else:
             chosen = min(documents, key=lambda document: _rank(document.file))
         for other in documents:
             if other is not chosen:
-                reason = f"{chosen.file} is taken"
+                reason = f"{chosen.file} is used instead"
                 files = (other.file, chosen.file)
                 subject = f"{kind} {other.file}"
                 self.notes.append(
@@ -193,9 +193,9 @@ class Inputs:
         elif kind not in OTHERS and not kind.endswith("Result"):
             raise document.error(("kind",), f"unknown kind {kind!r}; {unknown_name(kind, [*KINDS, *OTHERS])}")
         elif document.named:
-            raise document.error(("kind",), f"a {kind} describes no cluster; expected one of {', '.join(KINDS)}")
+            raise document.error(("kind",), f"a {kind} does not describe a cluster; expected one of {', '.join(KINDS)}")
         else:
-            reason = f"a {kind} describes no cluster"
+            reason = f"a {kind} does not describe a cluster"
             files = (document.file,)
             self.notes.append(Note(category=NO_EFFECT, subject=document.file, reason=reason, files=files))
 

@@ -85,7 +85,7 @@ def read_kind(document: Document, kind: str) -> Any:
     check_header(document, kind)
     metadata = document.value.get("metadata") or {}
     if not isinstance(metadata, dict) or set(metadata) - {"name"}:
-        raise document.error(("metadata",), "expected metadata with a name only")
+        raise document.error(("metadata",), "metadata must contain only a name")
     if kind == "Scenario":
         check_steps(document)
     result = read_fields(KINDS[kind], with_times_from_start(document) if kind == "Scenario" else document, ("spec",))
@@ -129,4 +129,4 @@ def check_header(document: Document, kind: str) -> None:
         if name not in known:
             raise document.error((name,), f"unknown field; {unknown_name(name, known)}")
     if "spec" not in value:
-        raise document.error((), "the field 'spec' is missing")
+        raise document.error((), "missing field 'spec'")

@@ -16,7 +16,7 @@ from gxsim.loader.scenario.strategic_patch import DELETE, DIRECTIVE, directive_o
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 
 PATCHED_KINDS = ("Model", "Placement")  # of gxsim's own
-PODS_STAY = "is patched, but its pods stay as the snapshot has them; a manifest under overlays is rolled out"
+PODS_STAY = "patching does not change the pods in the snapshot; list the manifest under overlays to roll it out"
 
 
 def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
@@ -27,12 +27,14 @@ def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
     patches = [document for document in documents if document.value is not None]
     for patch in patches:
         if patch.identity is None:
-            raise patch.error((), "expected a patch: apiVersion, kind, metadata.name and the fields that differ")
+            raise patch.error((), "expected a patch with apiVersion, kind, metadata.name and the fields to change")
         if not _is_own(patch):
             if not patch.identity[3]:
-                raise patch.error(("metadata",), f"expected the name of the {patch.kind} that the patch changes")
+                raise patch.error(("metadata",), f"expected the name of the {patch.kind} to patch")
         elif patch.kind not in PATCHED_KINDS:
-            raise patch.error(("kind",), f"a {patch.kind} cannot be patched; expected Model, Placement or an object")
+            raise patch.error(
+                ("kind",), f"a {patch.kind} cannot be patched; expected a Model, a Placement or a Kubernetes object"
+            )
         elif directive_of(patch, patch.value) != DELETE:
             header = {name: value for name, value in patch.value.items() if name != DIRECTIVE}
             check_header(patch.with_value(header), patch.kind)
@@ -77,7 +79,7 @@ def patched_own(document: Document | None, kind: str, patches: Iterable[Document
     """What the *patches* of *kind* make of the Model or Placement in *document*; None where they delete it."""
     for patch in _of_kind(kind, patches):
         if document is None:
-            raise patch.error(("kind",), f"there is no {kind} to patch; name this file under {kind.lower()}")
+            raise patch.error(("kind",), f"there is no {kind} to patch; list this file under {kind.lower()} instead")
         check_header(document, kind)
         document = None if directive_of(patch, patch.value) == DELETE else patched(document, patch)
     return document
@@ -85,7 +87,7 @@ def patched_own(document: Document | None, kind: str, patches: Iterable[Document
 
 def notes_on_unused(chosen: Document, patches: Iterable[Document]) -> list[Note]:
     """A note for each file of *patches* that does not apply, as the user has named the *chosen* Model or Placement."""
-    reason = f"{chosen.file} is taken as it is"
+    reason = f"{chosen.file} is used unpatched"
     return [
         Note(category=NO_EFFECT, subject=f"{chosen.kind} patch in {file}", reason=reason, files=(file, chosen.file))
         for file in dict.fromkeys(patch.file for patch in _of_kind(chosen.kind, patches))
@@ -108,9 +110,9 @@ def _why_no_object(wanted: Identity, known: Iterable[Identity]) -> str:
     namesakes = [key for key in names if key[3] == wanted[3] and (key[1] == wanted[1] or key[2] == wanted[2])]
     if namesakes:
         group, kind, *_ = meant = min(namesakes, key=lambda key: key[1] != wanted[1])
-        hint = f"did you mean {kind} {names[meant]}{f' of the API group {group!r}' * (group != wanted[0])}?"
+        hint = f"did you mean {kind} {names[meant]}{f' in API group {group!r}' if group != wanted[0] else ''}?"
     elif nearest_name(name, of_kind):
         hint = unknown_name(name, of_kind)
     else:
-        hint = "a new object belongs under overlays"
-    return f"there is no {wanted[1]} {name} to patch; {hint}"
+        hint = "list new objects under overlays"
+    return f"cannot patch {wanted[1]} {name}: not found; {hint}"

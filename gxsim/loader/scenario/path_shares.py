@@ -27,7 +27,7 @@ def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
         return model, ()
     paths = tuple(dataclasses.replace(path, share=path.share / total) for path in model.paths)
     populations = tuple(_part_of(population, total) for population in model.populations)
-    reason = f"The Model's paths take {_percent(total)} of the requests; the others are not played"
+    reason = f"The Model's paths cover {_percent(total)} of the requests; the rest are not simulated"
     note = Note(category=ASSUMED, subject="requests", reason=reason, about=ABOUT_REQUESTS)
     return dataclasses.replace(model, paths=paths, populations=populations), (note,)
 
@@ -35,8 +35,8 @@ def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
 def notes_on_waiting_users(model: Model) -> tuple[Note, ...]:
     """One note on the populations of *model* whose rate only shows when their requests are played."""
     names = [population.name for population in model.populations if population.users]
-    reason = "they wait for answers; storage growth, autoscalers and a ledger alone count none of their requests"
-    return (Note(category=UNKNOWN, subject=f"the rate of {listed(names)}", reason=reason),) if names else ()
+    reason = "closed-loop users have no fixed rate, so storage growth, HPAs and standalone ledger runs ignore them"
+    return (Note(category=UNKNOWN, subject=f"request rate of {listed(names)}", reason=reason),) if names else ()
 
 
 def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioError:
@@ -44,7 +44,7 @@ def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioE
     sums = (sum(path.share for path in paths[: index + 1]) for index in range(len(paths)))
     first = next(index for index, reached in enumerate(sums) if reached > 1 + rounding)
     meant = listed([f"{path.share / total:.2g} for {path.name}" for path in paths if path.share > 0])
-    problem = f"all paths together have {_percent(total)} of the requests; did you mean {meant}?"
+    problem = f"the path shares add up to {_percent(total)}; did you mean {meant}?"
     return ScenarioError(f"paths[{first}].share", problem)
 
 

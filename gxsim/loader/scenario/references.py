@@ -19,7 +19,7 @@ from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Store
 from gxsim.model.spec.users import Edge, Population
 from gxsim.util.glob_patterns import Patterns
 
-NO_LABELS = "nothing in the input has its labels"
+NO_LABELS = "its labels match nothing in the input"
 Path = tuple[str | int, ...]
 Known = Mapping[str, Collection[str]]  # names by what has them, as ``spec()`` says it of a field
 
@@ -43,7 +43,7 @@ class WrongName(NamedTuple):
     @property
     def problem(self) -> str:
         hint = unknown_name(self.name, [self.nearest]) if self.nearest else expected_names(self.known)
-        return f"there is no {self.kind} {self.name!r}; {hint}"
+        return f"{self.kind} {self.name!r} not found; {hint}"
 
     def note(self, document: Document) -> Note:
         """That the name has no effect, said first where it may be misspelt.
@@ -51,7 +51,7 @@ class WrongName(NamedTuple):
         Those that are near to none have one reason, as the input may be a part.
         """
         is_near = bool(self.nearest)
-        reason = self.problem if is_near else f"there is no such {self.kind} in the input"
+        reason = self.problem if is_near else f"no such {self.kind} in the input"
         source = document.at(("spec", *self.path))
         return Note(category=NO_EFFECT, subject=dotted_path(self.path), reason=reason, source=source, first=is_near)
 
@@ -79,7 +79,7 @@ def problems_of_run(model: Model, cluster: Cluster, data_planes: Collection[str]
         if isinstance(part, ConsensusGroup | Edge | Ledger | Population):
             other = first.setdefault((path[0], part.name), path)
             if other != path:
-                yield (*path, "name"), f"{part.name!r} is the name of {dotted_path(other)} already"
+                yield (*path, "name"), f"{part.name!r} is already the name of {dotted_path(other)}"
     network = model.network
     yield from _twice(("network", "regions"), ((one.name, one) for one in (network.regions if network else ())))
     links = ((" and ".join(sorted(one.between)), one.delay_s) for one in (network.links if network else ()))
@@ -95,7 +95,7 @@ def _twice(place: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Pa
     for index, (name, entry) in enumerate(entries):
         other, known = first.setdefault(name, (index, entry))
         if entry != known:
-            yield (*place, index), f"{dotted_path((*place, other))} says something else of {name} already"
+            yield (*place, index), f"conflicts with {dotted_path((*place, other))}, which also defines {name}"
 
 
 def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
@@ -106,13 +106,15 @@ def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
     for index, route in enumerate(model.paths):
         for number, step in enumerate(route.steps if route.share > 0 else ()):
             if model.station_of(step) is None:
-                problem = f"no station says what a visit to {step!r} costs; add one under stations"
+                problem = f"step {step!r} has no service time; add an entry under stations"
                 yield ("paths", index, "steps", number), problem
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
         for number, population in enumerate(model.populations if first and route.share > 0 else ()):
             if first and population.edge not in first.nodes:
-                lacks = f"does not run on {population.edge!r}" if population.edge else "needs a node for these users"
-                problem = f"{first.name!r} {lacks}; name one of {', '.join(first.nodes)}"
+                lacks = (
+                    f"does not run on {population.edge!r}" if population.edge else "requires a node for this population"
+                )
+                problem = f"{first.name!r} {lacks}; use one of {', '.join(first.nodes)}"
                 yield ("populations", number, "edge"), problem
 
 
@@ -200,7 +202,7 @@ def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document)
             continue
         place = ("spec", "stores", index, "podsWithData")
         if store.replicas or not store.pods_with_data:
-            raise document.error(place, "expected at least one pod, and replicas: 0; leave it out if all have the data")
+            raise document.error(place, "requires at least one pod and replicas: 0; omit it if every pod has the data")
         about = [one for one in cluster.workloads if store.is_about(one.namespace, one.name)]
         sets = {one.name: one for one in about if one.kind == "StatefulSet"}
         bare = (pod for pod in cluster.pods if not pod.owner and store.is_about(pod.template.namespace, pod.name))
@@ -211,8 +213,8 @@ def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document)
                 continue
             name, _, ordinal = pod.rpartition("-")
             if not (ordinal.isdigit() and name in sets) or (pods and {*pods}.isdisjoint(store.pods_with_data)):
-                what = f"pod of a StatefulSet {store.workload}" if sets else f"Deployment or bare pod {store.workload}"
-                raise document.error((*place, position), f"{pod!r} is no {what}; {unknown_name(pod, pods)}")
+                what = f"pod of StatefulSet {store.workload}" if sets else f"Deployment or bare pod {store.workload}"
+                raise document.error((*place, position), f"{pod!r} is not a {what}; {unknown_name(pod, pods)}")
             yield WrongName((*place[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
 
 
@@ -237,8 +239,8 @@ def _repeated(part: str, entries: Iterable[tuple[int, str, Any]], document: Docu
         first, known = holding.setdefault(wider, (index, entry))
         patterns += [subject] if "*" in subject and first == index else []
         if entry != known:
-            same = "is about the same" if wider == subject else f"stands before it, matches {subject} too"
-            source, reason = document.at(("spec", part, index)), f"{part}[{first}] {same}, and holds"
+            same = "has the same target" if wider == subject else f"also matches {subject}"
+            source, reason = document.at(("spec", part, index)), f"{part}[{first}] {same} and takes precedence"
             yield Note(category=NO_EFFECT, subject=f"{part}[{index}]", reason=reason, source=source, first=True)
 
 
@@ -256,7 +258,7 @@ def _unmatched(
 
 def _unmatched_steps(model: Model) -> Iterator[WrongName]:
     steps = sorted({step for route in model.paths for step in route.steps})
-    return _unmatched([station.step for station in model.stations], steps, ("stations", "step"), "step of a path")
+    return _unmatched([station.step for station in model.stations], steps, ("stations", "step"), "path step")
 
 
 def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:

@@ -32,9 +32,9 @@ def _recorded(population: Population, folder: Path, path: str, digests: dict[str
     trace = _read(trace, folder / trace.file, path, digests) if trace.file else dataclasses.replace(trace, column="")
     span_s = (max(trace.times_s) - trace.begin_s) / trace.speed
     if span_s < 0 or (span_s == 0 and trace.begin_s):
-        raise ScenarioError(f"{path}.begin", f"expected less than the last time, {max(trace.times_s):g} s")
+        raise ScenarioError(f"{path}.begin", f"must be earlier than the end of the trace ({max(trace.times_s):g} s)")
     if span_s == 0 and not trace.rates:
-        raise ScenarioError(path, "all its requests are at 0 s; a trace of one rate needs rates")
+        raise ScenarioError(path, "all requests are at 0 s; use rates for a constant rate")
     if trace.rates:
         trace = _in_order(trace)
         lasts_s = [later - earlier for earlier, later in zip(trace.times_s, trace.times_s[1:], strict=False)]

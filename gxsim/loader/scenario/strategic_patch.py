@@ -112,7 +112,7 @@ class _Merge:
         for name, value in new.items():
             inner = at.into(name, name, name)
             if str(name).startswith(_NOT_READ):
-                raise self.patch.error(inner.patch, f"this directive is not read; write {DIRECTIVE}: {REPLACE}")
+                raise self.patch.error(inner.patch, f"unsupported directive; use {DIRECTIVE}: {REPLACE}")
             if value is None or directive_of(self.patch, value, inner.patch) == DELETE:
                 result.pop(name, None)
                 self._place(inner, is_old=False)
@@ -135,7 +135,7 @@ class _Merge:
             if place is None:
                 added.append(index)
             elif changed.setdefault(place, index) != index:
-                raise self.patch.error((*at.patch, index), f"{_name(item, keys)} is given twice; join the two items")
+                raise self.patch.error((*at.patch, index), f"duplicate item {_name(item, keys)}; merge the two")
         result = [self.value(None, items[index], at.into(place, 0, index)) for place, index in enumerate(added)]
         for place, item in enumerate(old):
             if place not in changed:
@@ -152,15 +152,20 @@ class _Merge:
         if len(places) > 1 or (places and "protocol" in item and path[-2] == "ports"):  # one port for TCP and UDP
             places = [index for index in places if old[index].get("protocol", "TCP") == item.get("protocol", "TCP")]
         if len(places) > 1:
-            raise self.patch.error(path, f"the list has {name} several times; replace it: - {{{DIRECTIVE}: {REPLACE}}}")
+            raise self.patch.error(
+                path,
+                f"the list contains {name} more than once; replace the whole list with - {{{DIRECTIVE}: {REPLACE}}}",
+            )
         if is_deleted and not keys:
-            problem = f"this list is replaced as a whole; to delete one item, begin it with - {{{DIRECTIVE}: {MERGE}}}"
+            problem = (
+                f"this list is replaced as a whole; to delete one item, start the list with - {{{DIRECTIVE}: {MERGE}}}"
+            )
             raise self.patch.error(path, problem)
         if not name and (is_deleted or (old and path[-2] in self.keys)):
-            raise self.patch.error(path, f"expected the field that tells which item is meant: {', '.join(keys)}")
+            raise self.patch.error(path, f"the item must include its merge key: {', '.join(keys)}")
         if is_deleted and not places:
             names = [known for one in old if (known := _name(one, keys))]
-            raise self.patch.error(path, f"there is no item {name!r} to delete; {unknown_name(name, names)}")
+            raise self.patch.error(path, f"cannot delete item {name!r}: not found; {unknown_name(name, names)}")
         return places[0] if places else None
 
 

@@ -93,8 +93,8 @@ def find_target(
     if target is None:
         refuse_if_left_out(state.cluster.notes, text)
         if any(means(text, target) for target in _without_selector(state) if namespace in ("", target.namespace)):
-            raise ScenarioError(text, "the Service has no selector, and the input names no pods of it that could fail")
-        raise ScenarioError(text, f"there is no such object in the input; {_nearest(text, [*known, *makers])}")
+            raise ScenarioError(text, "the Service has no selector and no known endpoint pods")
+        raise ScenarioError(text, f"not found in the input; {_nearest(text, [*known, *makers])}")
     if target.kind == DOMAIN:
         return replace(target, nodes=tuple(domain_rows(target.name, domains, state.nodes, text)))
     if target.nodes:
@@ -102,7 +102,7 @@ def find_target(
     pods = _pods(state, target)
     if not pods:
         refuse_if_left_out(state.cluster.notes, text)
-        raise ScenarioError(text, f"the {target.kind} has no pod that could fail")
+        raise ScenarioError(text, f"the {target.kind} has no pods")
     return replace(target, pods=pods)
 
 
@@ -110,7 +110,7 @@ def find_node(state: ClusterState, text: str) -> int:
     """The row of the node that *text* means: ``worker-2``, ``node/worker-2``. Raises ScenarioError."""
     target = choose(text, (target for target in targets(state) if target.kind == "Node"))
     if target is None:
-        raise ScenarioError(text, f"there is no such node; {unknown_name(text, list(state.node_index))}")
+        raise ScenarioError(text, f"node not found; {unknown_name(text, list(state.node_index))}")
     return target.nodes[0]
 
 
@@ -122,10 +122,10 @@ def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
     target = choose(text, (target for target in known if not target.owners)) or choose(text, having)
     target = target or choose(text, _makers(state))
     if target is None and workloads:
-        raise ScenarioError(text, f"the {workloads[0].kind} has no pod")
+        raise ScenarioError(text, f"the {workloads[0].kind} has no pods")
     if target is None:
         names = sorted({f"{target.namespace}/{target.name}" for target in known})
-        raise ScenarioError(text, f"there is no such pod or workload; {unknown_name(text, names)}")
+        raise ScenarioError(text, f"pod or workload not found; {unknown_name(text, names)}")
     return _pods(state, target)
 
 
@@ -138,7 +138,7 @@ def choose(text: str, known: Iterable[Target], where: Argument | None = None) ->
     if len(matches) > 1:
         spaces = len({target.namespace for target in matches}) > 1
         ways = [target.written if spaces else target.written.removeprefix(f"{target.namespace}/") for target in matches]
-        raise ScenarioError(where or text, f"{len(matches)} objects have this name; write {' or '.join(ways)}")
+        raise ScenarioError(where or text, f"matches {len(matches)} objects; use {' or '.join(ways)}")
     return matches[0] if matches else None
 
 
@@ -289,7 +289,11 @@ def _nearest(text: str, known: Sequence[Target]) -> str:
             near = get_close_matches(text, [target.written for target in spelt[near[0]]], n=1, cutoff=0.0)
     if near:
         return f"did you mean {near[0]!r}?"
-    return f"its nodes are {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}" if nodes else "it has no node"
+    return (
+        f"available nodes: {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}"
+        if nodes
+        else "the input has no nodes"
+    )
 
 
 def _by_label(text: str, known: Sequence[Target]) -> str:

@@ -28,8 +28,8 @@ def _from_start(fault: Any, index: int, scenario: Document) -> Any:
         return fault
     path, spec = ("spec", "faults", index, "at"), scenario.value["spec"]
     if "clock" not in spec:
-        problem = f"{at!r} is a time of day, and the scenario has no clock; add one, such as clock: '09:00'"
-        raise scenario.error(path, f"{problem}, or write the time from the start, such as 5m")
+        problem = f"{at!r} is a time of day, but the scenario has no clock; add one, such as clock: '09:00'"
+        raise scenario.error(path, f"{problem}, or use an offset from the start, such as 5m")
     after_s = _clock_s(at, scenario, path) - _clock_s(spec["clock"], scenario, ("spec", "clock"))
     return {**fault, "at": f"{after_s % DAY_S}s"}
 

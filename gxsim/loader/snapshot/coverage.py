@@ -51,6 +51,6 @@ def notes_on_lacking_pods(cluster: Cluster, documents: Iterable[Document]) -> It
         key = (document.kind, namespace_of(document.value), value_at(document.value, ("metadata", "name")))
         workload = next((one for one in cluster.workloads if one.full_key == key), None)
         if workload and workload.created_unix_s is not None and not (workload.refused and workload.refused.problem):
-            reason = f"starts with the {counted(int(present), 'pod')} of its status, not the {desired} of spec.replicas"
-            reason += "; as a manifest, without status, uid and creationTimestamp, it gets all"
+            reason = f"starts with the {counted(int(present), 'pod')} in its status, not the {desired} in spec.replicas"
+            reason += "; remove status, uid and creationTimestamp to treat it as a manifest"
             yield Note(category=ASSUMED, subject=subject_of(document), reason=reason, source=document.source)

@@ -51,7 +51,7 @@ def resolve_missing_nodes(cluster: Cluster, policy: MissingNodes, *, has_shapes:
         return _add_placeholders(cluster, orphans), [note]
     else:
         raise _missing_nodes_error(cluster, running)
-    reason = "is being deleted and its node is not in the input; taken as removed with the node"
+    reason = "is terminating and its node is not in the input; assumed deleted with the node"
     terminating = (pod for pod in orphans if pod.terminating and pod.phase not in FINISHED)
     notes += [Note(category=ASSUMED, subject=f"Pod {pod.key}", reason=reason, source=pod.source) for pod in terminating]
     pods = (replacements.get(id(pod), pod) for pod in cluster.pods)
@@ -95,7 +95,7 @@ def _node_names(pods: Sequence[Pod]) -> list[str]:
 
 def _note_on_deleted(pods: Sequence[Pod]) -> Note:
     subject = f"{counted(len(pods), 'pod')} on {listed(_node_names(pods), 3)}"
-    reason = "no such Node, so it is assumed deleted; pods with a controller are rescheduled"
+    reason = "node not found; assumed deleted"
     return Note(category=ASSUMED, subject=subject, reason=reason, source=pods[0].source, first=True)
 
 
@@ -103,7 +103,7 @@ def _notes_on_rescheduled(cluster: Cluster, pods: Sequence[Pod]) -> Iterator[Not
     controllers = {workload.full_key for workload in cluster.workloads}
     for pod in pods:
         if unbind(pod) is None and pod.owner_key not in controllers:
-            reason = "it belongs to a node that is not in the input"
+            reason = "its node is not in the input"
             yield Note(category=LEFT_OUT, subject=f"Pod {pod.key}", reason=reason, source=pod.source, first=True)
     if pods and cluster.nodes:
         subject = f"nodes of {counted(len(pods), 'pod')}"
@@ -111,10 +111,10 @@ def _notes_on_rescheduled(cluster: Cluster, pods: Sequence[Pod]) -> Iterator[Not
 
 
 def _missing_nodes_error(cluster: Cluster, pods: Sequence[Pod]) -> ScenarioError:
-    more = f", and {len(pods) - 1} more" if len(pods) > 1 else ""
-    problem = f"pod {pods[0].name} is bound to {pods[0].node_name!r}, which is no node here{more}"
-    fix = "add the nodes by kubectl get nodes -o json > nodes.json and -f nodes.json"
+    more = f" (and {len(pods) - 1} more)" if len(pods) > 1 else ""
+    problem = f"pod {pods[0].name} is bound to node {pods[0].node_name!r}, which is not in the input{more}"
+    fix = "run kubectl get nodes -o json > nodes.json and add -f nodes.json"
     if "Node" in cluster.not_listed:
-        command = "kubectl get nodes -o json > nodes.json, then -f nodes.json"
-        fix = f"the snapshot says of nodes that {cluster.not_listed['Node']}; who may: {command}"
-    return ScenarioError(pods[0].source, f"{problem}; {fix}, or place such pods anew with ", EXAMPLE)
+        command = "kubectl get nodes -o json > nodes.json, then add -f nodes.json"
+        fix = f"the snapshot has no nodes ({cluster.not_listed['Node']}); ask someone with access to run {command}"
+    return ScenarioError(pods[0].source, f"{problem}; {fix}, or reschedule these pods with ", EXAMPLE)

@@ -315,7 +315,7 @@ def _notes_on_kept_nodes(nodes: Iterable[_Outdated]) -> Iterator[Note]:
         missing[node.newer.file].append(node.document)
     for file, documents in missing.items():
         names = listed([document.value["metadata"]["name"] for document in documents], 3)
-        reason = f"not in {file}, which is newer but may not have all nodes; taken as still there"
+        reason = f"missing from the newer {file}, which may be incomplete; assumed to still exist"
         subject = f"Node{'s' * (len(documents) > 1)} {names}"
         yield Note(category=ASSUMED, subject=subject, reason=reason, source=documents[0].source, files=(file,))
 
@@ -329,8 +329,8 @@ def _notes(outdated: Iterable[_Outdated]) -> Iterator[Note]:
         elif not entry.gone and entry.document.value["kind"] not in ("Node", "Pod"):
             states[entry.older.file, entry.newer.file].append(entry.document)
         elif entry.gone and not (entry.document.value["kind"] == "ReplicaSet" and _owner_key(entry.document.value)):
-            lacking = "has no pod" if entry.document.value["kind"] in _WORKLOADS else "not"
-            reason = f"{lacking} in {entry.newer.file}, which is newer; taken as deleted"
+            lacking = "has no pods" if entry.document.value["kind"] in _WORKLOADS else "not"
+            reason = f"{lacking} in the newer {entry.newer.file}; assumed deleted"
             yield Note(
                 category=ASSUMED,
                 subject=subject_of(entry.document),
@@ -339,9 +339,9 @@ def _notes(outdated: Iterable[_Outdated]) -> Iterator[Note]:
                 files=(entry.newer.file,),
             )
     for older, newer in snapshots:
-        reason = f"an older snapshot of the same cluster: {newer} holds"
+        reason = f"superseded by a newer snapshot of the same cluster, {newer}"
         yield Note(category=NO_EFFECT, subject=older, reason=reason, files=(older, newer))
     for (older, newer), documents in states.items():
         names = listed([subject_of(document) for document in documents], 3)
-        reason = f"an older state than in {newer}, which holds"
+        reason = f"superseded by {newer}"
         yield Note(category=NO_EFFECT, subject=f"{names} in {older}", reason=reason, files=(older, newer))

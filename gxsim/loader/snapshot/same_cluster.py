@@ -62,7 +62,7 @@ _OF_ONE_REGION = ("aws", "gce", "azure")
 # Labels of AKS (learn.microsoft.com/azure/aks/use-labels) and eksctl (pkg/apis/eksctl.io/v1alpha5) for all nodes.
 _OF_CLUSTER = ("kubernetes.azure.com/cluster", "alpha.eksctl.io/cluster-name")
 _IN_EACH_CLUSTER = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that name what a cluster has once
-TO_APPLY = "ask about one of them, or apply the second by gxsim whatif --apply"
+TO_APPLY = "pass only one of them, or apply the second with gxsim whatif --apply"
 
 
 def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> dict[str, ClusterFile]:
@@ -130,7 +130,7 @@ def _check_kube_system(documents: Sequence[Document]) -> dict[str, Origin]:
         uid = cluster_uid(document)
         if uid and files.setdefault(uid, document.file) and len(files) > 1:
             (first, one), (second, other) = files.items()
-            difference = f"Namespace {CLUSTER_NAMESPACE} has the uid {first} in the first and {second} in the second"
+            difference = f"Namespace {CLUSTER_NAMESPACE} has uid {first} in the first and {second} in the second"
             raise _refusal(one, other, difference, origins)
     return origins
 
@@ -151,8 +151,8 @@ def _check_replaced_names(documents: Sequence[Document]) -> None:
         one, other = (str(each.value["metadata"].get("name")) for each in (first, document))
         if one != other and first.file != document.file and _have_replaced_names(first, document, snapshots):
             kind = document.value["kind"]
-            problem = f"the same {kind} is {one} in the first and {other} in the second, as names were replaced"
-            advice = "ask about one of them, or write both by gxsim snapshot --anonymise with the same --names FILE"
+            problem = f"anonymisation named the same {kind} {one} in the first and {other} in the second"
+            advice = "pass only one of them, or create both with gxsim snapshot --anonymise and the same --names FILE"
             raise ScenarioError(f"{first.file} and {document.file}", f"{problem}; {advice}")
 
 
@@ -182,7 +182,7 @@ def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]
         for subject, uid in named.items():
             known = uids.setdefault((document.file, subject), uid) if uid else ""
             if known != uid:
-                difference = f"it has {subject} twice, with the uids {known} and {uid}"
+                difference = f"{subject} appears twice, with uids {known} and {uid}"
                 raise _refusal(document.file, document.file, difference, origins)
 
 
@@ -193,7 +193,7 @@ def _check_written_twice(documents: Sequence[Document], origins: Mapping[str, Or
         first = nodes.setdefault((document.file, subject_of(document)), document.value)
         with suppress(*READ_ERRORS):
             if first is not document.value and (difference := next(_differing(first, document.value), "")):
-                raise _refusal(document.file, document.file, f"it has a Node twice: {difference}", origins)
+                raise _refusal(document.file, document.file, f"a Node appears twice: {difference}", origins)
 
 
 def _in_each_cluster(obj: Object) -> dict[str, str]:
@@ -212,7 +212,7 @@ def _differences(one: ClusterFile, other: ClusterFile) -> Iterator[str]:
     """What says that nodes of one name are not the same."""
     for name, uid in one.node_uids.items():
         if other.node_uids.get(name, uid) != uid:
-            yield f"Node {name} has the uid {uid} in the first and {other.node_uids[name]} in the second"
+            yield f"Node {name} has uid {uid} in the first and {other.node_uids[name]} in the second"
     for name, node in one.nodes.items():
         if name in other.nodes:
             yield from _differing(node, other.nodes[name])
@@ -231,11 +231,11 @@ def _check_pools(
     shared = sorted(one.workloads.keys() & other.workloads.keys())
     difference = next(_shared_networks(one, other), "") or _other_regions(one, other) or _other_labels(one, other)
     if first and second:
-        difference = "each has nodes of its own, and no workload has pods on those of both"
+        difference = "they have different nodes, and no workload runs on both sets"
     elif shared:
-        difference = f"each has nodes of its own, and {shared[0]} is in both"
+        difference = f"they have different nodes, but both contain {shared[0]}"
     elif _is_whole(one, other, pods) or _is_whole(other, one, pods):
-        difference = "one has a DaemonSet on each of its nodes, and no pod on the older ones of the other"
+        difference = "a DaemonSet runs on every node of one but not on the older nodes of the other"
     if difference:
         raise _refusal(one.name, other.name, difference, origins)
 
@@ -251,7 +251,7 @@ def _check_api_services(files: Iterable[ClusterFile], origins: Mapping[str, Orig
     """Raise ScenarioError where the Service that each API server makes for itself is not the same."""
     for one, other in combinations([file for file in files if file.api_uid], 2):
         if one.api_uid != other.api_uid and not one.is_same_cluster(other):
-            difference = f"Service default/kubernetes has the uid {one.api_uid} in the first and {other.api_uid}"
+            difference = f"Service default/kubernetes has uid {one.api_uid} in the first and {other.api_uid}"
             raise _refusal(one.name, other.name, f"{difference} in the second", origins)
 
 
@@ -261,7 +261,7 @@ def _check_pods(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> 
     for (first, known, _), (second, _, own) in permutations(named, 2):
         differing = next((name for name, value in own.items() if known.get(name, value) != value), "")
         if differing and not second.is_same_cluster(first):
-            values = f"{known[differing]} in the first and {own[differing]} for others in the second"
+            values = f"{known[differing]} in the first but referenced as {own[differing]} in the second"
             raise _refusal(first.name, second.name, f"{differing} is {values}", origins)
 
 
@@ -292,7 +292,7 @@ def _check_workloads(files: Iterable[ClusterFile], origins: Mapping[str, Origin]
             first = known.setdefault(name, file)
             uids = [str(each["metadata"].get("uid") or "") for each in (first.workloads[name], workload)]
             if all(uids) and uids[0] != uids[1] and is_untouched(workload) and not file.is_same_cluster(first):
-                difference = f"{name} has the uid {uids[0]} in the first and {uids[1]} in the second"
+                difference = f"{name} has uid {uids[0]} in the first and {uids[1]} in the second"
                 raise _refusal(first.name, file.name, difference, origins, TO_APPLY)
 
 
@@ -304,7 +304,7 @@ def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, Origin]
             name, hosts = second.claim_nodes[claim], first.volume_hosts[claim]
             host = value_at(nodes.get(name, {}), ("metadata", "labels", HOSTNAME))
             if host and host not in hosts and not first.is_same_cluster(second):
-                difference = f"{claim} is on {hosts[0]} in the first, and its pod on {name} in the second"
+                difference = f"{claim} is on {hosts[0]} in the first, but its pod is on {name} in the second"
                 raise _refusal(first.name, second.name, difference, origins)
 
 
@@ -315,9 +315,10 @@ def _check_states(files: Iterable[ClusterFile]) -> None:
         own = [{pod for pod, node in file.pod_nodes.items() if node in common} for file in (one, other)]
         if own[0] - own[1] and own[1] - own[0]:
             problem = (
-                f"each has other pods on {listed(sorted(common), 3)}, and without their uids nothing says which run"
+                f"they list different pods on {listed(sorted(common), 3)}, and without uids it is unclear which are "
+                "running"
             )
-            raise ScenarioError(f"{one.name} and {other.name}", f"{problem}; ask about one of them")
+            raise ScenarioError(f"{one.name} and {other.name}", f"{problem}; pass only one of them")
 
 
 def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
@@ -332,7 +333,7 @@ def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
         return
     main = max(groups, key=lambda names: sum(len(file.uids) for file in states if file.name in names))
     others = [file.name for file in states if file.name not in main]
-    reason = f"taken as of the same cluster as {main[0]}, though nothing in the files says so"
+    reason = f"assumed to be from the same cluster as {main[0]}, although the files do not confirm it"
     if len(contexts) > 1:
         reason += f"; their contexts are {listed(contexts, 3)}"
     yield Note(category=ASSUMED, subject=listed(others, 3), reason=reason, files=(main[0], *others))
@@ -368,7 +369,7 @@ def _differing(one: Object, other: Object) -> Iterator[str]:
         with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
             first, second = _content(one), _content(other)
             values |= {name: (first.get(name, "absent"), second.get(name, "absent")) for name in first | second}
-    why = "" if any(exist) else ", and no time says which is newer"
+    why = "" if any(exist) else ", and no timestamp shows which is newer"
     for name, (before, after) in values.items():
         if _differ(before, after, name, KERNELS_SHARE if all(exist) else 0.0):
             yield f"the {name} of {subject} is {before} in the first and {after} in the second{why}"
@@ -397,7 +398,7 @@ def _shared_networks(one: ClusterFile, other: ClusterFile) -> Iterator[str]:
         owner = owners.get(network) if network else None
         if owner and all((epoch_s(created(made)) or 0) <= seen_s[1 - i] for i, made in enumerate((owner, node))):
             names = f"{owner['metadata']['name']} in the first and {node['metadata']['name']} in the second"
-            yield f"the pod CIDR {network} is that of Node {names}"
+            yield f"pod CIDR {network} belongs to Node {names}"
 
 
 def _other_regions(one: ClusterFile, other: ClusterFile) -> str:
@@ -439,11 +440,13 @@ def _differ(one: str, other: str, name: str, share: float) -> bool:
 
 
 def _refusal(
-    one: str, other: str, difference: str, origins: Mapping[str, Origin], advice: str = "ask about one of them"
+    one: str, other: str, difference: str, origins: Mapping[str, Origin], advice: str = "pass only one of them"
 ) -> ScenarioError:
     """The error that names two files, what each records of itself, and what tells them apart."""
     described = [_described(name, origins.get(name, Origin())) for name in (one, other)]
-    return ScenarioError(" and ".join(dict.fromkeys(described)), f"objects of two clusters: {difference}; {advice}")
+    return ScenarioError(
+        " and ".join(dict.fromkeys(described)), f"the objects come from two different clusters: {difference}; {advice}"
+    )
 
 
 def _described(name: str, origin: Origin) -> str:

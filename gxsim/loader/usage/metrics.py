@@ -33,7 +33,7 @@ class _Amount(float):
     def of(cls, value: object) -> "_Amount":
         amount = parse_quantity(value)
         if not 0 <= 1000 * amount < MOST:
-            raise ValueError(f"expected an amount that a machine can use, got {value!r}")
+            raise ValueError(f"implausible usage value {value!r}")
         return cls(amount)
 
 
@@ -97,7 +97,7 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
     of_pods = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
     of_nodes = {node.name: newest[node.name] for node in cluster.nodes if node.name in newest}
     if newest and not (of_pods or of_nodes):
-        reason = "they are of no running pod and no node of the input"
+        reason = "they match no running pod or node in the input"
         flaws.notes.append(Note(category=NO_EFFECT, subject=counted(len(newest), "measurement"), reason=reason))
     own = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
     pods, nodes = (
@@ -115,7 +115,7 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
     if sampled.workloads:
         subject = f"usage of {counted(len(means.keys() & _top_workloads(cluster)), 'workload')}"
         subject += f" and {counted(len(nodes), 'node')}" * bool(nodes)
-    reason = f"as {source}; a new pod uses the mean of its workload, else what it requests"
+    reason = f"as {source}; new pods use their workload's mean, or else their requests"
     flaws.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE))
     memory = {key: {part.name: part.usage.memory for part in one.containers or ()} for key, one in of_pods.items()}
     containers = _most_memory(cluster, running, {**memory, **sampled.containers})
@@ -135,7 +135,7 @@ def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
     """That the usage of *workloads* is unknown, as only one resource was measured."""
     for resource, name in enumerate(("CPU", "memory")):
         if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
-            reason = f"it takes CPU and memory; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
+            reason = f"both CPU and memory are required; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
             yield Note(category=UNKNOWN, subject="usage", reason=reason, first=True)
 
 
@@ -147,10 +147,7 @@ def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured
     if hosts:
         cpu, memory = sum(host.cpu_milli for host in hosts), sum(host.memory_bytes for host in hosts)
         subject = f"{human_cpu(cpu)} CPU and {human_bytes(memory)} used on {counted(len(hosts), 'node')}"
-        reason = (
-            "taken as the hosts' own, so that it does not move when a node is lost; it may be of pods that are not "
-            "measured, which kubectl top pods -A tells"
-        )
+        reason = "assumed to be host overhead that stays on the node; add kubectl top pods -A to attribute it to pods"
         yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE, first=not measured.workloads)
 
 
@@ -163,7 +160,7 @@ def _top_workloads(cluster: Cluster) -> set[str]:
 def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
     """When the series and the measurements at *times* were made."""
     period = [datetime.fromtimestamp(time_s, UTC) for time_s in sampled.period_s]
-    parts = [_when(some) for some in (period, times) if some] + ["at a time that is not given"] * sampled.has_moments
+    parts = [_when(some) for some in (period, times) if some] + ["at an unknown time"] * sampled.has_moments
     return f"{MEASURED} {' and '.join(parts)}"
 
 

@@ -47,14 +47,14 @@ def queried_usage(address: str, since: str | float = "", selector: str = "") -> 
     Raises ScenarioError.
     """
     if selector and not address:
-        raise ScenarioError(Argument("prometheus_selector"), "needs a server; give ", Argument("prometheus", EXAMPLE))
-    if not address:
         raise ScenarioError(
-            Argument("since"), "is the period to ask a server for; give ", Argument("prometheus", EXAMPLE)
+            Argument("prometheus_selector"), "requires a Prometheus server; set ", Argument("prometheus", EXAMPLE)
         )
+    if not address:
+        raise ScenarioError(Argument("since"), "requires a Prometheus server; set ", Argument("prometheus", EXAMPLE))
     period_s = _duration_s(Argument("since"), since or DEFAULT_PERIOD)
     if not PERIODS_S[0] <= period_s <= PERIODS_S[1]:
-        raise ScenarioError(Argument("since"), f"expected 1m to 366d, got {since!r}")
+        raise ScenarioError(Argument("since"), f"expected a period from 1m to 366d, got {since!r}")
     queries = build_queries(_parse_selector(selector))
     server = _Server(address)
     times_s = sample_times(server.now_s(), period_s)
@@ -62,8 +62,8 @@ def queried_usage(address: str, since: str | float = "", selector: str = "") -> 
     series = [one for part in parts for one in part.series]
     unknown = [*dict.fromkeys(line for part in parts for line in part.unknown)]
     if not series:
-        matching = f" that match {selector}" if selector else ""
-        unknown.append(f"it has no metrics of cAdvisor{matching} in the last {human_duration(period_s)}")
+        matching = f" matching {selector}" if selector else ""
+        unknown.append(f"no cAdvisor metrics{matching} in the last {human_duration(period_s)}")
     queried = QueriedUsage(server.name)
     queried.usage = UsageFile(series=series, unknown=tuple(unknown))
     return queried
@@ -102,11 +102,11 @@ def _read_headers(url: SplitResult) -> tuple[dict[str, str], list[str]]:
             raise ScenarioError(f"{HEADERS}:{number}", "expected one header per line, such as 'X-Scope-OrgID: shop'")
     token = os.environ.get(TOKEN, "").strip().removeprefix("Bearer ")
     if not re.fullmatch(r"[!-~]*", token):
-        raise ScenarioError(TOKEN, "expected one token, without blanks or line ends in it")
+        raise ScenarioError(TOKEN, "expected a single token without whitespace")
     user = unquote(url.username or "") or os.environ.get(USER, "").strip()
     password = unquote(url.password or "") or os.environ.get(PASSWORD, "").rstrip("\r\n")
     if sum(map(bool, (token, user or password, headers.get("Authorization")))) > 1:
-        problem = f"give only one of {TOKEN}, a user and password, and an Authorization header"
+        problem = f"set only one of {TOKEN}, a user and password, or an Authorization header"
         raise ScenarioError(Argument("prometheus"), problem)
     if token:
         headers["Authorization"] = f"Bearer {token}"
@@ -145,7 +145,7 @@ class _Server:
         self._headers, self._secrets = _read_headers(url)
         self._timeout_s = _duration_s(TIMEOUT, os.environ.get(TIMEOUT) or DEFAULT_TIMEOUT)
         if not 0 < self._timeout_s <= 86_400:
-            raise ScenarioError(TIMEOUT, f"expected a time such as {DEFAULT_TIMEOUT}")
+            raise ScenarioError(TIMEOUT, f"expected a duration such as {DEFAULT_TIMEOUT}")
         is_local = url.hostname in _LOOPBACK
         self._opener = build_opener(_NoRedirects, ProxyHandler({} if is_local else None))
 
@@ -158,7 +158,7 @@ class _Server:
         except (LookupError, TypeError, ValueError):
             now_s = math.nan
         if not 0 < now_s < LAST_UNIX_S:
-            raise self._error("does not answer the query time() as Prometheus does")
+            raise self._error("returned an unexpected response to the query time(); check the address")
         return int(now_s)
 
     def query_range(self, query: str, times_s: range) -> Iterator[UsageFile]:
@@ -170,7 +170,7 @@ class _Server:
             except _QueryTooLarge as error:
                 if len(window) == 1:
                     example = Argument("prometheus_selector", "namespace=shop")
-                    raise ScenarioError(*error.args, "; select fewer series, as with ", example) from None
+                    raise ScenarioError(*error.args, "; select fewer series, for example with ", example) from None
                 points = len(window) // 2
             else:
                 yield read_answer(self.name, body)
@@ -187,25 +187,29 @@ class _Server:
             cause = error.reason if isinstance(error, URLError) else error
             if isinstance(cause, TimeoutError):
                 waited = human_duration(self._timeout_s)
-                raise self._error(f"no answer within {waited}; {TIMEOUT}=5m waits longer") from None
+                raise self._error(f"no response within {waited}; set {TIMEOUT}=5m to wait longer") from None
             reason = getattr(cause, "strerror", "") or self._redact(repr(cause))
-            raise self._error(f"cannot be asked: {reason}; check the address, or the port-forward to it") from None
+            raise self._error(f"connection failed: {reason}; check the address or the port-forward") from None
         if status in (401, 403):
             action = "check the credentials in" if self._headers else "set"
-            raise self._error(f"answers {status}; {action} {TOKEN}, {USER} and {PASSWORD}, or {HEADERS}")
+            raise self._error(f"returned HTTP {status}; {action} {TOKEN}, {USER} and {PASSWORD}, or {HEADERS}")
         if 300 <= status < 400:
             target = self._redact(without_credentials(re.split(r"/api/v1/|[?#]", location)[0]))
-            raise self._error(f"redirects to {target!r}, which is not followed; give that address if it is the server")
+            raise self._error(
+                f"redirects to {target!r}; redirects are not followed, so use that address if it is correct"
+            )
         try:
             reply = msgspec.json.decode(body, type=Reply)
         except (msgspec.DecodeError, ValueError, RecursionError):
             reply = Reply(status="error", error=body.decode(errors="replace"))  # a gateway may answer in plain text
             if not _QUERY_LIMIT.search(reply.error):
-                what = "a web page" if body.lstrip().startswith(b"<") else "something else"
-                raise self._error(f"answers {status} with {what}, not as Prometheus; check the address") from None
+                what = "a web page" if body.lstrip().startswith(b"<") else "unexpected content"
+                raise self._error(
+                    f"returned HTTP {status} with {what} instead of a Prometheus response; check the address"
+                ) from None
         if reply.status != "success":
             error_type = _QueryTooLarge if _QUERY_LIMIT.search(reply.error) else ScenarioError
-            raise error_type(self.name, f"rejects the query: {self._redact(reply.error)}")
+            raise error_type(self.name, f"rejected the query: {self._redact(reply.error)}")
         if reply.warnings and self._secrets:
             reply.warnings = [self._redact(warning) for warning in reply.warnings]
             return msgspec.json.encode(reply)
@@ -247,5 +251,7 @@ def _parse_url(address: str) -> SplitResult:
     if not is_address:
         raise ScenarioError(where, f"expected an address such as {EXAMPLE}")
     if parts.query or "@" in parts.path + parts.fragment:
-        raise ScenarioError(where, f"expected an address without a query; put credentials into {TOKEN} or {PASSWORD}")
+        raise ScenarioError(
+            where, f"the address must not contain a query string; put credentials in {TOKEN} or {PASSWORD}"
+        )
     return parts._replace(path=re.sub(r"/(api/v1(/query(_range)?)?|graph|query|vmui)$", "", parts.path.rstrip("/")))

@@ -32,7 +32,7 @@ def notes_on_usage(model: Model, nodes: Sequence[Node], document: Document) -> I
             if not 0 < largest < used:
                 continue
             path = (part, index, resource)
-            problem = f"{written(used)} is more than the largest node has, {written(largest)}"
+            problem = f"{written(used)} exceeds the capacity of the largest node ({written(largest)})"
             if used >= ABSURD * largest:
                 raise document.error(("spec", *path), f"{problem}; did you mean {written(used / next_unit)}?")
             source = document.at(("spec", *path))

@@ -78,7 +78,7 @@ def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[N
     usage.has_moments = bool(moments)
     usage.period_s = (min(history), max(history)) if history else ()
     if lacking := sorted(usage.incomplete - usage.pods.keys()):
-        reason = f"a container has no measurement in {listed(lacking, MOST_LISTED // 3)}"
+        reason = f"a container has no samples in {listed(lacking, MOST_LISTED // 3)}"
         notes.append(
             Note(category=UNKNOWN, subject=f"usage of {counted(len(lacking), 'pod')}", reason=reason, first=True)
         )
@@ -92,7 +92,7 @@ def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list
     notes += [note(category=ASSUMED, reason=reason) for reason in file.assumed]
     notes += [note(category=UNKNOWN, reason=reason, first=True) for reason in file.unknown]
     if not (file.unknown or any((one.values >= 0).any() for one in file.series)):
-        notes.append(note(category=NO_EFFECT, reason="it has no measured value", first=True))
+        notes.append(note(category=NO_EFFECT, reason="contains no samples", first=True))
     subjects = {one.subject: one.subject for one in file.series if one.subject.container != PAUSE}
     if file.may_be_containers:
         subjects = _as_containers(names, subjects)
@@ -105,7 +105,7 @@ def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list
         else:
             others.add(f"node {subject.node}" if subject.node else _key(subject).lstrip("/"))
     if others:
-        reason = f"of no workload and no node of the input: {listed(sorted(others), MOST_LISTED)}"
+        reason = f"no matching workload or node in the input: {listed(sorted(others), MOST_LISTED)}"
         subject_of_note = f"{counted(len(others), 'name')} in {document.file}"
         notes.append(note(category=NO_EFFECT, subject=subject_of_note, reason=reason, first=True))
     return [one._replace(subject=known[one.subject]) for one in file.series if one.subject in known]
@@ -139,8 +139,12 @@ def _namespaces(names: PodNames, subjects: Iterable[Subject], document: Document
     common = set.intersection(*possible.values()) if possible and not document.value["usage"].has_times else set()
     for one, namespaces in possible.items():
         if len(common or namespaces) > 1:
-            where = f"{one.pod or one.workload} may be in the namespaces {listed(sorted(common or namespaces))}"
-            raise ScenarioError(document.file, f"{where}; save the usage with namespaces, as kubectl top pods -A does")
+            where = (
+                f"{one.pod or one.workload} is ambiguous between the namespaces {listed(sorted(common or namespaces))}"
+            )
+            raise ScenarioError(
+                document.file, f"{where}; include namespaces in the usage data, as kubectl top pods -A does"
+            )
     return {one: min(common or namespaces) for one, namespaces in possible.items()}
 
 
@@ -151,7 +155,7 @@ def _check_size(cluster: Cluster, series: Iterable[Series], file: str) -> None:
         if largest and one.resource == CPU and (one.values > ABSURD * largest).sum() > len(one.values) / 2:
             used = f"{one.subject.node or _key(one.subject)} uses {human_cpu(int(joined([one]).values.max(initial=0)))}"
             remedy = "expected cores, or millicores written as 250m"
-            raise ScenarioError(file, f"{used} CPU, and the largest node has {human_cpu(largest)}; {remedy}")
+            raise ScenarioError(file, f"{used} CPU, but the largest node has {human_cpu(largest)}; {remedy}")
 
 
 def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> list[float]:

@@ -24,7 +24,7 @@ _BEGIN = re.compile(
     rb'(?:"errorType"|"(?:data|isPartial|warnings)"\s*:.{0,200}?"result(?:Type)?"\s*:)',
     re.DOTALL,
 )
-_QUERY = "docs/usage.md has the queries"
+_QUERY = "see docs/usage.md for the queries"
 
 
 class _Result(msgspec.Struct):
@@ -74,20 +74,24 @@ def read_answer(file: str, data: bytes) -> UsageFile:
     try:
         reply = msgspec.json.decode(data, type=Reply)
         if reply.status != "success" or reply.data is None:
-            raise ScenarioError(file, f"Prometheus refused the query: {reply.error[:300]}")
+            raise ScenarioError(file, f"Prometheus rejected the query: {reply.error[:300]}")
         if reply.data.result_type not in ("matrix", "vector"):
             raise ScenarioError(file, f"expected series, got a result of type {reply.data.result_type!r}; {_QUERY}")
         results = msgspec.json.decode(reply.data.result, type=list[_Result] | None) or []
         rows = [(result.metric, _points(result)) for result in results]
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise ScenarioError(file, f"expected one whole answer of Prometheus: {str(error)[:200]}") from None
+        raise ScenarioError(file, f"expected one complete Prometheus response: {str(error)[:200]}") from None
     named = [(subject, labels, points) for labels, points in rows if any(subject := _subject(labels))]
     if rows and not named:
-        raise ScenarioError(file, f"no series has the label pod or node; {_QUERY}")
+        raise ScenarioError(file, f"no series has a pod or node label; {_QUERY}")
     clusters = sorted({labels.get(CLUSTER_LABEL, "") for _, labels, _ in named} - {""})
     if len(clusters) > 1:
         example = Argument("prometheus_selector", f"{CLUSTER_LABEL}={clusters[0]}")
-        raise ScenarioError(file, f"has usage of the clusters {listed(clusters, 3)}; query one, as with ", example)
+        raise ScenarioError(
+            file,
+            f"contains usage from several clusters ({listed(clusters, 3)}); select one, for example with ",
+            example,
+        )
     stated = [_resource(file, labels) for _, labels, _ in named]
     unstated = [points[:, 1] for (*_, points), resource in zip(named, stated, strict=True) if resource is None]
     guess, assumed = _by_size(file, unstated)
@@ -96,9 +100,9 @@ def read_answer(file: str, data: bytes) -> UsageFile:
         times_s, values = _rates(points) if labels.get("__name__") == CPU_COUNTER else points.T
         resource = guess if resource is None else resource
         series.append(Series(subject, resource, times_s, values * 1000 if resource == CPU else values))
-    unknown = tuple(f"Prometheus warns: {warning[:200]}" for warning in reply.warnings or ())
+    unknown = tuple(f"Prometheus warning: {warning[:200]}" for warning in reply.warnings or ())
     if reply.is_partial:
-        unknown += ("the server marks its response as partial",)
+        unknown += ("the server marked its response as partial",)
     return UsageFile(series=series, assumed=assumed, unknown=unknown)
 
 
@@ -107,7 +111,7 @@ def _points(result: _Result) -> NDArray[np.float64]:
     text = bytes(result.values or result.value).translate(None, b'[]" \t\r\n')
     points = np.array(text.split(b",") if text and text != b"null" else (), float).reshape(-1, 2)
     if not ((points[:, 0] >= 0) & (points[:, 0] < LAST_UNIX_S)).all():
-        raise ValueError("times are seconds since 1970")
+        raise ValueError("timestamps must be Unix seconds")
     return points
 
 
@@ -134,9 +138,9 @@ def _by_size(file: str, values: Sequence[NDArray[np.float64]]) -> tuple[int, tup
     """The resource of *values* whose series do not name it, and what is assumed."""
     largest = max((float(part[np.isfinite(part)].max(initial=0)) for part in values), default=0)
     if MOST_CORES < largest < LEAST_BYTES:
-        raise ScenarioError(file, f"values up to {largest:.0f} are neither cores nor bytes; {_QUERY}")
+        raise ScenarioError(file, f"values up to {largest:.0f} are implausible as cores or bytes; {_QUERY}")
     resource, words = (CPU, "CPU in cores") if largest <= MOST_CORES else (MEMORY, "memory in bytes")
-    return resource, (f"taken as {words} by the size of its values, as no label resource says it",) * bool(values)
+    return resource, (f"has no resource label; assumed to be {words} from the size of the values",) * bool(values)
 
 
 def _rates(points: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -76,7 +76,7 @@ def read_top(file: str, text: str) -> UsageFile:
         names, amounts = cells[:first], cells[first:]
         is_node = first == 1 and len(amounts) >= 4
         if first not in _TOP_FIELDS or len(amounts) < 2 or not (is_node or amounts[1].endswith(("i", ">"))):
-            problem = f"expected a row of kubectl top, such as 'shop web-0 250m 512Mi', got {line.strip()[:80]!r}"
+            problem = f"expected a kubectl top row such as 'shop web-0 250m 512Mi', got {line.strip()[:80]!r}"
             raise ScenarioError(f"{file}:{number}", problem)
         fields: Sequence[str] = ("node",) if is_node else _TOP_FIELDS[first]
         if first == 2:
@@ -114,7 +114,9 @@ def read_csv(file: str, text: str) -> UsageFile:
     series = rows.series()
     memory = [one.values for one in series if one.resource == MEMORY and (one.values > 0).any()]
     if memory and not any((values >= LEAST_MEMORY_BYTES).any() for values in memory):
-        raise ScenarioError(file, "its memory is too little to be bytes; write 512Mi, or call the column memory_mib")
+        raise ScenarioError(
+            file, "the memory values are too small to be bytes; add a unit (512Mi), or name the column memory_mib"
+        )
     return UsageFile(series=series, has_times=bool(time))
 
 
@@ -130,7 +132,7 @@ def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
     columns = {name: _AMOUNTS[name] for name in headings if name in _AMOUNTS}
     resources = [_AMOUNTS[name][0] for name in headings if name in _AMOUNTS]
     if not resources or len(set(resources)) < len(resources):
-        raise ValueError(f"expected one column for CPU and one for memory, of {', '.join(_AMOUNTS)}")
+        raise ValueError(f"expected one CPU column and one memory column, chosen from {', '.join(_AMOUNTS)}")
     return columns
 
 
@@ -141,7 +143,7 @@ def _subject(row: Mapping[str, str]) -> Subject:
             namespace = row.get("namespace") or namespace
             return Subject(namespace=namespace, container=row.get("container", ""), **{name: own})
     if not row.get("node"):
-        raise ValueError("the row names no pod, workload or node")
+        raise ValueError("the row has no pod, workload or node")
     return Subject(node=row["node"])
 
 
@@ -154,10 +156,10 @@ def _amount(cell: str, scale: int) -> float:
         amount = float(cell)
     except ValueError:
         if scale not in (1, 1000) or (scale == 1 and cell.endswith("m")):
-            raise ValueError(f"expected a number in the unit of its column, got {cell!r}") from None
+            raise ValueError(f"expected a plain number in the column's unit, got {cell!r}") from None
         amount = float(quantity) if (quantity := parse_quantity(cell)) < MOST else MOST
     if not 0 <= scale * amount < MOST:
-        raise ValueError(f"expected an amount that a machine can use, got {cell!r}")
+        raise ValueError(f"implausible usage value {cell!r}")
     return scale * amount
 
 
@@ -169,5 +171,5 @@ def _unix_s(cell: str) -> float:
     try:
         time = datetime.fromisoformat(cell.replace("/", "-"))
     except ValueError:
-        raise ValueError(f"expected a time such as 2026-03-09T21:00:00Z or seconds since 1970, got {cell!r}") from None
+        raise ValueError(f"expected a timestamp such as 2026-03-09T21:00:00Z or Unix seconds, got {cell!r}") from None
     return (time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp()

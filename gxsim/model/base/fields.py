@@ -5,7 +5,7 @@ from dataclasses import MISSING, field, fields
 from functools import cache
 from typing import Any
 
-FOR_READERS = "it is for readers only"  # a reason for no_effect
+FOR_READERS = "informational only"  # a reason for no_effect
 
 MOST_SERVERS = 10_000_000  # of one pod, connections among them: each is remembered
 

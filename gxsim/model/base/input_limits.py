@@ -5,7 +5,7 @@ import os
 OPTION = "GXSIM_LIMITS"  # in the environment, so that it holds for every command and for programs
 _VALUE = os.environ.get(OPTION, "")
 TIMES = max(1, int(_VALUE)) if _VALUE.isdecimal() and len(_VALUE) < 10 else 1  # how much larger all bounds are
-RAISE = f"; {OPTION}={10 * TIMES} in the environment allows ten times as much"
+RAISE = f"; set {OPTION}={10 * TIMES} in the environment to raise the limit tenfold"
 
 
 def at_most(bound: int) -> str:

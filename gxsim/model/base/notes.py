@@ -9,7 +9,7 @@ NOT_MODELLED = "not modelled"  # a kind, or a part of an object, that gxsim does
 NO_EFFECT = "without effect"  # a field that was given and changes nothing
 ASSUMED = "assumed"  # a value that the input does not give: from a version table, inferred, or a default
 UNKNOWN = "unknown"  # a value that nothing gives; the reason says what would make it known
-PLACED_ANEW = "the pods are placed anew"  # reason of an assumption
+PLACED_ANEW = "pod placement is simulated"  # reason of an assumption
 CATEGORIES = (LEFT_OUT, NOT_MODELLED, NO_EFFECT, ASSUMED, UNKNOWN)
 
 

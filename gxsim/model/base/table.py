@@ -80,7 +80,7 @@ class TableSchema:
         for row in rows:
             if row.keys() != names:
                 differing = ", ".join(sorted(row.keys() ^ names))
-                raise KeyError(f"a row of the table {self.name} lacks or adds {differing}")
+                raise KeyError(f"a row of table {self.name} has missing or extra columns: {differing}")
             for name, value in row.items():
                 values[name].append(value)
         for column in self.columns:

@@ -378,7 +378,7 @@ class PriorityClass:
     manifest: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
 
 
-KIND_NOT_MODELLED = "kind not modelled"
+KIND_NOT_MODELLED = "kind not simulated"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -34,19 +34,19 @@ class ExportedKind:
         return f"{self.name}{'es' if self.name.endswith('s') else 's'}"
 
 
-_CONTROLLER = "pods have no controller in the input, so that what replaces them is assumed"
-_VOLUMES = "which nodes reach a volume is assumed from other volumes or the name of the class, as the answer then says"
-_WEBHOOKS = "new pods are created even while a webhook with `failurePolicy: Fail` does not answer"
-_PERMISSIONS = "`can-i` answers `unknown` where nothing in the input allows a request"
+_CONTROLLER = "pods have no controller in the input, so their replacement is assumed"
+_VOLUMES = "volume reachability is inferred from other volumes or the StorageClass name"
+_WEBHOOKS = "new pods are created even while a webhook with `failurePolicy: Fail` is down"
+_PERMISSIONS = "`can-i` returns `unknown` for requests that nothing in the input allows"
 EXPORTED_KINDS = (
     ExportedKind(
-        "Node", "nodes", "`lose` shows what goes down, but not for how long; capacity questions need `--node-shape`"
+        "Node", "nodes", "`lose` shows what goes down but not for how long, and capacity questions need `--node-shape`"
     ),
-    ExportedKind("Namespace", "ns", "a `namespaceSelector` in an affinity rule finds namespaces by their name only"),
+    ExportedKind("Namespace", "ns", "a `namespaceSelector` in an affinity rule matches namespaces by name only"),
     ExportedKind(
         "Pod",
         "pods",
-        "the scheduler of gxsim places all pods anew, so that they may be on other nodes than in the cluster",
+        "pod placement is simulated and may differ from the cluster",
     ),
     ExportedKind("Deployment", "deploy", _CONTROLLER),
     ExportedKind("ReplicaSet", "rs", "pods are matched to their Deployment by name and labels"),
@@ -58,80 +58,78 @@ EXPORTED_KINDS = (
     ExportedKind(
         "HorizontalPodAutoscaler",
         "hpa",
-        "a manifest scales a workload to its `replicas`, instead of leaving them to the autoscaler",
+        "a manifest's `replicas` overrides the HPA",
     ),
-    ExportedKind("Service", "svc", "only workloads can be named, not the Services that lose their last ready endpoint"),
+    ExportedKind("Service", "svc", "outages are reported for workloads only, not for Services"),
     ExportedKind(
         "EndpointSlice",
         "endpointslices",
-        "the pods of a Service without a selector are unknown, as of a database whose operator names the primary",
+        "the pods behind a Service without a selector are unknown, such as an operator-managed database primary",
     ),
     ExportedKind(
         "Ingress",
         "ing",
-        "`paths` takes users to call the Services that nothing else calls, past the ingress controller",
+        "`paths` assumes that users call uncalled Services directly, bypassing the ingress controller",
     ),
-    ExportedKind(
-        "IngressClass", "ingressclasses", "`paths` finds the controller of an Ingress by the name of its class"
-    ),
+    ExportedKind("IngressClass", "ingressclasses", "`paths` infers the ingress controller from the class name"),
     ExportedKind(
         "NetworkPolicy",
         "netpol",
-        "no network policy refuses a connection",
+        "all connections are allowed",
     ),
-    ExportedKind("PodDisruptionBudget", "pdb", "no eviction is refused; `drain` says that budgets may refuse some"),
-    ExportedKind("PersistentVolumeClaim", "pvc", f"claims that new pods need are taken to exist; {_VOLUMES}"),
+    ExportedKind("PodDisruptionBudget", "pdb", "all evictions are allowed, and `drain` warns that PDBs may block some"),
+    ExportedKind("PersistentVolumeClaim", "pvc", f"the PVCs of new pods are assumed to exist; {_VOLUMES}"),
     ExportedKind("PersistentVolume", "pv", _VOLUMES),
     ExportedKind("StorageClass", "sc", _VOLUMES),
     ExportedKind(
         "CSINode",
         "csinodes",
-        "how many volumes each node can attach is taken as unlimited, so that `drain` may send a pod to a full one",
+        "volume attach limits are ignored, so `drain` may move a pod to a node that is at its limit",
     ),
     ExportedKind(
         "CSIDriver",
         "csidrivers",
-        "volumes of CSI drivers that gxsim does not know are taken to stay attached to a lost node",
+        "volumes of unknown CSI drivers are assumed to stay attached to a failed node",
     ),
     # The youngest of them: since Kubernetes 1.21.
     ExportedKind(
         "CSIStorageCapacity",
         "csistoragecapacities",
-        "a new volume of a driver that counts its room, such as TopoLVM, may be made on a node that has none left",
+        "drivers that track capacity, such as TopoLVM, may provision a volume on a full node",
         namespace=EVERY,
     ),
-    ExportedKind("ResourceQuota", "quota", "new pods and new objects of manifests are never refused"),
+    ExportedKind("ResourceQuota", "quota", "no quota rejects new pods or objects"),
     ExportedKind(
-        "LimitRange", "limits", "new pods get the requests of the running ones, not what a LimitRange gives them"
+        "LimitRange", "limits", "new pods get the requests of the running pods instead of LimitRange defaults"
     ),
     ExportedKind(
         "PriorityClass",
         "priorityclasses",
-        "the value of a class is that of running pods; of a class that none has it is unknown, and taken as 0",
+        "priorities are inferred from running pods, and unused classes are assumed to have priority 0",
     ),
     ExportedKind(
         "RuntimeClass",
         "runtimeclasses",
-        "new pods lack the overhead and the node selector of their RuntimeClass, such as that of Kata Containers",
+        "new pods lack the overhead and node selector of their RuntimeClass, such as Kata Containers",
     ),
     ExportedKind(MUTATING, "mutatingwebhookconfigurations", _WEBHOOKS),
     ExportedKind(VALIDATING, "validatingwebhookconfigurations", _WEBHOOKS),
     ExportedKind(
         "ServiceAccount",
         "sa",
-        "an account that new pods name is taken to exist, and `check` takes pods to mount its token",
+        "ServiceAccounts are assumed to exist, and `check` assumes that pods mount their token",
     ),
     *(ExportedKind(kind, f"{kind.lower()}s", _PERMISSIONS) for kind in RBAC_KINDS),
     ExportedKind(
         "Lease",
         "leases",
-        "the clock begins when anything last changed in the cluster, not when the snapshot was taken",
+        "the clock starts at the last change in the cluster instead of the time of the snapshot",
         namespace=NODE_LEASES,
     ),
     ExportedKind(
         "Event",
         "events",
-        "why the cluster refuses new pods of a StatefulSet, DaemonSet or Job is unknown",
+        "the reason why pods of a StatefulSet, DaemonSet or Job are rejected is unknown",
         fields="reason=FailedCreate",
     ),
 )

@@ -49,8 +49,8 @@ class Constraint(Enum):
     PREEMPTION_NOT_HELPFUL = "Preemption is not helpful for scheduling"
     NO_PREEMPTION_VICTIMS = "No preemption victims found for incoming pod"
     # kube-scheduler has no message for these.
-    REJECTED_IN_SNAPSHOT = "{subject}refused such a pod before"
-    MULTI_ATTACH = "{subject}would get the pod, and cannot attach its ReadWriteOnce volume"
+    REJECTED_IN_SNAPSHOT = "{subject}rejected a similar pod in the snapshot"
+    MULTI_ATTACH = "{subject}would fit, but cannot attach the pod's ReadWriteOnce volume"
     OTHER = "{}"
 
 

@@ -8,7 +8,7 @@ from gxsim.model.base.fields import spec
 GROUP = "metrics.k8s.io"
 POD_METRICS, NODE_METRICS = "PodMetrics", "NodeMetrics"
 MEASURED = "measured"  # begins the source of each entry
-TAKE_USAGE = "gxsim snapshot takes what kubectl top shows"
+TAKE_USAGE = "gxsim snapshot records it from kubectl top"
 LEAST_MOMENTS = 20  # for a 95th percentile: one of twenty is above it
 
 
@@ -17,23 +17,23 @@ class Usage:
     """What one pod of a workload really uses, on average while it runs."""
 
     namespace: str = spec(doc="Namespace of the workload")
-    workload: str = spec(doc="Name of the workload; shell patterns such as orderer* are allowed")
-    cpu_milli: int = spec(doc="CPU per pod", ge=0)
-    memory_bytes: int = spec(doc="Working set per pod", ge=0)
+    workload: str = spec(doc="Name of the workload. Shell patterns such as orderer* are allowed")
+    cpu_milli: int = spec(doc="Per-pod CPU usage", ge=0)
+    memory_bytes: int = spec(doc="Memory working set per pod", ge=0)
     memory_per_day_bytes: int = spec(
-        0, doc="What the working set grows by in a day from the start of the containers on: a leak", ge=0
+        0, doc="Daily growth of the working set since container start, to model a memory leak", ge=0
     )
-    source: str = spec(doc="Where the value comes from")
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostUsage:
     """What each node uses outside pods: K3s and etcd, a web server, the system. The first entry that matches counts."""
 
-    node_selector: Mapping[str, str] = spec(doc="Labels of the nodes; none: every node", factory=dict)
-    cpu_milli: int = spec(doc="CPU in use", ge=0)
-    memory_bytes: int = spec(doc="Memory in use", ge=0)
-    source: str = spec(doc="Where the value comes from")
+    node_selector: Mapping[str, str] = spec(doc="Node labels to match. Empty matches all nodes", factory=dict)
+    cpu_milli: int = spec(doc="Total CPU usage", ge=0)
+    memory_bytes: int = spec(doc="Total memory usage", ge=0)
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

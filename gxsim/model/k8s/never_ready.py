@@ -24,7 +24,7 @@ def _reasons(spec: Object) -> Iterator[tuple[str, str]]:
         # verifyRunAsNonRoot in kubernetes pkg/kubelet/kuberuntime/security_context_others.go
         context = {**(spec.get("securityContext") or {}), **(container.get("securityContext") or {})}
         if context.get("runAsNonRoot") and context.get("runAsUser") == 0:
-            yield "CreateContainerConfigError", "runAsUser 0 breaks runAsNonRoot"
+            yield "CreateContainerConfigError", "runAsUser: 0 violates runAsNonRoot"
         if _is_malformed(image := str(container.get("image") or "")):
             yield "InvalidImageName", f"InvalidImageName: {image}"
         for message in _probes_without_port(container, "startupProbe", "readinessProbe"):
@@ -43,7 +43,7 @@ def _probes_without_port(container: Object, *kinds: str) -> Iterator[str]:
         probe = container.get(kind) or {}
         port = (probe.get("httpGet") or probe.get("tcpSocket") or {}).get("port")
         if isinstance(port, str) and not port.isdecimal() and port not in names:
-            yield f"its {kind} asks the port {port}, which container {container.get('name')} does not have"
+            yield f"its {kind} uses port {port}, which container {container.get('name')} does not declare"
 
 
 def _is_malformed(image: str) -> bool:

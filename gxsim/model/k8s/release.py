@@ -27,6 +27,6 @@ class Release:
         """The release that a ``kubeletVersion`` names; without a patch, the latest. Raises ValueError."""
         match = _VERSION.fullmatch(version)
         if not match:
-            raise ValueError(f"expected a version of Kubernetes such as v1.33 or v1.33.5+k3s1, got {version!r}")
+            raise ValueError(f"expected a Kubernetes version such as v1.33 or v1.33.5+k3s1, got {version!r}")
         named = _DISTRIBUTION.search(version)
         return cls(int(match[1]), named[1] or named[2] if named else "", int(match[2] or LATEST_PATCH))

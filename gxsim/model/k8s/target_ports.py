@@ -25,7 +25,7 @@ class UndeclaredPort(NamedTuple):
     def what(self) -> str:
         """What is wrong, to follow the name of the Service."""
         declared = listed(self.declared, 4)
-        return f"sends to port {port_text(self.port.target_port, self.port.protocol)}, and its pods declare {declared}"
+        return f"targets port {port_text(self.port.target_port, self.port.protocol)}, but its pods declare {declared}"
 
 
 def port_text(number: int | str, protocol: str) -> str:

@@ -24,7 +24,7 @@ class Driver(NamedTuple):
 
 LOCAL_PATH = "rancher.io/local-path"  # stands for all that make a volume on the node of its pod
 HAND_MADE = "kubernetes.io/no-provisioner"  # of classes whose volumes an administrator makes
-UNKNOWN_DISKS = "a provisioner of disks that keep to their zone"  # assumed where nothing tells of a class
+UNKNOWN_DISKS = "a zonal disk provisioner"  # assumed where nothing tells of a class
 
 # By the end of the name: Rook and others put their namespace before it.
 DRIVERS: Mapping[str, Driver] = {
@@ -108,7 +108,7 @@ def why_not_provisioned(claim: Claim, storage_class: StorageClass, cluster: Clus
         return "claim Selector is not supported"
     is_at_once = storage_class.provisioner == LOCAL_PATH and storage_class.binding_mode == "Immediate"
     if is_at_once and not storage_class.assumed and all(v.storage_class != storage_class.name for v in cluster.volumes):
-        return "no node was specified, as the class lacks WaitForFirstConsumer; unless sharedFileSystemPath is set"
+        return "no node was specified; use WaitForFirstConsumer or set sharedFileSystemPath"
     is_guessed = storage_class.assumed and storage_class.name != "local-path"
     if is_exclusive(claim) or is_guessed or claim.volume_mode != "Filesystem":
         return ""
@@ -117,7 +117,7 @@ def why_not_provisioned(claim: Claim, storage_class: StorageClass, cluster: Clus
     if storage_class.provisioner == LOCAL_PATH:
         return "NodePath only supports ReadWriteOnce and ReadWriteOncePod, unless sharedFileSystemPath is set"
     is_disk = storage_class.provisioner in BLOCK_DISKS and "ReadWriteMany" in claim.access_modes
-    return "its disks have no file system for several nodes (ReadWriteMany)" if is_disk else ""
+    return "its disks do not support ReadWriteMany filesystems" if is_disk else ""
 
 
 def is_csi(provisioner: str, cluster: Cluster) -> bool:

@@ -18,42 +18,42 @@ PROJECTION = "Projection"  # what the projector of a ledger has saved
 class Need:
     """One dependency of a workload; `docs/dependencies.md` says what follows from each kind."""
 
-    workload: str = spec(doc="The workload: Kind/name, or namespace/Kind/name", name="from")
+    workload: str = spec(doc="Dependent workload, as Kind/name or namespace/Kind/name", name="from")
     to: str = spec(
-        doc="Service/name, ConsensusGroup/name or External/host; with olderThan also Projection/ledger or a workload; "
-        "or nothing: it needs nothing but its other entries"
+        doc="Dependency, as Service/name, ConsensusGroup/name or External/host. With olderThan, also "
+        "Projection/ledger or a workload. `nothing` declares the workload's other entries complete"
     )
-    namespace: str = spec("", doc="Namespace of the Service; absent: that of the workload")
+    namespace: str = spec("", doc="Namespace of the Service. Defaults to the workload's")
     kind: str = spec(
         ANSWER,
-        doc="While it fails: requests fail (answer); pods do not start; a side function is missing (degrades); work "
-        "waits (asynchronous); the readiness probe fails (ready); the liveness probe fails (alive); nothing happens "
-        "(telemetry); none says that an inferred edge is wrong",
+        doc="Effect while the dependency is down: requests fail (answer), pods cannot start (start), a feature is "
+        "missing (degrades), work is delayed (asynchronous), the readiness probe fails (ready), the liveness "
+        "probe fails (alive) or no effect (telemetry). none removes an inferred dependency",
         choices=KINDS,
     )
     older_than_s: float | None = spec(
         None,
-        doc="With ready or alive: the probe fails only once the target has failed for so long, or the Projection has "
-        "saved no event for so long; absent: at once",
+        doc="For kind ready or alive, how long the target must be down, or the Projection stale, before the probe "
+        "fails. By default it fails immediately",
         gt=0,
     )
-    start: bool = spec(False, doc="Whether pods do not start without it either")
-    group: str = spec("", doc="Entries of one workload with the same group stand in for each other")
-    enough: int = spec(1, doc="How many of the group are enough", ge=1)
-    label: str = spec("", doc="Where it comes from; with inferred, what needs it may fail, and does not for certain")
-    named: bool = spec(False, doc="Whether the manifests name the Service", no_effect=FOR_READERS)
-    source: str = spec("", doc="Where the dependency is written down")
+    start: bool = spec(False, doc="Whether pods also need the dependency in order to start")
+    group: str = spec("", doc="Name shared by entries of one workload that are alternatives to each other")
+    enough: int = spec(1, doc="Number of entries in the group that must be available", ge=1)
+    label: str = spec("", doc="Origin of the entry. With inferred, a failure only puts the workload at risk")
+    named: bool = spec(False, doc="Whether the manifests reference the Service", no_effect=FOR_READERS)
+    source: str = spec("", doc="Where the dependency is documented")
 
     def __post_init__(self) -> None:
         if self.older_than_s is not None and (self.kind not in (READY, ALIVE) or self.start):
-            raise ValueError("olderThan: it is the limit of a probe; write kind: ready or kind: alive, without start")
+            raise ValueError("olderThan: only valid for probes; use kind: ready or kind: alive, without start")
         if self.older_than_s is None and self.to.startswith(f"{PROJECTION}/"):
-            raise ValueError(f"to: {self.to} needs the age at which the probe fails; write olderThan, such as 24h")
+            raise ValueError(f"to: {self.to} requires olderThan, the age at which the probe fails, such as 24h")
 
     @property
     def without_effect(self) -> Mapping[str, str]:
         """The fields that change no answer in this entry, and why."""
-        return {} if self.group else {"enough": "it counts in a group only"}
+        return {} if self.group else {"enough": "only applies within a group"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,110 +20,113 @@ COMPARISONS = {
 }
 # name: (whether it takes a name or pattern in brackets, unit of its value, meaning)
 MEASURES: dict[str, tuple[bool, str, str]] = {
-    "quorum": (True, "word", "kept, or lost, if the consensus group was without a majority at any time"),
-    "quorum_lost": (True, "duration", "how long the consensus group was without a majority"),
-    "tolerates_members": (True, "count", "fewest further members the group could lose at any time"),
-    "tolerates_nodes": (True, "count", "fewest further nodes the group could lose at any time"),
-    "members": (True, "count", "members with a vote that the consensus group has at the start"),
-    "write_gap": (True, "duration", "longest stretch in which the consensus group committed no write"),
-    "commit": (True, "duration", "slowest commit of the consensus group while writes could be made"),
-    "elections": (True, "count", "how often the consensus group came by a new leader, or the old one by a new term"),
-    "unavailable": (True, "duration", "longest total time that a matching Service failed, by itself or by its needs"),
-    "no_endpoint": (True, "duration", "longest total time that a matching Service had no answering endpoint"),
+    "quorum": (True, "word", "lost if the consensus group lost quorum at any time, otherwise kept"),
+    "quorum_lost": (True, "duration", "total time that the consensus group had no quorum"),
+    "tolerates_members": (True, "count", "minimum number of additional member failures that the group could tolerate"),
+    "tolerates_nodes": (True, "count", "minimum number of additional node failures that the group could tolerate"),
+    "members": (True, "count", "voting members of the consensus group at the start"),
+    "write_gap": (True, "duration", "longest interval in which the consensus group committed no write"),
+    "commit": (True, "duration", "highest commit latency of the consensus group while it accepted writes"),
+    "elections": (True, "count", "number of leader elections won in the consensus group"),
+    "unavailable": (
+        True,
+        "duration",
+        "highest total downtime of a matching Service, including that caused by dependencies",
+    ),
+    "no_endpoint": (True, "duration", "highest total time that a matching Service had no working endpoints"),
     "degraded": (
         True,
         "duration",
-        "longest total time that a matching Service had fewer endpoints than at the start, but not none",
+        "highest total time that a matching Service had some working endpoints, but fewer than at the start",
     ),
-    "undetected": (True, "duration", "longest total time that dead endpoints of a matching Service got traffic"),
-    "fewest": (True, "count", "fewest answering endpoints of a matching Service at any time"),
+    "undetected": (True, "duration", "highest total time that failed endpoints of a matching Service received traffic"),
+    "fewest": (True, "count", "minimum number of working endpoints of a matching Service"),
     "p99": (
         True,
         "duration",
-        "within which 99 % of the answers to a path came (all: to every path), or to path/users, in the worst phase, "
-        "however short",
+        "p99 latency of a path, of path/users or of all paths (all), in the worst phase of any length",
     ),
-    "detected": (True, "duration", "time from a matching node's loss until it was no longer believed Ready"),
-    "without": (True, "duration", "longest time that a matching workload (namespace/name) missed a desired pod"),
-    "ready": (True, "count", "pods of all matching workloads (namespace/name) that are Ready and answer at the end"),
+    "detected": (True, "duration", "time from the failure of a matching node until it was marked NotReady"),
+    "without": (True, "duration", "longest time that a matching workload (namespace/name) lacked a desired pod"),
+    "ready": (True, "count", "pods of all matching workloads (namespace/name) that are Ready and serving at the end"),
     "not_ready": (
         True,
         "count",
-        "desired pods of all matching workloads that do not answer at the end, or are missing",
+        "desired pods of all matching workloads that are down or missing at the end",
     ),
-    "not_ready_for": (True, "count", "desired pods that do not answer at the end for a matching cause, such as volume"),
-    "restarts": (True, "count", "most restarts of the containers of one pod of a matching workload in the run"),
-    "moved": (False, "count", "pods that came back on another node"),
-    "in_place": (False, "count", "pods that came back on their own node"),
+    "not_ready_for": (True, "count", "desired pods that are down at the end with a matching cause, such as volume"),
+    "restarts": (True, "count", "highest restart count of any pod of a matching workload"),
+    "moved": (False, "count", "pods rescheduled on another node"),
+    "in_place": (False, "count", "pods that recovered on the same node"),
     "stuck": (
         False,
         "count",
-        "pods that were lost and not replaced at the end, or were admitted and did not come up",
+        "pods that failed and were not replaced by the end, or were admitted but did not start",
     ),
-    "pending": (False, "count", "pods that no node could take at the end"),
-    "missing": (False, "count", "pods that admission refused and that were still missing at the end"),
+    "pending": (False, "count", "unschedulable pods at the end"),
+    "missing": (False, "count", "pods rejected by admission and still missing at the end"),
     "refused_claims": (
         False,
         "count",
-        "volume claims refused while the clock runs; not those that are left out when the files are read",
+        "PVCs rejected during the run, excluding those skipped when the input is loaded",
     ),
     "stuck_rollouts": (True, "count", "matching workloads (namespace/name) whose rollout is stuck at the end"),
-    "succeeded": (True, "count", "fewest Jobs of a matching CronJob that completed; 1 or 0 for a Job without one"),
-    "failed": (True, "count", "most Jobs of a matching CronJob that failed; 1 or 0 for a Job without one"),
-    "missed": (True, "count", "most runs of a matching CronJob that were due and got no Job"),
+    "succeeded": (True, "count", "lowest number of completed Jobs of a matching CronJob; 1 or 0 for a standalone Job"),
+    "failed": (True, "count", "highest number of failed Jobs of a matching CronJob; 1 or 0 for a standalone Job"),
+    "missed": (True, "count", "highest number of skipped runs of a matching CronJob"),
     "without_success": (True, "duration", "longest time in which no Job of a matching CronJob completed"),
     "completed_after": (
         True,
         "duration",
-        "longest time from the creation of a matching Job, or one of a matching CronJob, until it completed",
+        "longest time from creation to completion of a matching Job, or of a Job of a matching CronJob",
     ),
-    "full": (True, "duration", "longest total time that nothing could be written on a matching node's disk"),
+    "full": (True, "duration", "highest total time that a matching node's disk was full"),
     "answered": (
         True,
         "percent",
-        "share of requests answered over the whole run, of the worst matching path (all: of every path together)",
+        "percentage of successful requests on the worst matching path, or on all paths combined (all)",
     ),
     "attempts": (
         True,
         "count",
-        "times that matching users sent a request on average, those again too, in the worst phase",
+        "mean attempts per request by matching users, including retries, in the worst phase",
     ),
     "stood_still": (
         True,
         "duration",
-        "longest total time in which the event peer of a matching channel committed nothing, stalled or idle",
+        "highest total time that a matching channel's event peer committed nothing, whether stalled or idle",
     ),
-    "outbox": (True, "count", "most commands of a matching channel that no orderer had acknowledged at any time"),
+    "outbox": (True, "count", "peak number of a matching channel's commands not yet acknowledged by an orderer"),
     "projector_lag": (
         True,
         "duration",
-        "furthest that a matching channel's projection was behind its blocks",
+        "maximum lag of a matching channel's projection behind its blocks",
     ),
     "projection_age": (
         True,
         "duration",
-        "longest time in which the projector of a matching channel saved no event; it needs no data plane",
+        "longest time in which a matching channel's projector stored no event; does not require a data plane",
     ),
     "commit_p99": (
         True,
         "duration",
-        "99th percentile from submission to commit in a matching channel",
+        "p99 latency from submission to commit in a matching channel",
     ),
     "applied_twice": (True, "count", "commands of a matching channel that took effect twice"),
-    "fires": (True, "delay", "longest time from a failure until a matching alert fires for it; never if none does"),
+    "fires": (True, "delay", "longest time from a failure until a matching alert fires; never if none does"),
     "notified": (
         True,
         "delay",
-        "longest time from a failure until a matching receiver is notified of it; never if an alert for it is not sent",
+        "longest time from a failure until a matching receiver is notified; never if no alert is sent",
     ),
     "targets_down": (True, "count", "targets of all matching scrape jobs that no Prometheus scrapes at the end"),
-    "volumes_lost": (False, "count", "volumes whose data is gone"),
-    "data_lost": (True, "count", "volumes of all matching workloads (namespace/name) whose data is gone"),
-    "volumes_unreachable": (False, "count", "volumes that were out of reach at any time"),
+    "volumes_lost": (False, "count", "volumes whose data is lost"),
+    "data_lost": (True, "count", "volumes of all matching workloads (namespace/name) whose data is lost"),
+    "volumes_unreachable": (False, "count", "volumes that were unreachable at any time"),
     "requests": (
         True,
         "percent",
-        "largest share requested of a node's cpu or memory at any time, or disk at the end",
+        "peak percentage of a node's cpu or memory that is requested, or of its disk at the end",
     ),
 }
 OF_ALERTS = ("fires", "notified")
@@ -134,7 +137,7 @@ WORDS = ("kept", "lost")
 EXAMPLES = {
     "duration": "a duration such as 90s",
     "delay": f"a duration such as 10m, or {NEVER}",
-    "percent": "a share such as 60%",
+    "percent": "a percentage such as 60%",
     "count": "a number",
 }
 _GRAMMAR = re.compile(r"^\s*(\w+)\s*(?:\(([^()]*)\))?\s*(==|!=|<=|>=|<|>)\s*(\S(?:[^<>=]*\S)?)\s*$")
@@ -164,10 +167,12 @@ class Expectation:
         if measure not in measures:
             near = get_close_matches(measure, measures, n=1)
             hint = f"did you mean {near[0]!r}?" if near else f"expected one of {', '.join(measures)}"
-            raise ValueError(f"unknown measure {measure!r}; {hint}")
+            raise ValueError(f"unknown metric {measure!r}; {hint}")
         takes_argument, unit, _ = measures[measure]
         if takes_argument != bool(argument and argument.strip()):
-            raise ValueError(f"{measure!r} {'needs a name in brackets' if takes_argument else 'takes no brackets'}")
+            raise ValueError(
+                f"{measure!r} {'requires a name in parentheses' if takes_argument else 'takes no argument'}"
+            )
         return cls(
             text=text.strip(),
             measure=measure,
@@ -184,14 +189,14 @@ class Expectation:
 class CitedExpectation:
     """An entry of ``expect`` that names the record which it is taken from."""
 
-    that: str = spec(doc="What must hold, such as 'pending == 0'")
-    source: str = spec("", doc="The record that says so: where it is, and its date")
+    that: str = spec(doc="Condition that must hold, such as 'pending == 0'")
+    source: str = spec("", doc="Location and date of the record that supports the expectation")
 
 
 def _value(unit: str, text: str, measure: str) -> float | str:
     if unit == "word":
         if text not in WORDS:
-            raise ValueError(f"{measure!r} is compared with {' or '.join(WORDS)}, got {text!r}")
+            raise ValueError(f"{measure!r} must be compared with {' or '.join(WORDS)}, got {text!r}")
         return text
     try:
         if unit == "delay" and text == NEVER:
@@ -202,4 +207,4 @@ def _value(unit: str, text: str, measure: str) -> float | str:
     except TwoMeanings:
         raise
     except ValueError:
-        raise ValueError(f"{measure!r} is compared with {EXAMPLES[unit]}, got {text!r}") from None
+        raise ValueError(f"{measure!r} must be compared with {EXAMPLES[unit]}, got {text!r}") from None

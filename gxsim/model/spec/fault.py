@@ -31,8 +31,8 @@ class Expression:
     """One requirement on labels, as in a label selector."""
 
     key: str = spec(doc="Label key")
-    operator: str = spec(doc="How the label is compared", choices=LABEL_OPERATORS)
-    values: tuple[str, ...] = spec((), doc="Values the label is compared with")
+    operator: str = spec(doc="Comparison operator", choices=LABEL_OPERATORS)
+    values: tuple[str, ...] = spec((), doc="Values to compare the label with")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,13 +40,15 @@ class FaultSelector:
     """Which nodes or pods; everything given must hold. ``pods`` maps a namespace to pod names."""
 
     namespaces: tuple[str, ...] = spec((), doc="Namespaces of the pods")
-    label_selectors: Mapping[str, str] = spec(doc="Labels of the pods", factory=dict)
-    expression_selectors: tuple[Expression, ...] = spec((), doc="Requirements on the labels of the pods")
-    field_selectors: Mapping[str, str] = spec(doc="metadata.name, spec.nodeName or status.phase", factory=dict)
-    nodes: tuple[str, ...] = spec((), doc="Names of nodes, or of the nodes the pods run on")
-    node_selectors: Mapping[str, str] = spec(doc="Labels of nodes, or of the nodes the pods run on", factory=dict)
+    label_selectors: Mapping[str, str] = spec(doc="Pod labels to match", factory=dict)
+    expression_selectors: tuple[Expression, ...] = spec((), doc="Set-based requirements on pod labels")
+    field_selectors: Mapping[str, str] = spec(
+        doc="Pod fields to match: metadata.name, spec.nodeName or status.phase", factory=dict
+    )
+    nodes: tuple[str, ...] = spec((), doc="Node names. Selects the nodes, or the pods on them")
+    node_selectors: Mapping[str, str] = spec(doc="Node labels. Selects the nodes, or the pods on them", factory=dict)
     failure_domains: tuple[str, ...] = spec(
-        (), doc="Failure domains of the Model: their nodes, or the pods on them; each domain fails as a whole"
+        (), doc="Failure domains from the Model. Selects their nodes, or the pods on them. Each domain fails as a whole"
     )
     pods: Mapping[str, tuple[str, ...]] = spec(doc="Pod names by namespace", factory=dict)
     workloads: tuple[str, ...] = spec((), doc="Workloads as [namespace/][kind/]name, such as sts/db")
@@ -60,55 +62,58 @@ class Fault:
     ``trace`` of (begin, duration) in seconds. A ``duration`` of None lasts for ever, where the kind can last.
     """
 
-    name: str = spec("", doc="Name of the fault; its random times and targets depend on it")
+    name: str = spec("", doc="Name of the fault. Also seeds its random times and targets")
     kind: str = spec(
-        doc="NodeChaos, ZoneChaos, PodChaos, NetworkChaos, IOChaos, StressChaos, TimeChaos, ComponentChaos, "
-        "Operation or Workflow"
+        doc="Fault kind: NodeChaos, ZoneChaos, PodChaos, NetworkChaos, IOChaos, StressChaos, TimeChaos, "
+        "ComponentChaos, Operation or Workflow"
     )
-    action: str = spec(doc="What happens, such as node-stop or pod-kill")
-    mode: str = spec("all", doc="How many of the selected targets are hit", choices=MODES)
-    value: str | int | float = spec("", doc="The number or percentage that the mode needs")
+    action: str = spec(doc="Fault action, such as node-stop or pod-kill")
+    mode: str = spec("all", doc="How many of the selected targets are affected", choices=MODES)
+    value: str | int | float = spec("", doc="Number or percentage of targets, for modes that require one")
     selector: FaultSelector = spec(doc="Targets", factory=FaultSelector)
     target: FaultSelector | None = spec(
         None,
-        doc="The other side of a network fault; absent: everything that is not selected, users included. Where it "
-        "has only what is selected, the fault is among those",
+        doc="Other side of a network fault. Defaults to everything not selected, including users. If it matches "
+        "only selected objects, the fault applies between them",
     )
     direction: str = spec(
         "both",
-        doc="Packets that a network fault meets: to the target, from it, or both (Chaos Mesh's own default is to); "
-        "after a partition consensus members go on hearing, or being heard, the other way",
+        doc="Direction of the affected packets relative to the target (Chaos Mesh defaults to `to`). In a one-way "
+        "partition, consensus messages still flow the other way",
         choices=DIRECTIONS,
     )
     at_s: float = spec(
-        0.0, doc="When it begins, from the start; in a scenario with a clock also a time of day with am or pm", ge=0
+        0.0,
+        doc="Start time, as an offset from the start of the run. If the scenario has a clock, also a time of day "
+        "with am or pm",
+        ge=0,
     )
-    duration_s: float | None = spec(None, doc="How long it lasts; absent: for ever", ge=0)
-    schedule_s: float | None = spec(None, doc="Period at which it comes again", gt=0)
+    duration_s: float | None = spec(None, doc="Duration of the fault. By default it is permanent", ge=0)
+    schedule_s: float | None = spec(None, doc="Interval at which the fault repeats", gt=0)
     mtbf_s: float | None = spec(
         None,
-        doc="Mean time between failures (exponential) of each failure domain, of each zone of a ZoneChaos, of a "
-        "NetworkChaos or a fault of pods as a whole; else of each target",
+        doc="Mean time between failures (exponential). Applies per failure domain, per zone for ZoneChaos, to the "
+        "whole fault for network and pod faults, and otherwise per target",
         gt=0,
     )
     mttr_s: float | None = spec(None, doc="Mean time to repair (exponential)", gt=0)
-    trace: tuple[tuple[float, float], ...] = spec((), doc="Begin and duration of each occurrence, in seconds")
+    trace: tuple[tuple[float, float], ...] = spec((), doc="Start time and duration of each occurrence, in seconds")
     trace_file: str = spec(
         "",
-        doc="A CSV file with the columns begin_s and duration_s, or begin_min and so on; others may stand beside them",
+        doc="CSV file with the columns begin_s and duration_s, or other units such as begin_min. Other columns are "
+        "ignored",
     )
-    steps: tuple["Fault", ...] = spec((), doc="Faults of a Workflow, one after another (serial) or at once (parallel)")
+    steps: tuple["Fault", ...] = spec((), doc="Steps of a Workflow, run in sequence (serial) or together (parallel)")
     parameters: Mapping[str, bool | str | int | float] = spec(
-        doc="What else the action needs, see [its parameters](#parameters-of-faults)",
-        factory=dict,
+        doc="Additional [parameters of the action](#parameters-of-faults)", factory=dict
     )
 
     @property
     def without_effect(self) -> Mapping[str, str]:
         """The fields that change nothing beside the others that are given, and why."""
-        reasons = {"value": f"mode {self.mode} takes none"} if self.mode in ("one", "all") else {}
+        reasons = {"value": f"mode {self.mode} takes no value"} if self.mode in ("one", "all") else {}
         if self.mttr_s is not None:
-            reasons["duration_s"] = "mttr says how long it lasts"
+            reasons["duration_s"] = "mttr determines the duration"
         if self.trace or self.trace_file:
-            reasons |= dict.fromkeys(("at_s", "duration_s"), "trace says when it happens and how long it lasts")
+            reasons |= dict.fromkeys(("at_s", "duration_s"), "trace determines the start and duration")
         return reasons

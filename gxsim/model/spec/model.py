@@ -28,19 +28,19 @@ class Region:
     """Nodes whose region label has the region's name stand at one place on the globe."""
 
     name: str = spec(doc="Value of the nodes' region label")
-    place: str = spec("", doc="The place", no_effect=FOR_READERS)
-    latitude: float = spec(doc="Degrees north", ge=-90, le=90)
-    longitude: float = spec(doc="Degrees east", ge=-180, le=180)
-    source: str = spec(doc="Where the value comes from")
+    place: str = spec("", doc="Name of the location", no_effect=FOR_READERS)
+    latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
+    longitude: float = spec(doc="Longitude in degrees east", ge=-180, le=180)
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
     """One-way delay between two regions, or within one when both names are equal."""
 
-    between: tuple[str, str] = spec(doc="The two regions", names="region")
+    between: tuple[str, str] = spec(doc="Regions at the two ends", names="region")
     delay_s: float = spec(doc="One-way delay", ge=0)
-    source: str = spec(doc="Where the value comes from")
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,18 +48,18 @@ class Network:
     """Delays, one way, from the great-circle distance of two regions or from a listed link."""
 
     region_label: str = spec("topology.kubernetes.io/region", doc="Node label that names the region")
-    same_node_delay_s: float = spec(doc="Between pods of one node", ge=0)
-    same_region_delay_s: float = spec(doc="Between nodes of one region", ge=0)
+    same_node_delay_s: float = spec(doc="One-way delay between pods on the same node", ge=0)
+    same_region_delay_s: float = spec(doc="One-way delay between nodes in the same region", ge=0)
     fibre_speed_km_per_s: float = spec(200_000.0, doc="Speed of light in fibre", gt=0)
-    route_factor: float = spec(1.5, doc="Length of the cable over the great-circle distance", ge=1)
-    regions: tuple[Region, ...] = spec((), doc="Where nodes stand")
+    route_factor: float = spec(1.5, doc="Ratio of cable length to great-circle distance", ge=1)
+    regions: tuple[Region, ...] = spec((), doc="Locations of the regions")
     delays: str = spec(
         "links",
-        doc="links: a listed link counts before the distance; distance: links are there for comparison only",
+        doc="Source of the delays: links uses a listed link where there is one; distance always uses the distance",
         choices=("links", "distance"),
     )
     links: tuple[Link, ...] = spec((), doc="Measured or documented delays")
-    source: str = spec(doc="Where the values come from")
+    source: str = spec(doc="Source of these values")
 
 
 def usage_of(usage: Sequence[Usage], namespace: str, workload: str) -> Usage | None:
@@ -78,9 +78,9 @@ class NodeUsage:
     """A documented load of a whole node, to hold against the sum over its pods."""
 
     node: str = spec(doc="Name of the node", names="node")
-    cpu_milli: int = spec(doc="CPU in use", ge=0)
-    memory_bytes: int = spec(doc="Memory in use", ge=0)
-    source: str = spec(doc="Where the value comes from")
+    cpu_milli: int = spec(doc="Total CPU usage", ge=0)
+    memory_bytes: int = spec(doc="Total memory usage", ge=0)
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,41 +88,45 @@ class ConsensusGroup:
     """Voters that need a majority: pods by namespace and labels, or nodes by label or name."""
 
     name: str = spec(doc="Name of the group")
-    protocol: str = spec("etcd", doc="Profile of its timings", choices=("etcd", "k3s", "fabric"))
+    protocol: str = spec(
+        "etcd", doc="Implementation, which determines the default timings", choices=("etcd", "k3s", "fabric")
+    )
     namespace: str = spec("", doc="Namespace of the member pods")
     pod_selector: Mapping[str, str] = spec(doc="Labels of the member pods", factory=dict)
     node_selector: Mapping[str, str] = spec(doc="Labels of the member nodes", factory=dict)
-    nodes: tuple[str, ...] = spec((), doc="Names of the member nodes, where no label tells them", names="node")
-    outside: int = spec(0, doc="More members, which run on none of the nodes and live on", ge=0)
-    control_plane: bool = spec(False, doc="Whether the API server lives on this group's quorum")
-    heartbeat_s: float | None = spec(None, doc="Heartbeat interval, where it is not the profile's", ge=0.001)
+    nodes: tuple[str, ...] = spec((), doc="Names of the member nodes, if no label identifies them", names="node")
+    outside: int = spec(0, doc="Number of additional members outside the cluster, which never fail", ge=0)
+    control_plane: bool = spec(False, doc="Whether the API server depends on this group's quorum")
+    heartbeat_s: float | None = spec(None, doc="Heartbeat interval. Defaults to the protocol's", ge=0.001)
     election_timeout_s: float | None = spec(
         None,
-        doc="Least silence of the leader before an election; absent: 1 s for etcd, 5 s for k3s, ten heartbeats for "
-        "fabric (ElectionTick)",
+        doc="Minimum election timeout. Defaults to 1s for etcd, 5s for k3s and ten heartbeats for fabric "
+        "(ElectionTick)",
         gt=0,
     )
     peer_port: int | None = spec(
         None,
-        doc="TCP port on which member pods connect to each other, which network policies must allow; absent: that of "
-        "a known program, else the peer port of their headless Service",
+        doc="TCP peer port that network policies must allow. Defaults to the software's known port, or else the "
+        "peer port of the headless Service",
         ge=1,
         le=65535,
     )
     rejoins_empty: bool = spec(
-        False, doc="Whether a member pod that starts without its data is added again, as by an operator or a script"
+        False, doc="Whether a member that starts without its data is re-added automatically, for example by an operator"
     )
-    pre_vote: bool | None = spec(None, doc="Ask before entering a term; absent: yes. etcd 3.4 does not")
-    check_quorum: bool | None = spec(None, doc="A leader that hears no majority steps down; absent: yes")
-    source: str = spec(doc="Where the value comes from")
+    pre_vote: bool | None = spec(None, doc="Whether Raft PreVote is enabled. Defaults to true; etcd 3.4 disables it")
+    check_quorum: bool | None = spec(
+        None, doc="Whether a leader steps down when it cannot reach a quorum. Defaults to true"
+    )
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         heartbeat_s = self.heartbeat_s or HEARTBEATS_S[self.protocol]
         least = 2 if self.protocol == "fabric" else LEAST_ETCD_TICKS  # ElectionTick has to be above HeartbeatTick
         if self.election_timeout_s is not None and round(self.election_timeout_s / heartbeat_s, 6) < least:
             raise ValueError(
-                f"electionTimeout: {self.protocol} needs at least {least} heartbeats of {heartbeat_s:g}s, got "
-                f"{self.election_timeout_s:g}s; write a longer one, or a shorter heartbeat"
+                f"electionTimeout: {self.protocol} requires at least {least} heartbeats of {heartbeat_s:g}s, got "
+                f"{self.election_timeout_s:g}s; increase it, or shorten the heartbeat"
             )
 
     def selects_node(self, labels: Mapping[str, str]) -> bool:
@@ -144,14 +148,14 @@ class FailureDomain:
     A node may be in several. The fault that selects the domain says whether they stop or are cut off.
     """
 
-    name: str = spec(doc="Name by which faults and gxsim lose select it")
+    name: str = spec(doc="Name used by faults and gxsim lose")
     nodes: tuple[str, ...] = spec((), doc="Names of its nodes", names="node")
-    node_selector: Mapping[str, str] = spec(doc="Labels of its nodes, in place of names", factory=dict)
-    source: str = spec("", doc="Where the value comes from")
+    node_selector: Mapping[str, str] = spec(doc="Labels of its nodes, as an alternative to names", factory=dict)
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         if bool(self.nodes) == bool(self.node_selector):
-            raise ValueError("expected one of nodes (their names) and nodeSelector (their labels)")
+            raise ValueError("set either nodes or nodeSelector")
 
     def has(self, node: Node) -> bool:
         """Whether *node* is one of its nodes."""
@@ -165,16 +169,17 @@ class LocalImage:
     A pod starts only on a node that has them, and not with imagePullPolicy Always.
     """
 
-    image: str = spec(doc="Name of the image; without a tag: every tag; shell patterns such as shop/* are allowed")
+    image: str = spec(doc="Image name. Without a tag, it matches every tag. Shell patterns such as shop/* are allowed")
     nodes: tuple[str, ...] = spec(
         (),
-        doc="Nodes that have it, beside those that list it in `status.images`; none: those on which it runs",
+        doc="Nodes that have the image, in addition to those listing it in `status.images`. Defaults to the nodes "
+        "that run it",
         names="node",
     )
-    source: str = spec("", doc="Where the value comes from")
+    source: str = spec("", doc="Source of these values")
 
 
-FOR_AVAILABILITY = "only gxsim availability reads it"
+FOR_AVAILABILITY = "used only by gxsim availability"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -186,12 +191,12 @@ class FailureRate:
     """
 
     target: str = spec(
-        doc="What fails: `region` is cut off from the network, all nodes of a `zone` stop",
+        doc="Type of object that fails. A `region` is partitioned from the network; all nodes of a `zone` stop",
         choices=("node", "pod", "disk", "region", "zone", "control-plane"),
     )
-    mtbf_s: float | None = spec(None, doc="Mean time between failures; absent: not stated", gt=0)
-    mttr_s: tuple[float, float] = spec(doc="Shortest and longest time to repair", ge=0)
-    source: str = spec(doc="Where the value comes from")
+    mtbf_s: float | None = spec(None, doc="Mean time between failures, if known", gt=0)
+    mttr_s: tuple[float, float] = spec(doc="Minimum and maximum time to repair", ge=0)
+    source: str = spec(doc="Source of these values")
 
     @property
     def without_effect(self) -> Mapping[str, str]:
@@ -206,9 +211,9 @@ class AlertRule:
 
     alert: str = spec(doc="Name of the alert")
     expr: str = spec(doc="PromQL expression")
-    for_s: float = spec(0.0, doc="How long it must hold", ge=0)
+    for_s: float = spec(0.0, doc="Time that the expression must hold before the alert fires", ge=0)
     labels: Mapping[str, str] = spec(doc="Labels such as severity", factory=dict)
-    source: str = spec(doc="Where the value comes from")
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -216,71 +221,79 @@ class ScrapeJob:
     """A Prometheus job that has its own period."""
 
     job: str = spec(doc="Name of the job")
-    interval_s: float = spec(doc="Period of its scrapes", gt=0)
+    interval_s: float = spec(doc="Scrape interval of the job", gt=0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlertRoute:
     """Alertmanager: alerts with these labels go to this receiver; the first route that matches counts."""
 
-    labels: Mapping[str, str] = spec(doc="Labels the alert carries; none: every alert", factory=dict)
-    receiver: str = spec(doc="Who is notified")
+    labels: Mapping[str, str] = spec(doc="Alert labels to match. Empty matches all alerts", factory=dict)
+    receiver: str = spec(doc="Receiver to notify")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Monitoring:
     """Prometheus and Alertmanager: how often one looks, and when the other tells."""
 
-    scrape_interval_s: float = spec(60.0, doc="Period of the scrapes", gt=0)
-    evaluation_interval_s: float = spec(60.0, doc="Period at which alerting rules are evaluated", gt=0)
-    jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own period")
-    group_by: tuple[str, ...] = spec((), doc="Labels that put alerts into one notification")
-    group_wait_s: float = spec(30.0, doc="From a group's first alert to its first notification", ge=0)
-    group_interval_s: float = spec(300.0, doc="Between notifications of a group that changed", gt=0)
-    repeat_interval_s: float = spec(14400.0, doc="Between notifications of a group that did not", gt=0)
-    routes: tuple[AlertRoute, ...] = spec((), doc="Who is notified of what")
-    store: SampleStore | None = spec(None, doc="Where samples are stored")
+    scrape_interval_s: float = spec(60.0, doc="Default scrape interval", gt=0)
+    evaluation_interval_s: float = spec(60.0, doc="Evaluation interval of alerting rules", gt=0)
+    jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own scrape interval")
+    group_by: tuple[str, ...] = spec((), doc="Labels by which alerts are grouped into one notification")
+    group_wait_s: float = spec(30.0, doc="Delay between a group's first alert and its first notification", ge=0)
+    group_interval_s: float = spec(300.0, doc="Interval between notifications for a group that has changed", gt=0)
+    repeat_interval_s: float = spec(14400.0, doc="Interval between notifications for an unchanged group", gt=0)
+    routes: tuple[AlertRoute, ...] = spec((), doc="Alert routes")
+    store: SampleStore | None = spec(None, doc="Prometheus storage")
     prometheus_version: int | None = spec(
-        None, doc="2 or 3, which leaves out the left end of a range; absent: that of its image, else 3", ge=2, le=3
+        None,
+        doc="Major version, 2 or 3. Version 3 excludes the left end of a range. Defaults to the image's version, "
+        "or else 3",
+        ge=2,
+        le=3,
     )
-    stock_jobs: bool = spec(False, doc="Add those jobs of kube-prometheus that the Prometheus of the input lacks")
-    source: str = spec("", doc="Where the values come from")
+    stock_jobs: bool = spec(False, doc="Whether to add the kube-prometheus scrape jobs that the input lacks")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
     """Everything beside the manifests; each part may be left out."""
 
-    name: str = spec("model", doc="Name of the model")
-    network: Network | None = spec(None, doc="Regions and delays")
-    usage: tuple[Usage, ...] = spec((), doc="What pods really use")
-    host_usage: tuple[HostUsage, ...] = spec((), doc="What nodes use outside pods")
-    node_usage: tuple[NodeUsage, ...] = spec((), doc="Documented load of whole nodes")
-    consensus_groups: tuple[ConsensusGroup, ...] = spec((), doc="Groups that need a majority")
-    needs: tuple[Need, ...] = spec((), doc="What workloads need; a Model that has nothing else adds to another one")
-    dns: Dns | None = spec(None, doc="The public name")
+    name: str = spec("model", doc="Name of the Model")
+    network: Network | None = spec(None, doc="Regions and network delays")
+    usage: tuple[Usage, ...] = spec((), doc="Actual CPU and memory usage of pods")
+    host_usage: tuple[HostUsage, ...] = spec((), doc="Node usage outside pods")
+    node_usage: tuple[NodeUsage, ...] = spec((), doc="Documented total usage of nodes")
+    consensus_groups: tuple[ConsensusGroup, ...] = spec((), doc="Groups that require a quorum")
+    needs: tuple[Need, ...] = spec(
+        (), doc="Dependencies of workloads. A Model that contains only these extends another Model"
+    )
+    dns: Dns | None = spec(None, doc="Public DNS name")
     edges: tuple[Edge, ...] = spec((), doc="Reverse proxies outside Kubernetes")
     populations: tuple[Population, ...] = spec((), doc="Users by region")
     paths: tuple[Path, ...] = spec((), doc="Request paths")
-    stations: tuple[Station, ...] = spec((), doc="What a visit costs at each step; the first that matches holds")
-    callers: Callers = spec(doc="When callers know of changes to endpoints", factory=Callers)
-    ledgers: tuple[Ledger, ...] = spec((), doc="The way of a write through the blockchain")
-    growth: tuple[Growth, ...] = spec((), doc="How volumes grow")
-    host_growth: tuple[HostGrowth, ...] = spec((), doc="What is on nodes' disks outside volumes")
-    backups: tuple[Backup, ...] = spec((), doc="Copies and restores")
-    stores: tuple[Store, ...] = spec((), doc="What crashes cost, and who else has the data")
-    storage_statements: tuple[StorageStatement, ...] = spec((), doc="Documented figures to check")
-    local_images: tuple[LocalImage, ...] = spec((), doc="Images that no registry has, and the nodes that do")
+    stations: tuple[Station, ...] = spec(
+        (), doc="Service time and capacity of each step. The first matching entry applies"
+    )
+    callers: Callers = spec(doc="Delays until callers learn of endpoint changes", factory=Callers)
+    ledgers: tuple[Ledger, ...] = spec((), doc="Hyperledger Fabric channels and their write pipelines")
+    growth: tuple[Growth, ...] = spec((), doc="Volume growth")
+    host_growth: tuple[HostGrowth, ...] = spec((), doc="Node disk usage outside volumes")
+    backups: tuple[Backup, ...] = spec((), doc="Backups and restore times")
+    stores: tuple[Store, ...] = spec((), doc="Durability and replication of datastores")
+    storage_statements: tuple[StorageStatement, ...] = spec((), doc="Documented storage values to verify")
+    local_images: tuple[LocalImage, ...] = spec((), doc="Images that exist only on nodes, not in a registry")
     failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together")
-    failure_rates: tuple[FailureRate, ...] = spec((), doc="How often things fail")
-    monitoring: Monitoring | None = spec(None, doc="Periods of Prometheus and Alertmanager")
+    failure_rates: tuple[FailureRate, ...] = spec((), doc="Failure rates and repair times")
+    monitoring: Monitoring | None = spec(None, doc="Prometheus and Alertmanager settings")
     alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules")
     kubernetes: str = spec(
-        "", doc="Version whose defaults hold where this file says nothing, such as v1.33.5+k3s1; absent: the nodes'"
+        "", doc="Kubernetes version that supplies the defaults, such as v1.33.5+k3s1. Defaults to the nodes' version"
     )
-    control_plane: ControlPlane = spec(doc="Timings of the control plane", factory=ControlPlane)
-    kubelet: Kubelet = spec(doc="Timings of the kubelet", factory=Kubelet)
-    pod_timings: tuple[PodTiming, ...] = spec((), doc="How long pods of a workload take to start, get ready, stop")
+    control_plane: ControlPlane = spec(doc="Control-plane settings and timings", factory=ControlPlane)
+    kubelet: Kubelet = spec(doc="Kubelet settings and timings", factory=Kubelet)
+    pod_timings: tuple[PodTiming, ...] = spec((), doc="Startup, run and shutdown times of pods")
 
     def station_of(self, step: str) -> Station | None:
         """The first station that is about *step* of a path."""

@@ -10,16 +10,16 @@ class PlacedPods:
     """One pod of a StatefulSet (or a bare one) by name with its node, or a Deployment with one node per replica."""
 
     namespace: str = spec(doc="Namespace of the pods")
-    pod: str = spec("", doc="Name of one pod")
-    node: str = spec("", doc="The pod's node", names="node")
+    pod: str = spec("", doc="Name of a single pod")
+    node: str = spec("", doc="Node of that pod", names="node")
     deployment: str = spec("", doc="Name of a Deployment")
     nodes: tuple[str, ...] = spec((), doc="One node per replica of the Deployment", names="node")
 
     def __post_init__(self) -> None:
         if bool(self.pod) == bool(self.deployment) or bool(self.pod) != bool(self.node):
-            raise ValueError("expected either pod and node, or deployment and nodes")
+            raise ValueError("set either pod and node, or deployment and nodes")
         if "" in self.nodes:
-            raise ValueError("nodes has an empty name")
+            raise ValueError("nodes contains an empty name")
 
     @property
     def key(self) -> tuple[str, str, str]:
@@ -31,5 +31,5 @@ class PlacedPods:
 class Placement:
     """``kind: Placement``: pods it does not name are placed by the scheduler."""
 
-    name: str = spec("placement", doc="Name of the placement")
-    pods: tuple[PlacedPods, ...] = spec((), doc="Where pods lie")
+    name: str = spec("placement", doc="Name of the Placement")
+    pods: tuple[PlacedPods, ...] = spec((), doc="Assignments of pods to nodes")

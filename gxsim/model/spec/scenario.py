@@ -15,9 +15,9 @@ DEFAULT_SEED = 1
 class Incident:
     """What a record says of the incident that a scenario plays; ``run`` prints it beside its own answer."""
 
-    happened: str = spec(doc="What really happened, in one sentence")
-    differs: str = spec("", doc="Where reality differs from this run, in one sentence")
-    source: str = spec("", doc="The record: where it is, and its date")
+    happened: str = spec(doc="One-sentence summary of the real incident")
+    differs: str = spec("", doc="One-sentence summary of how the simulation differs from it")
+    source: str = spec("", doc="Location and date of the incident record")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -25,36 +25,43 @@ class Scenario:
     """``kind: Scenario`` of a scenario file; paths in it are relative to the file."""
 
     name: str = spec(doc="Name of the scenario", default="scenario")
-    question: str = spec("", doc="What the scenario asks, in one sentence")
-    incident: Incident | None = spec(None, doc="The recorded incident that the scenario plays")
+    question: str = spec("", doc="Question that the scenario answers, in one sentence")
+    incident: Incident | None = spec(None, doc="Real incident that the scenario reproduces")
     base: str = spec(
         "",
-        doc="A scenario file or bundled name whose manifests, overlays, patches, model, placement and scheduler hold"
-        " here, too",
+        doc="Scenario file or bundled name from which to inherit manifests, overlays, patches, model, placement "
+        "and scheduler",
     )
-    manifests: tuple[str, ...] = spec(
-        (), doc="Files and folders of Kubernetes manifests; further ones come with ``-f``"
-    )
-    overlays: tuple[str, ...] = spec((), doc="Further manifests that this scenario switches on")
+    manifests: tuple[str, ...] = spec((), doc="Files and folders of Kubernetes manifests. Add more with ``-f``")
+    overlays: tuple[str, ...] = spec((), doc="Additional manifests that this scenario enables")
     patches: tuple[str, ...] = spec(
-        (), doc="Files and folders of strategic merge patches for objects, the Model and the Placement, in order"
+        (),
+        doc="Files and folders of strategic merge patches for objects, the Model and the Placement, applied in order",
     )
-    model: str = spec("", doc="The model file: what manifests cannot say")
-    placement: str = spec("", doc="A Placement file to start from; absent: the scheduler places every pod")
-    scheduler: str = spec("", doc="A KubeSchedulerConfiguration file; absent: kube-scheduler's default profile")
+    model: str = spec("", doc="Model file with the facts that manifests lack")
+    placement: str = spec(
+        "", doc="Placement file with the initial nodes of pods. By default the scheduler places every pod"
+    )
+    scheduler: str = spec("", doc="KubeSchedulerConfiguration file. Defaults to kube-scheduler's default profile")
     ties: str = spec(
         "name",
-        doc="How the scheduler chooses among equally good nodes; absent: by name, with another ``--seed`` at random",
+        doc="How the scheduler breaks ties between nodes. Defaults to name, or to random with a different ``--seed``",
         choices=("random", "name"),
     )
-    data_plane: tuple[str, ...] = spec((), doc="What is played as well as pods", choices=("traffic", "ledger"))
-    horizon_s: float = spec(86400.0, doc="How long the clock runs", gt=0)
-    date: str = spec("2026-01-01", doc="Day of the start; CronJobs go by it. Absent: the day of a snapshot")
-    clock: str = spec("00:00", doc="Time of day at the start, UTC. Absent without a date: the time of a snapshot")
-    seed: int = spec(DEFAULT_SEED, doc="Seed of every random stream", ge=0)
-    faults: tuple[Fault, ...] = spec((), doc="What goes wrong, and when")
+    data_plane: tuple[str, ...] = spec(
+        (), doc="Data planes to simulate in addition to pods", choices=("traffic", "ledger")
+    )
+    horizon_s: float = spec(86400.0, doc="Simulated duration", gt=0)
+    date: str = spec("2026-01-01", doc="Start date, used by CronJobs. Defaults to the date of the snapshot, if any")
+    clock: str = spec(
+        "00:00", doc="Start time of day in UTC. If no date is set either, defaults to the time of the snapshot"
+    )
+    seed: int = spec(DEFAULT_SEED, doc="Seed for all random streams", ge=0)
+    faults: tuple[Fault, ...] = spec((), doc="Faults to inject")
     expect: tuple[Expectation, ...] = spec(
-        (), doc="What must hold, such as 'quorum(orderers) == kept'; with its record: ``{that: …, source: …}``"
+        (),
+        doc="Conditions that must hold, such as 'quorum(orderers) == kept'. To cite a record, use "
+        "``{that: …, source: …}``",
     )
 
     def __post_init__(self) -> None:

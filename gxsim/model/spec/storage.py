@@ -18,7 +18,9 @@ def _lower_end_first(noun: Any) -> None:
     for field in fields(noun):
         value = getattr(noun, field.name)
         if isinstance(value, tuple) and len(value) == 2 and not isinstance(value[0], str) and value[0] > value[1]:
-            raise ValueError(f"{file_name(field.name)}: expected the lower end first, got [{value[0]:g}, {value[1]:g}]")
+            raise ValueError(
+                f"{file_name(field.name)}: the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
+            )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,43 +30,47 @@ class Growth:
     Entries of one name grow alike: the same ledger is on every orderer and every peer.
     """
 
-    name: str = spec(doc="What grows; `WAL` in the name: the log that a replication slot keeps beyond its retention")
+    name: str = spec(doc="Name of the data. A name containing `WAL` marks the log that a replication slot retains")
     namespace: str = spec(doc="Namespace of the workload")
-    workload: str = spec(doc="Name of the workload; shell patterns are allowed")
-    ordinal: int | None = spec(None, doc="The only pod of a StatefulSet whose volume grows; absent: each", ge=0)
+    workload: str = spec(doc="Name of the workload. Shell patterns such as orderer* are allowed")
+    ordinal: int | None = spec(
+        None, doc="Ordinal of the only StatefulSet pod whose volume grows. Defaults to all pods", ge=0
+    )
     per_day_bytes: tuple[int, int] = spec(
-        (0, 0), doc="Lowest and highest growth per day; absent: what perWrite makes of the traffic", ge=0
+        (0, 0), doc="Minimum and maximum growth per day. By default it is derived from perWrite and the traffic", ge=0
     )
     per_write_bytes: tuple[int, int] | None = spec(
         None,
-        doc="Lowest and highest growth per write of the request paths; beside perDay: for forecast --traffic",
+        doc="Minimum and maximum growth per write on the request paths. If perDay is also set, used only by "
+        "forecast --traffic",
         ge=0,
         small=True,
     )
     distribution: str = spec(
         "uniform",
-        doc="Spread of a rate over its range: even; triangular, likeliest in the middle; lognormal between P10 and P90",
+        doc="Distribution of the rate over its range. triangular peaks in the middle; lognormal treats the range "
+        "as p10 to p90",
         choices=("uniform", "triangular", "lognormal"),
     )
     each: str = spec(
         "volume",
-        doc="What the growth is of: the volume, or every container whose logs it holds",
+        doc="Whether the growth is per volume, or per container whose logs the volume stores",
         choices=("volume", "container"),
     )
     per_month: tuple[float, float] = spec(
-        (0.0, 0.0), doc="Lowest and highest growth of the rate itself; 0.02 is 2 %", gt=-1
+        (0.0, 0.0), doc="Minimum and maximum monthly increase of the rate. 0.02 means 2%", gt=-1
     )
-    level_bytes: tuple[int, int] = spec((0, 0), doc="Lowest and highest amount that is there besides, and stays", ge=0)
-    age_s: float = spec(0.0, doc="How long it has grown when the clock starts", ge=0)
-    saved: bool = spec(True, doc="Whether copies of the workload hold it; false: what they leave out, such as a WAL")
-    retention_s: float | None = spec(None, doc="How long data is kept; absent: for ever", gt=0)
-    purge_every_s: float = spec(86400.0, doc="How often data that is too old is removed", gt=0)
-    source: str = spec(doc="Where the value comes from")
+    level_bytes: tuple[int, int] = spec((0, 0), doc="Minimum and maximum fixed size, in addition to the growth", ge=0)
+    age_s: float = spec(0.0, doc="Age of the data at the start of the run", ge=0)
+    saved: bool = spec(True, doc="Whether backups include this data. Set it to false for a WAL, for example")
+    retention_s: float | None = spec(None, doc="Retention period. By default data is kept forever", gt=0)
+    purge_every_s: float = spec(86400.0, doc="Interval at which expired data is purged", gt=0)
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
         if self.distribution == "lognormal" and 0 in (self._rates_bytes()[0], (self.per_write_bytes or (1,))[0]):
-            raise ValueError("distribution: lognormal needs rates above 0; write a lower end such as 1M")
+            raise ValueError("distribution: lognormal requires rates above 0; use a lower bound such as 1M")
 
     @property
     def is_wal(self) -> bool:
@@ -81,24 +87,22 @@ class HostGrowth:
     """What is on a node's disk outside volumes: images, container logs, etcd, the system. Every entry counts."""
 
     name: str = spec(
-        doc="What it is; `etcd` in the name of what grows: its database, which `controlPlane.etcdQuota` bounds"
+        doc="Name of the data. A growing entry with `etcd` in its name is the etcd database, limited by "
+        "`controlPlane.etcdQuota`"
     )
-    node_selector: Mapping[str, str] = spec(doc="Labels of the nodes; none: every node", factory=dict)
+    node_selector: Mapping[str, str] = spec(doc="Node labels to match. Empty matches all nodes", factory=dict)
     each: str = spec(
         "node",
-        doc="What the amounts are of: the node, or each container or emptyDir of its pods, and gone with it",
+        doc="Whether the amounts are per node, per container or per emptyDir. The last two are freed with their pod",
         choices=("node", "container", "emptyDir"),
     )
-    level_bytes: tuple[int, int] = spec((0, 0), doc="Lowest and highest amount that is there", ge=0)
+    level_bytes: tuple[int, int] = spec((0, 0), doc="Minimum and maximum initial size", ge=0)
     unused_share: tuple[float, float] = spec(
-        (0.0, 0.0),
-        doc="Lowest and highest share of level and growth that image garbage collection may remove",
-        ge=0,
-        le=1,
+        (0.0, 0.0), doc="Minimum and maximum fraction that image garbage collection can reclaim", ge=0, le=1
     )
-    per_day_bytes: tuple[int, int] = spec((0, 0), doc="Lowest and highest growth per day", ge=0)
-    retention_s: float | None = spec(None, doc="How long data is kept; absent: for ever", gt=0)
-    source: str = spec(doc="Where the value comes from")
+    per_day_bytes: tuple[int, int] = spec((0, 0), doc="Minimum and maximum growth per day", ge=0)
+    retention_s: float | None = spec(None, doc="Retention period. By default data is kept forever", gt=0)
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
@@ -114,20 +118,20 @@ class HostGrowth:
 class Backup:
     """A schedule of copies and how long it takes to bring one back."""
 
-    name: str = spec(doc="What is saved")
+    name: str = spec(doc="Name of the backup")
     namespace: str = spec(doc="Namespace of the workload")
-    workload: str = spec(doc="Name of the workload; shell patterns are allowed")
-    every_s: float = spec(doc="Interval between copies", gt=0)
-    keep: int = spec(doc="Copies that are kept", ge=1)
-    restore_s: tuple[float, float] = spec(doc="Shortest and longest time to restore", ge=0)
+    workload: str = spec(doc="Name of the workload. Shell patterns such as orderer* are allowed")
+    every_s: float = spec(doc="Interval between backups", gt=0)
+    keep: int = spec(doc="Number of backups retained", ge=1)
+    restore_s: tuple[float, float] = spec(doc="Minimum and maximum restore time", ge=0)
     size_ratio: tuple[float, float] = spec(
-        (1.0, 1.0), doc="Lowest and highest size of a copy over the size of the data", gt=0
+        (1.0, 1.0), doc="Minimum and maximum ratio of backup size to data size", gt=0
     )
-    copy_s: tuple[float, float] = spec((0.0, 0.0), doc="Shortest and longest time to make a copy", ge=0)
+    copy_s: tuple[float, float] = spec((0.0, 0.0), doc="Minimum and maximum time to take a backup", ge=0)
     replicated: bool = spec(False, doc="Whether other members hold the same data")
-    off_node: bool = spec(False, doc="Whether a copy survives the loss of the volume's node")
-    reserved_bytes: int | None = spec(None, doc="Space set aside for the copies; absent: none", gt=0)
-    source: str = spec(doc="Where the value comes from")
+    off_node: bool = spec(False, doc="Whether backups survive the failure of the volume's node")
+    reserved_bytes: int | None = spec(None, doc="Space reserved for backups, if any", gt=0)
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
@@ -143,48 +147,61 @@ class Store:
 
     name: str = spec(doc="Name of the variant, such as independent or streaming replica")
     namespace: str = spec(doc="Namespace of the workload")
-    workload: str = spec(doc="Name of the workload; shell patterns are allowed")
-    in_force: bool = spec(True, doc="false: a variant to compare with, such as a planned replication")
+    workload: str = spec(doc="Name of the workload. Shell patterns such as orderer* are allowed")
+    in_force: bool = spec(True, doc="Whether this variant is deployed. Set it to false to compare a planned variant")
     persistence: str = spec(
-        "log", doc="log: acknowledged writes are in a log; snapshot: in the last copy only", choices=("log", "snapshot")
+        "log",
+        doc="Where acknowledged writes are persisted: in a log, or only in the latest snapshot",
+        choices=("log", "snapshot"),
     )
     process_loss_s: tuple[float, float] = spec(
-        (0.0, 0.0), doc="Newest acknowledged writes that a killed process loses", ge=0
+        (0.0, 0.0), doc="Window of acknowledged writes lost when the process is killed", ge=0
     )
-    power_loss_s: tuple[float, float] = spec((0.0, 0.0), doc="Newest acknowledged writes that a lost host loses", ge=0)
+    power_loss_s: tuple[float, float] = spec(
+        (0.0, 0.0), doc="Window of acknowledged writes lost when the host fails", ge=0
+    )
     recovery_s: tuple[float, float] = spec(
         (0.0, 0.0),
-        doc="From the start of a crashed process until it answers; a part of podTimings.ready, if given",
+        doc="Crash recovery time, from process start to serving. Counts as part of podTimings.ready, if that is set",
         ge=0,
     )
     wal_bytes: tuple[int, int] | None = spec(
-        None, doc="PostgreSQL's WAL since its last checkpoint; recovery then replays it, beside recovery", ge=0
+        None, doc="Size of PostgreSQL's WAL since the last checkpoint. Replaying it adds to the recovery time", ge=0
     )
-    replicas: int = spec(0, doc="Further copies of the data on other nodes: standbys, or members of a group", ge=0)
+    replicas: int = spec(0, doc="Number of additional copies on other nodes, such as standbys or group members", ge=0)
     pods_with_data: tuple[str, ...] | None = spec(
-        None, doc="Without replicas: the pods that have the data; requests that reach another fail. Absent: none fails"
+        None, doc="Pods that hold the data, if there are no replicas. Requests to other pods fail. By default none fail"
     )
-    replica_lag_s: tuple[float, float] = spec((0.0, 0.0), doc="How far a replica is behind what was acknowledged", ge=0)
+    replica_lag_s: tuple[float, float] = spec((0.0, 0.0), doc="Replication lag", ge=0)
     failover_s: tuple[float, float] | None = spec(
-        None, doc="Until a replica serves by itself; absent: it is not promoted", ge=0
+        None, doc="Automatic failover time. By default no replica is promoted", ge=0
     )
     archive_lag_s: tuple[float, float] | None = spec(
-        None, doc="How far a log archived off the node is behind; absent: no archive", ge=0
+        None, doc="Lag of the off-node log archive. By default there is no archive", ge=0
     )
     restore_rate_bytes: tuple[int, int] | None = spec(
-        None, doc="Bytes of data per second when a copy or a member is brought back; absent: as the backup says", gt=0
+        None,
+        doc="Bytes per second at which a backup or member is restored. By default the backup's restore time applies",
+        gt=0,
     )
-    no_backup: bool = spec(False, doc="true: it has no backup; a Model without any backups leaves that unknown")
+    no_backup: bool = spec(
+        False, doc="Whether the store is known to have no backup. Otherwise a Model without backups leaves this unknown"
+    )
     slots: bool | None = spec(
-        None, doc="Whether the primary keeps its WAL for a replica that is away; absent: PostgreSQL does"
+        None, doc="Whether the primary retains WAL for a replica that is down. Defaults to true for PostgreSQL"
     )
     max_slot_wal_keep_bytes: int | None = spec(
-        None, doc="WAL at which a slot is given up; absent: max_slot_wal_keep_size in the arguments, else never", ge=0
+        None,
+        doc="WAL size at which a slot is dropped. Defaults to max_slot_wal_keep_size in the arguments, or else "
+        "unlimited",
+        ge=0,
     )
     slot_timeout_s: float | None = spec(
-        None, doc="After how long the slot of a replica that is away is dropped, as Patroni does; absent: never", gt=0
+        None,
+        doc="Time after which the slot of a failed replica is dropped, as Patroni does. By default it is kept",
+        gt=0,
     )
-    source: str = spec(doc="Where the values come from")
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
@@ -220,37 +237,36 @@ class StorageStatement:
     for, against those of the request paths.
     """
 
-    text: str = spec(doc="What is stated, in words")
-    figure: str = spec(
-        doc="What it is about",
-        choices=(*STATED_IN, "writes"),
-    )
-    namespaces: tuple[str, ...] = spec((), doc="Namespaces it speaks of; none: all")
-    workload: str = spec("*", doc="Workloads it speaks of; shell patterns are allowed")
-    names: tuple[str, ...] = spec((), doc="Growth entries or backups it speaks of; none: all")
-    node: str = spec("", doc="The only node it speaks of; none: all")
-    amount_bytes: tuple[int, int] | None = spec(None, doc="Lowest and highest stated amount", ge=0)
-    time_s: tuple[float, float] | None = spec(None, doc="Shortest and longest stated time", ge=0)
-    share: tuple[float, float] | None = spec(None, doc="Lowest and highest stated share", ge=0)
-    of_bytes: int | None = spec(None, doc="What relativeGrowth is a share of; absent: the nodes' disks", gt=0)
-    source: str = spec(doc="Where it is stated")
+    text: str = spec(doc="Text of the statement")
+    figure: str = spec(doc="Metric that the statement is about", choices=(*STATED_IN, "writes"))
+    namespaces: tuple[str, ...] = spec((), doc="Namespaces that it covers. Defaults to all")
+    workload: str = spec("*", doc="Workloads that it covers. Shell patterns are allowed")
+    names: tuple[str, ...] = spec((), doc="Growth entries or backups that it covers. Defaults to all")
+    node: str = spec("", doc="Single node that it covers. Defaults to all")
+    amount_bytes: tuple[int, int] | None = spec(None, doc="Minimum and maximum documented amount", ge=0)
+    time_s: tuple[float, float] | None = spec(None, doc="Minimum and maximum documented time", ge=0)
+    share: tuple[float, float] | None = spec(None, doc="Minimum and maximum documented fraction", ge=0)
+    of_bytes: int | None = spec(None, doc="Base size for relativeGrowth. Defaults to the nodes' disks", gt=0)
+    source: str = spec(doc="Source of the statement")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
         needs = STATED_IN.get(self.figure)
         if needs and getattr(self, needs) is None:
-            raise ValueError(f"the figure {self.figure} needs the field {file_name(needs)!r}")
+            raise ValueError(f"figure {self.figure} requires the field {file_name(needs)!r}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Series:
     """Time series that Prometheus stores: so many for each of something the cluster has."""
 
-    job: str = spec(doc="Name of the job that scrapes them")
-    each: str = spec("target", doc="What has these series", choices=("target", "node", "pod", "container"))
-    targets: int = spec(1, doc="How many targets, where it is targets that have them", ge=1)
-    count: tuple[int, int] = spec(doc="Lowest and highest number of series of each", ge=0)
-    source: str = spec(doc="Where the value comes from")
+    job: str = spec(doc="Name of the scrape job")
+    each: str = spec(
+        "target", doc="Unit that the series count applies to", choices=("target", "node", "pod", "container")
+    )
+    targets: int = spec(1, doc="Number of targets, if each is target", ge=1)
+    count: tuple[int, int] = spec(doc="Minimum and maximum number of series per unit", ge=0)
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
@@ -262,12 +278,12 @@ class SampleStore:
 
     namespace: str = spec(doc="Namespace of the workload")
     workload: str = spec(doc="Name of the workload")
-    retention_s: float = spec(1_296_000.0, doc="How long samples are kept", gt=0)
+    retention_s: float = spec(1_296_000.0, doc="Retention period of samples", gt=0)
     sample_size_bytes: tuple[float, float] = spec(
-        (1.0, 2.0), doc="Lowest and highest size of a stored sample", gt=0, small=True
+        (1.0, 2.0), doc="Minimum and maximum size of a stored sample", gt=0, small=True
     )
-    series: tuple[Series, ...] = spec(doc="What is stored")
-    source: str = spec(doc="Where the values come from")
+    series: tuple[Series, ...] = spec(doc="Stored series")
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         _lower_end_first(self)

@@ -30,20 +30,27 @@ class Dns:
     is the last of ``failures`` checks in a row that fail, one every ``checkInterval`` from the start of the run on.
     """
 
-    name: str = spec(doc="The public name")
-    ttl_s: float = spec(doc="How long resolvers keep an answer", ge=0)
-    change_s: float | None = spec(None, doc="From a failure to a changed answer; absent: as the fields below say", ge=0)
-    check_interval_s: float | None = spec(None, doc="Period of the health checks; absent: there are none", gt=0)
-    failures: int = spec(1, doc="Checks in a row that must fail, or succeed again", ge=1)
-    operator_s: float = spec(0.0, doc="Until a person has decided; 0: no person is asked", ge=0)
-    publish_s: float = spec(0.0, doc="Until name servers give the new answer", ge=0)
-    overstaying: float = spec(0.0, doc="Share of clients behind caches that keep an answer too long", ge=0, le=1)
-    overstay_s: float = spec(0.0, doc="How long those keep it", ge=0)
-    source: str = spec(doc="Where the values come from")
+    name: str = spec(doc="Public DNS name")
+    ttl_s: float = spec(doc="Time to live of the DNS record", ge=0)
+    change_s: float | None = spec(
+        None,
+        doc="Total time from a failure to an updated record. By default it is derived from checkInterval, operator "
+        "and publish",
+        ge=0,
+    )
+    check_interval_s: float | None = spec(None, doc="Interval between health checks. By default there are none", gt=0)
+    failures: int = spec(1, doc="Consecutive checks required to change state", ge=1)
+    operator_s: float = spec(0.0, doc="Time for an operator to decide. 0 means automatic", ge=0)
+    publish_s: float = spec(0.0, doc="Time for name servers to publish the change", ge=0)
+    overstaying: float = spec(0.0, doc="Fraction of clients whose resolvers ignore the TTL", ge=0, le=1)
+    overstay_s: float = spec(0.0, doc="Time that those resolvers keep the old record", ge=0)
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         if self.change_s is not None and (self.check_interval_s is not None or self.operator_s or self.publish_s):
-            raise ValueError("change: is the whole time; leave out checkInterval, operator and publish, or change")
+            raise ValueError(
+                "change: cannot be combined with checkInterval, operator or publish; remove one or the other"
+            )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,28 +62,32 @@ class HealthCheck:
     (gceHcCheckIntervalSeconds and the thresholds beside it in kubernetes/cloud-provider-gce).
     """
 
-    interval_s: float = spec(8.0, doc="Period of the checks, from the start of the run on", gt=0)
-    failures: int = spec(3, doc="Checks in a row that must fail until a node gets no requests", ge=1)
-    successes: int = spec(1, doc="Checks in a row that must pass until it gets them again", ge=1)
+    interval_s: float = spec(8.0, doc="Interval between checks, counted from the start of the run", gt=0)
+    failures: int = spec(3, doc="Consecutive failed checks before a node is removed", ge=1)
+    successes: int = spec(1, doc="Consecutive successful checks before a node is added back", ge=1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Edge:
     """A reverse proxy on some nodes, outside Kubernetes, that forwards to NodePorts of its own node."""
 
-    name: str = spec(doc="Name by which paths mention it")
-    nodes: tuple[str, ...] = spec(doc="Nodes it runs on", names="node")
-    rate_limit: float | None = spec(None, doc="Requests per second and client address; absent: no limit", gt=0)
-    burst: int = spec(0, doc="Requests above the rate that may wait, as in nginx's limit_req", ge=0)
-    delay: int = spec(0, doc="Requests of the burst that pass at once; all of them: nginx's nodelay", ge=0)
-    health_check: HealthCheck | None = spec(
-        None, doc="Checks of a load balancer in front of these nodes; absent: users stay with the node that DNS answers"
+    name: str = spec(doc="Name used in paths")
+    nodes: tuple[str, ...] = spec(doc="Nodes that the edge runs on", names="node")
+    rate_limit: float | None = spec(
+        None, doc="Requests per second per client address. By default there is no limit", gt=0
     )
-    source: str = spec(doc="Where the values come from")
+    burst: int = spec(0, doc="Excess requests that may be queued, as in nginx's limit_req", ge=0)
+    delay: int = spec(0, doc="Burst requests served without delay. Set it to burst for nginx's nodelay", ge=0)
+    health_check: HealthCheck | None = spec(
+        None,
+        doc="Health checks of a load balancer in front of these nodes. By default users stay with the node that "
+        "DNS returns",
+    )
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         if not self.nodes:
-            raise ValueError("nodes: an edge runs on at least one")
+            raise ValueError("nodes: must not be empty")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,42 +95,44 @@ class RateChange:
     """From this time of day on, every day, the rate is the average times the factor."""
 
     at_s: float = spec(doc="Time since midnight, or a time of day such as 14:30", ge=0, time_of_day=True)
-    factor: float = spec(doc="Factor of the average rate", ge=0)
+    factor: float = spec(doc="Multiplier of the average rate", ge=0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Burst:
     """For some time of the run the rate is the factor times what it would be."""
 
-    at_s: float = spec(doc="When it begins, from the start of the run", ge=0)
-    duration_s: float = spec(doc="How long it lasts", gt=0)
-    factor: float = spec(doc="Factor of the rate", ge=0)
+    at_s: float = spec(doc="Start of the burst, from the start of the run", ge=0)
+    duration_s: float = spec(doc="Duration of the burst", gt=0)
+    factor: float = spec(doc="Multiplier of the rate", ge=0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trace:
     """When requests were really sent, from a CSV file with a header or as lists: each time, or a rate from each on."""
 
-    file: str = spec("", doc="A CSV file, relative to the model's")
+    file: str = spec("", doc="CSV file, relative to the Model file")
     column: str = spec(
         "time_s",
-        doc="Its column of times, in any order; in seconds unless its name ends with another unit, as time_min does",
+        doc="Column of times, in any order. The unit is seconds unless the name has another suffix, such as time_min",
     )
     rate_column: str = spec(
         "",
-        doc="Its column of rates from each time on, per second unless its name says rpm or req/min; of two at one time "
-        "the later row's holds; none: each time is one request",
+        doc="Column of rates, per second unless the name contains rpm or req/min. For equal times the later row "
+        "wins. By default each row is one request",
     )
-    begin_s: float = spec(0.0, doc="Time of the trace at which the run starts", ge=0)
-    speed: float = spec(1.0, doc="How many times faster than recorded it is played", gt=0)
-    times_s: tuple[float, ...] = spec((), doc="The times, where there is no file", ge=0)
-    rates: tuple[float, ...] = spec((), doc="The rates, where there is no file", ge=0)
+    begin_s: float = spec(0.0, doc="Position in the trace at which the run starts", ge=0)
+    speed: float = spec(1.0, doc="Playback speed relative to the recording", gt=0)
+    times_s: tuple[float, ...] = spec((), doc="Inline times, as an alternative to file", ge=0)
+    rates: tuple[float, ...] = spec((), doc="Inline rates, as an alternative to file", ge=0)
 
     def __post_init__(self) -> None:
         if bool(self.file) == bool(self.times_s):
-            raise ValueError("file: a trace has a file or times; write one of them")
+            raise ValueError("file: set either file or times")
         if self.rates and len(self.rates) != len(self.times_s):
-            raise ValueError(f"rates: {len(self.rates)} rates for {len(self.times_s)} times; write one for each")
+            raise ValueError(
+                f"rates: found {len(self.rates)} rates for {len(self.times_s)} times; give one rate per time"
+            )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -130,13 +143,13 @@ class Retries:
     ``patience`` gives up an attempt when it ends; the servers work on it nevertheless.
     """
 
-    attempts: int = spec(doc="Times a failed request is sent again", ge=1, le=14)
-    backoff_s: float = spec(1.0, doc="Pause before the first of them", gt=0)
-    factor: float = spec(2.0, doc="How many times longer each pause is than the one before", ge=1, le=1000)
-    jitter: float = spec(0.0, doc="Share of a pause that chance may take away", ge=0, le=1)
-    connect_timeout_s: float = spec(10.0, doc="How long a client waits for an address that is dead", gt=0)
-    failures: tuple[str, ...] = spec((), doc="Failures after which it is sent again; none: any", choices=FAILURES)
-    source: str = spec(doc="Where the values come from")
+    attempts: int = spec(doc="Number of retries", ge=1, le=14)
+    backoff_s: float = spec(1.0, doc="Back-off before the first retry", gt=0)
+    factor: float = spec(2.0, doc="Multiplier of the back-off for each further retry", ge=1, le=1000)
+    jitter: float = spec(0.0, doc="Maximum fraction by which a back-off is randomly shortened", ge=0, le=1)
+    connect_timeout_s: float = spec(10.0, doc="Connection timeout for an unreachable address", gt=0)
+    failures: tuple[str, ...] = spec((), doc="Failure types that are retried. Defaults to all", choices=FAILURES)
+    source: str = spec(doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -144,28 +157,28 @@ class Population:
     """Users of one region and the edge that DNS gives them."""
 
     name: str = spec(doc="Name of the population")
-    latitude: float = spec(doc="Degrees north", ge=-90, le=90)
-    longitude: float = spec(doc="Degrees east", ge=-180, le=180)
+    latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
+    longitude: float = spec(doc="Longitude in degrees east", ge=-180, le=180)
     edge: str = spec(
-        "", doc="Node whose address DNS answers; absent: a load balancer spreads requests over all nodes", names="node"
+        "", doc="Node that DNS resolves to. By default a load balancer spreads requests over all nodes", names="node"
     )
-    rate: float = spec(0.0, doc="Requests per second on average; its trace's where there is one", ge=0)
+    rate: float = spec(0.0, doc="Average requests per second. A trace overrides it", ge=0)
     users: int = spec(
-        0, doc="Users who each wait for an answer before the next request, in place of a rate", ge=0, le=1_000_000
+        0, doc="Number of closed-loop users, who wait for each response. An alternative to rate", ge=0, le=1_000_000
     )
-    think_s: float = spec(0.0, doc="Mean time that each of those lets pass after an answer; it is exponential", ge=0)
-    clients: int = spec(1, doc="Client addresses the requests come from", ge=1, le=MOST_CLIENTS)
-    skew: float = spec(0.0, doc="Zipf exponent of the rates of the addresses; 0: all equal", ge=0)
-    profile: tuple[RateChange, ...] = spec((), doc="How the rate changes over the day; none: not at all")
-    bursts: tuple[Burst, ...] = spec((), doc="Times at which there are more requests, or fewer")
-    trace: Trace | None = spec(None, doc="Recorded requests in place of the rate; profile and bursts do not apply")
-    retries: Retries | None = spec(None, doc="What users do about a failure; absent: nothing")
-    source: str = spec(doc="Where the value comes from")
+    think_s: float = spec(0.0, doc="Mean think time between a response and the user's next request (exponential)", ge=0)
+    clients: int = spec(1, doc="Number of client addresses", ge=1, le=MOST_CLIENTS)
+    skew: float = spec(0.0, doc="Zipf exponent of the request rates across addresses. 0 is uniform", ge=0)
+    profile: tuple[RateChange, ...] = spec((), doc="Daily rate profile. By default the rate is constant")
+    bursts: tuple[Burst, ...] = spec((), doc="Periods with a higher or lower rate")
+    trace: Trace | None = spec(None, doc="Recorded requests that replace rate, profile and bursts")
+    retries: Retries | None = spec(None, doc="Retry policy of users. By default they do not retry")
+    source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
         if self.trace is not None and (self.profile or self.bursts):
-            raise ValueError("trace: has its own course over time; leave out profile and bursts")
+            raise ValueError("trace: cannot be combined with profile or bursts; remove them")
         if self.users and (self.rate or self.trace is not None or self.profile or self.bursts):
-            raise ValueError("users: send as fast as they are answered; leave out rate, profile, bursts and trace")
+            raise ValueError("users: cannot be combined with rate, profile, bursts or trace; remove them")
         if self.think_s and not self.users:
-            raise ValueError("think: is the pause of users who wait for answers; say how many with users")
+            raise ValueError("think: requires users, the number of closed-loop users")

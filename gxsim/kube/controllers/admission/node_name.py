@@ -10,7 +10,7 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 
-NO_SELECTED_NODE = "its claim waits for a first consumer, which only the scheduler names; nodeName passes it by"
+NO_SELECTED_NODE = "nodeName bypasses the scheduler, so its WaitForFirstConsumer PVC is never bound"
 
 
 def bind_to_named(state: ClusterState, pod: int, node: int) -> None:
@@ -21,7 +21,7 @@ def bind_to_named(state: ClusterState, pod: int, node: int) -> None:
     template = state.templates[state.pod_template[pod]]
     if reason := rejection(state, template, node):
         name = state.nodes[node].name
-        _note(state, pod, f"the kubelet of {name}, its nodeName, rejects new pods ({reason}); shown as Pending")
+        _note(state, pod, f"the kubelet on {name} (its nodeName) rejects new pods ({reason}); shown as Pending")
         return
     state.bind(pod, node)  # a cordon does not count
 
@@ -38,7 +38,7 @@ def await_consumer(state: ClusterState, pod: int, now: float) -> None:
     if any(claim.storage_class in late and not claim.assumed for claim in waiting):
         state.details.pod_stuck[pod] = True
         state.emit(Event(max(now, 0.0), "Pod", state.pod_key(pod), "FailedMount", NO_SELECTED_NODE))
-        _note(state, pod, f"new pods do not start: {NO_SELECTED_NODE}")
+        _note(state, pod, f"new pods cannot start: {NO_SELECTED_NODE}")
 
 
 def rejection(state: ClusterState, template: PodTemplate, node: int) -> str:

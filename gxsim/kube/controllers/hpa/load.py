@@ -110,13 +110,13 @@ class StatedLoad:
     def _problem(self, state: ClusterState, autoscaler: Autoscaler, owner: int) -> str:
         """Why no metric of *autoscaler* is known, whichever it has; empty where some may be."""
         if owner == NO_OWNER or autoscaler.target[0] not in SCALED_KINDS:
-            return "its target is no workload of the input"
+            return "its target is not in the input"
         if sum(other.target == autoscaler.target for other in state.cluster.autoscalers) > 1:
-            return "its target has another autoscaler, so that the real ones do not scale either"  # AmbiguousSelector
+            return "another HPA has the same target, so Kubernetes would not scale it either"  # AmbiguousSelector
         if not autoscaler.metrics:
-            return "the input has no valid metrics of autoscaling/v2 for it"
+            return "it has no valid autoscaling/v2 metrics"
         without = [population.name for population in self.populations if not (population.rate or population.trace)]
-        return f"no rate is stated for the users of {listed(without)}" if without else ""
+        return f"no request rate is configured for {listed(without)}" if without else ""
 
     def _steps(self, state: ClusterState, template: PodTemplate) -> list[Step]:
         steps = []
@@ -131,15 +131,17 @@ class StatedLoad:
         """*steps*, with CPU times from the usage of so many *replicas* where one lacks its own; and their source."""
         if all(step.cpu_time_s for step in steps):
             times = listed([human_duration(time_s) for time_s in {step.cpu_time_s or 0.0: None for step in steps}])
-            return tuple(steps), f"a visit takes {times} of CPU, by its station, and an idle pod none"
+            return tuple(steps), f"a request uses {times} of CPU according to its station, and an idle pod uses none"
         usage = usage_of(self.model.usage, *autoscaler.target[1:])
         is_measured = usage is not None and usage.source.startswith(MEASURED)
         rate = self._usual_rate(at_start=is_measured) * sum(step.visits for step in steps)
         if not (usage and usage.cpu_milli and rate and replicas):
             return tuple(steps), ""
         cpu_time_s = usage.cpu_milli / 1000 * replicas / rate
-        source = f"CPU is in proportion to the rate: the usage of {usage.cpu_milli}m is that of {replicas} pods at "
-        return tuple(replace(step, cpu_time_s=cpu_time_s) for step in steps), f"{source}{rate:.4g} visits a second"
+        source = (
+            f"CPU is proportional to the request rate, based on {usage.cpu_milli}m per pod with {replicas} pods at "
+        )
+        return tuple(replace(step, cpu_time_s=cpu_time_s) for step in steps), f"{source}{rate:.4g} requests/s"
 
     def _usual_rate(self, *, at_start: bool) -> float:
         """Requests per second without bursts, on average or *at_start*; of traces always those at the start."""
@@ -170,21 +172,21 @@ def _with_rates(population: Population) -> Population:
 
 def _cpu_problem(metric: Metric, steps: tuple[Step, ...], template: PodTemplate) -> str:
     if not steps:
-        return "no path of the Model visits its pods"
+        return "no path in the Model reaches its pods"
     if metric.target_type == UTILIZATION and not cpu_request_milli(template, metric.container):
-        return "a container requests no CPU, so that the real one has no utilization either"
+        return "a container has no CPU request, so Kubernetes cannot compute utilization either"
     if not all(step.cpu_time_s for step in steps):
-        return "the CPU of a visit is unknown: give its station cpuTime"
+        return "CPU per request is unknown; set cpuTime on its station"
     is_stated = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
     if metric.container and not is_stated and len(lasting_containers(template)) > 1:
-        return f"usage does not tell the CPU of the container {metric.container}: give its station cpuTime"
+        return f"CPU usage of container {metric.container} is unknown; set cpuTime on its station"
     return ""
 
 
 def _rate_problem(metric: Metric, visits: float) -> str:
     if metric.source in RESOURCE_SOURCES:
-        return f"{metric.name} does not follow the rate"
-    return "" if visits else f"{metric.name} is unknown: if it is a request rate, list it in a station's rateMetrics"
+        return f"{metric.name} does not depend on the request rate"
+    return "" if visits else f"{metric.name} is unknown; if it is a request rate, add it to a station's rateMetrics"
 
 
 def lasting_containers(template: PodTemplate, name: str = "") -> list[Container]:

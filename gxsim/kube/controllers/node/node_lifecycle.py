@@ -239,7 +239,7 @@ class NodeLifecycle:
             return
         name = state.nodes[node].name
         if is_renewed:
-            state.emit(Event(now, "Node", name, LEASE_NOT_NEWER, "its clock has gone back"))
+            state.emit(Event(now, "Node", name, LEASE_NOT_NEWER, "its clock went backwards"))
         state.emit(Event(now, "Node", name, "NodeNotReady", f"Node {name} status is now: NodeNotReady"))
         pods = [pod for pod in self.informer.pods_on(node) if state.pod_ready[pod]]
         marking_s = self.control_plane.node_monitor_marking_s
