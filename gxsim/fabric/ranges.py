@@ -15,6 +15,8 @@ from gxsim.model.spec.ledger import COUCHDB
 LEAST_CPUS, MOST_CPUS = 6, 40  # the smallest machine has 8, of which a node may keep some; the largest 40
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MOST_BYTES, MOST_KEYS, MOST_ENDORSEMENTS = 410_000, 50, 3
+# Simulated latencies are too low in 6 of 7 published results for Fabric 2.4 and 2.5 (docs/ledger-costs.md).
+UNDERESTIMATED_SINCE = (2, 4)
 NEAR_S = 0.01  # chosen: all were made in one room; a round trip of so much is between sites
 DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # chosen: the factor by which their round trips may be off
 
@@ -45,6 +47,12 @@ def cost_range(channel: Channel) -> CostRange:
         unmeasured=unmeasured,
         is_own=stated is not None,
     )
+
+
+def may_underestimate_latency(channel: Channel) -> bool:
+    """Return True unless every peer is known to run a Fabric version whose latencies match the benchmarks."""
+    versions = (channel.resources_of(peer).version for peer in channel.ledger.peers)
+    return any(version is None or version >= UNDERESTIMATED_SINCE for version in versions)
 
 
 def _with_consensus(channel: Channel, factor: float) -> Channel:

@@ -67,6 +67,11 @@ class LedgerSeries:
     applied_twice: int
     void: int
 
+    def longest_pause(self, state: str) -> Pause | None:
+        """Return the longest pause in *state*, ``STALLED`` or ``IDLE``, if there is one."""
+        pauses = (pause for pause in self.pauses if pause.state == state)
+        return max(pauses, key=lambda pause: pause.lasts_s, default=None)
+
     @property
     def ledger(self) -> Ledger:
         return self.channel.ledger

@@ -1,35 +1,131 @@
-"""What ``quorum`` shows."""
+"""The report of ``gxsim quorum``: which failures each consensus group survives."""
 
-from dataclasses import replace
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.quorum import QuorumAnswer
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.sections.quorum import (
-    failover_grid,
-    groups_caveats,
-    groups_grid,
-    quorum_sentences,
-    round_trip_grid,
-    subsets_grid,
-)
-from gxsim.report.sections.refused_connections import refusal_lines
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.sections import quorum
+from gxsim.report.sections.refused_connections import refusals_grid
+from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+
+Group = Mapping[str, Any]
+MIN_REDUNDANT_MEMBERS = 3
 
 
-def quorum_answer(answer: QuorumAnswer, *, members: bool = False, verbose: bool = False) -> Answer:
-    """The subsets of the *members* stand among the main tables where the user asks for them."""
-    tables = answer.tables
-    asked_for = [subsets_grid(tables, "members")] if members else []
-    groups = groups_grid(tables)
+def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
+    """Report the weakest group first. With *members*, the table lists every combination of failed members."""
+    tables = result.tables
+    groups = sorted(tables["consensus_groups"].rows(), key=lambda g: (g["tolerates_nodes"], g["tolerates_members"]))
+    critical_nodes = _find_critical_nodes(result, groups)
+    verdict, headline = _judge(groups)
+    denials = tables.get("refused_connections")
+    denied = sum(denials.columns["is_certain"]) if denials else 0
+    first_node = next((nodes[0] for nodes in critical_nodes.values()), "")
+    by_member = quorum.subsets_grid(tables, "members")
     return Answer(
-        sentences=quorum_sentences(tables),
-        lines=[*refusal_lines(tables.get("refused_connections"), 0.0)],
-        grids=lambda: [groups if verbose else replace(groups, note=""), *(grid for grid in asked_for if grid.rows)],
-        details=lambda: [subsets_grid(tables, "nodes"), failover_grid(tables), round_trip_grid(tables)],
-        closing=() if verbose else groups_caveats(tables),
+        verdict=max(verdict, Verdict.WARNING) if denied else verdict,
+        headline=headline,
+        table=by_member if members and by_member.rows else _summary_grid(groups, critical_nodes),
+        facts=[f"NetworkPolicies deny {counted(denied, 'connection')} between members."] if denied else [],
+        fixes=[
+            *([Fix("Allow traffic between the members in the NetworkPolicies.")] if denied else []),
+            *_fixes(groups),
+        ],
+        next_command=["lose", first_node] if first_node else (),
+        caveats=list(_caveats(tables, groups)),
+        details=lambda: [
+            quorum.groups_grid(tables),
+            refusals_grid(denials, 0.0),
+            quorum.subsets_grid(tables, "nodes"),
+            quorum.failover_grid(tables),
+            quorum.round_trip_grid(tables),
+        ],
+        document=lambda: tables_document("QuorumResult", tables.values(), scenario=result.case.scenario.name),
         main_table="consensus_groups",
-        document=lambda: tables_document("QuorumResult", tables.values(), scenario=answer.case.scenario.name),
-        beginning=answer.beginning,
-        of_all_namespaces="groups of nodes and the control plane",
+        beginning=result.beginning,
+        reports_baseline=True,
+        of_all_namespaces="node groups and the control plane",
         has_own_rows=True,
     )
+
+
+def _find_critical_nodes(result: QuorumAnswer, groups: Sequence[Group]) -> dict[str, list[str]]:
+    """Map each group that has quorum to the nodes whose failure alone would break it."""
+    at_risk = {group["group"] for group in groups if group["tolerates_nodes"] == 0}
+    node_names = {node.name for node in result.case.cluster.nodes}
+    nodes = defaultdict(list)
+    for subset in result.tables["quorum_subsets"].rows():
+        is_single_node = subset["losing"] == "nodes" and subset["lost"] in node_names
+        if is_single_node and not subset["quorum"] and subset["group"] in at_risk:
+            nodes[subset["group"]].append(subset["lost"])
+    return dict(nodes)
+
+
+def _judge(groups: Sequence[Group]) -> tuple[Verdict, str]:
+    def subject(affected: Sequence[Group]) -> str:
+        return affected[0]["group"] if len(affected) == 1 else f"{len(affected)} of {len(groups)} consensus groups"
+
+    if down := [group for group in groups if group["tolerates_members"] < 0]:
+        return Verdict.PERMANENT_OUTAGE, f"{subject(down)} {plural(len(down), 'has', 'have')} no quorum."
+    missing = sum(group["members"] - group["up"] for group in groups)
+    already = f"; {counted(missing, 'member')} {plural(missing, 'is', 'are')} already down" if missing else ""
+    if fragile := [group for group in groups if group["tolerates_nodes"] == 0]:
+        headline = f"One node failure can break the quorum of {subject(fragile)}{already}."
+        return Verdict.DEGRADED if missing else Verdict.AT_RISK, headline
+    count = groups[0]["tolerates_nodes"]
+    failure = "any one node fails" if count == 1 else f"any {count} nodes fail"
+    keeps = f"{subject(groups)} {plural(len(groups), 'keeps', 'keep')} quorum"
+    return Verdict.DEGRADED if missing else Verdict.OK, f"{keeps} if {failure}{already}."
+
+
+def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence[str]]) -> Grid:
+    rows = []
+    for group in groups:
+        nodes = critical_nodes.get(group["group"], ())
+        weakness = f"any of its {len(nodes)} nodes" if len(nodes) > 1 else "".join(nodes)
+        if group["tolerates_nodes"] < 0:
+            weakness = "already lost"
+        rows.append(
+            row(
+                group["group"],
+                quorum.members_cell(group),
+                quorum.tolerance_cell(group["tolerates_members"]),
+                quorum.commit_range(group),
+                quorum.failover_cell(group["mean_gap_s"]),
+                Cell(weakness, "bad") if weakness else counted(group["tolerates_nodes"] + 1, "failed node"),
+            )
+        )
+    columns = (
+        Heading("Group"),
+        Heading("Up", numeric=True),
+        Heading("Spare", numeric=True),
+        Heading("Commit", numeric=True, least_width=110),
+        Heading("Failover", numeric=True, least_width=104),
+        Heading("Loses quorum with"),
+    )
+    return Grid(name="consensus_groups", title="Quorum", columns=columns, rows=tuple(rows))
+
+
+def _fixes(groups: Sequence[Group]) -> Iterator[Fix]:
+    names = defaultdict(list)
+    for group in groups:
+        if group["up"] < group["members"]:
+            names["Restore the missing members of {}."].append(group["group"])
+        elif group["members"] < MIN_REDUNDANT_MEMBERS:
+            names[f"Grow {{}} to {MIN_REDUNDANT_MEMBERS} members on separate nodes."].append(group["group"])
+        elif group["tolerates_nodes"] == 0:
+            names["Spread the members of {} across more nodes."].append(group["group"])
+    return (Fix(template.format(listed(affected, 2))) for template, affected in names.items())
+
+
+def _caveats(tables: quorum.Tables, groups: Sequence[Group]) -> Iterator[str]:
+    yield "Other groups are checked only if the Model lists them under consensusGroups."
+    if assumptions := quorum.timing_assumptions(tables):
+        yield assumptions
+    if any(group["least_commit_s"] is None and group["members"] > 1 and group["heartbeat_s"] for group in groups):
+        yield "Commit latency is unknown because the Model has no network."

@@ -1,75 +1,70 @@
-"""Sections about the leaders of consensus groups in a run, and the gaps in what they wrote."""
+"""Tables about consensus groups during a run: leader changes and gaps in writes."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.sections.quorum import assumptions_note
+from gxsim.report.sections.quorum import groups_grid
 from gxsim.report.text.formatting import duration, latency, time_of_day
-from gxsim.report.text.grid import Cell, Grid, heading, row
+from gxsim.report.text.grid import Cell, Grid, headings, row
 from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS
 
-SLOWED = 1.5  # times the best commit of a leader: then the slowest is worth a line
+MIN_SLOWDOWN = 1.5  # of the slowest commit over the fastest, for a stable leader to be listed
+
+
+def consensus_grids(result: Result) -> list[Grid]:
+    """Return the detail tables for the consensus groups of a run."""
+    return [groups_grid(result.tables), leaders(result), write_gaps(result)]
 
 
 def leaders(result: Result) -> Grid:
-    """The leader terms of groups whose leader changed, or took much longer at times."""
-    start_s = result.case.scenario.clock_s
-    table = result.tables.get("leaders")
-    leader_terms = list(table.rows()) if table else []
-    gaps = list(result.tables["write_gaps"].rows()) if table else []
-    groups = [term["group"] for term in leader_terms]
+    """Tabulate the terms of the groups whose leader changed or slowed down."""
+    terms, gaps = list(result.tables["leaders"].rows()) if "leaders" in result.tables else [], _gaps(result)
+    term_counts = Counter(term["group"] for term in terms)
     slowed = {
-        term["group"] for term in leader_terms if (term["slowest_commit_s"] or 0.0) > SLOWED * (term["commit_s"] or 0.0)
+        term["group"] for term in terms if (term["slowest_commit_s"] or 0) > MIN_SLOWDOWN * (term["commit_s"] or 0)
     }
-    rows = [
+    commits = ("commit_s", "slowest_commit_s")
+    rows = tuple(
         row(
             term["group"],
-            time_of_day(term["from_s"], start_s),
-            Cell(term["leader"] or "none", "" if term["leader"] else "bad"),
+            time_of_day(term["from_s"], result.case.scenario.clock_s),
+            Cell(term["leader"]) if term["leader"] else Cell("none", "bad"),
             str(term["term"]),
-            *(
-                latency(term[name]) if term[name] or _commits(term, gaps) else "–"
-                for name in ("commit_s", "slowest_commit_s")
-            ),
+            *(latency(term[name]) if term[name] or _can_commit(term, gaps) else "–" for name in commits),
             f"{term['rival']} for {duration(term['rival_s'])}" if term["rival"] else "–",
         )
-        for term in leader_terms
-        if groups.count(term["group"]) > 1 or term["group"] in slowed
-    ]
-    names = ("group", "from_s", "leader", "term", "commit_s", "slowest_commit_s", "rival")
-    meanings = {
-        "commit_s": "of a write through that leader, by the delays of network and disks",
-        "slowest_commit_s": "the same at worst",
-        "rival": "it was cut off, and acted as leader for so long",
-    }
-    columns = tuple(heading(LEADERS[name], 92 * (name == "rival"), meaning=meanings.get(name, "")) for name in names)
-    note = f"Groups whose leader changed or slowed down.{assumptions_note(result.tables)}"
-    return Grid(name="leaders", title="Leaders", note=note, columns=columns, rows=tuple(rows))
-
-
-def _commits(term: Mapping[str, Any], gaps: Sequence[Mapping[str, Any]]) -> bool:
-    """Whether a write could be committed at some time of a leader *term*."""
-    own = (gap for gap in gaps if gap["group"] == term["group"])
-    return bool(term["leader"]) and not any(g["from_s"] <= term["from_s"] and term["to_s"] <= g["to_s"] for g in own)
+        for term in terms
+        if term_counts[term["group"]] > 1 or term["group"] in slowed
+    )
+    columns = headings(LEADERS, "group", "from_s", "leader", "term", *commits, "rival")
+    return Grid(name="leaders", title="Leader changes", columns=columns, rows=rows)
 
 
 def write_gaps(result: Result) -> Grid:
-    start_s = result.case.scenario.clock_s
-    table = result.tables.get("write_gaps")
-    rows = [
+    """Tabulate the intervals in which a group committed no write."""
+    rows = tuple(
         row(
             gap["group"],
-            time_of_day(gap["from_s"], start_s),
+            time_of_day(gap["from_s"], result.case.scenario.clock_s),
             Cell(duration(gap["gap_s"]), "bad" if gap["gap_s"] > gap["patience_s"] else "warn"),
             gap["led"] or "–",
             gap["leads"] or "none yet",
             duration(gap["patience_s"]),
         )
-        for gap in (table.rows() if table else ())
-    ]
-    patience = heading(WRITE_GAPS["patience_s"], 84, meaning="when a request to the failed leader gives up")
-    columns = (*(heading(WRITE_GAPS[name]) for name in ("group", "from_s", "gap_s", "led", "leads")), patience)
-    note = "Times in which no write was committed."
-    note += assumptions_note(result.tables)
-    return Grid(name="write_gaps", title="Write gaps", note=note, columns=columns, rows=tuple(rows))
+        for gap in _gaps(result)
+    )
+    columns = headings(WRITE_GAPS, "group", "from_s", "gap_s", "led", "leads", "patience_s")
+    return Grid(name="write_gaps", title="Write gaps", columns=columns, rows=rows)
+
+
+def _gaps(result: Result) -> list[dict[str, Any]]:
+    return list(result.tables["write_gaps"].rows()) if "write_gaps" in result.tables else []
+
+
+def _can_commit(term: Mapping[str, Any], gaps: Sequence[Mapping[str, Any]]) -> bool:
+    """Return True if *term* has a leader and does not lie entirely within a write gap."""
+    group_gaps = (gap for gap in gaps if gap["group"] == term["group"])
+    is_in_gap = any(gap["from_s"] <= term["from_s"] and term["to_s"] <= gap["to_s"] for gap in group_gaps)
+    return bool(term["leader"]) and not is_in_gap

@@ -1,0 +1,277 @@
+"""Problems that request traffic reveals, each with its fix: overloads, idle pods, cold caches and retry storms."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.model.base.table import Table
+from gxsim.report.common.view import verdict_tone
+from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
+from gxsim.traffic.results.overloads import BRIEF_S, RETRIES
+from gxsim.traffic.results.stopping_pods import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
+from gxsim.traffic.results.tables import ALL
+from gxsim.traffic.topology.stated_load import BURST, PROFILE, TRACE
+
+Row = Mapping[str, Any]
+Tables = Mapping[str, Table]
+LOAD_RISES = {BURST: "a burst from {}", PROFILE: "a peak in the profile of {}", TRACE: "a peak in the trace of {}"}
+NEAR_SATURATION_PERCENT = 80.0  # at this load, requests to a single server wait four times their service time
+MIN_AMPLIFICATION = 1.5  # calls per request, relative to the baseline
+SLEEP_STEP_S = 5  # the suggested preStop sleep is the next multiple of this above the endpoint delay
+POOL_SEPARATOR = " > "  # in step names: `caller > database` is a connection pool
+
+
+class ProblemKind(StrEnum):
+    """What is wrong at a step of a request path."""
+
+    OVERLOAD = "overload"
+    RETRY_STORM = "retry storm"
+    GROWING_QUEUE = "growing queue"
+    NEAR_SATURATION = "near saturation"
+    CACHE_DEPENDENCE = "depends on cache"
+    CONNECTION_LIMIT = "connection limit"
+    STALE_ENDPOINTS = "stale endpoints"
+    UNREADY_ENDPOINTS = "unready endpoints"
+    NO_LOCAL_ENDPOINT = "no local endpoint"
+    IDLE_PODS = "idle pods"
+    COLD_CACHE = "cold cache"
+    RETRY_AMPLIFICATION = "retry amplification"
+
+
+class Problem(NamedTuple):
+    """A problem at one step. ``text`` and ``fix`` are single sentences; the fix follows a rule and is not simulated."""
+
+    kind: ProblemKind
+    verdict: Verdict
+    step: str
+    text: str
+    fix: str = ""
+
+
+def find_problems(tables: Tables, clock_s: float = 0.0, *, has_service_times: bool = True) -> list[Problem]:
+    """List the problems in the traffic *tables* of a run, worst first.
+
+    Capacity margins are left out unless the Model *has_service_times*.
+    """
+    if "paths" not in tables:
+        return []
+    overloads = _significant_overloads(tables)
+    problems = [
+        *(_overload(overload, clock_s) for overload in overloads),
+        *_growing_queues(tables, {overload["step"] for overload in overloads}, has_service_times=has_service_times),
+        *_connection_limits(tables, clock_s),
+        *map(_routing_problem, sorted(table_rows(tables, "callers"), key=lambda caller: -caller["requests"])),
+        *(_thin_margins(tables) if has_service_times else ()),
+        *_cold_caches(tables),
+        *_amplified_calls(tables),
+    ]
+    return sorted(dict.fromkeys(problems), key=lambda problem: -problem.verdict)
+
+
+def problems_grid(problems: Sequence[Problem]) -> Grid:
+    """Tabulate *problems* with their fixes."""
+    rows = tuple(
+        row(Cell(problem.kind, verdict_tone(problem.verdict)), problem.text, problem.fix) for problem in problems
+    )
+    columns = tuple(Heading(title, stays=True) for title in ("Problem", "Detail", "Fix"))
+    return Grid(name="traffic_problems", title="Traffic problems", columns=columns, rows=rows)
+
+
+def table_rows(tables: Tables, name: str) -> list[dict[str, Any]]:
+    """Return the rows of an optional table."""
+    return list(tables[name].rows()) if name in tables else []
+
+
+def format_rate(per_s: float) -> str:
+    """Format a rate as ``1,200/s`` or ``0.35/s``."""
+    return f"{per_s:,.0f}/s" if per_s >= 9.95 else f"{per_s:.2g}/s"
+
+
+def step_name(step: str) -> str:
+    """Return the name of a step, with connection pools spelled out."""
+    return f"{step.replace(POOL_SEPARATOR, ' → ')} pool" if POOL_SEPARATOR in step else step
+
+
+def _duration_s(interval: Row) -> float:
+    return float(interval["to_s"] - interval["from_s"])
+
+
+def _significant_overloads(tables: Tables) -> list[Row]:
+    """Return the overloads that are more than a brief transient, the largest excess first."""
+    overloads = [
+        overload
+        for overload in table_rows(tables, "overloads")
+        if _duration_s(overload) >= BRIEF_S or overload["cause"] in LOAD_RISES or not overload["ended_by"]
+    ]
+    return sorted(
+        overloads, key=lambda overload: -_duration_s(overload) * (_load(overload) - overload["saturation_rate"])
+    )
+
+
+def _load(overload: Row) -> float:
+    return float(overload["retried_rate" if overload["cause"] == RETRIES else "offered_rate"])
+
+
+def _overload(overload: Row, clock_s: float) -> Problem:
+    step, name = overload["step"], step_name(overload["step"])
+    when = f"from {time_of_day(overload['from_s'], clock_s) if overload['from_s'] else 'the start'}"
+    if overload["ended_by"]:
+        when = f"for {approximate_duration(_duration_s(overload))} {when}"
+    load = f"load {format_rate(_load(overload))}, capacity {format_rate(overload['saturation_rate'])}"
+    if overload["assumed"]:
+        text = f"{name} may be overloaded {when}; its service time is assumed."
+        return Problem(ProblemKind.OVERLOAD, Verdict.UNKNOWN, step, text)
+    if overload["cause"] == RETRIES:
+        field = "poolTimeout" if POOL_SEPARATOR in step else "places"
+        fix = f"Reduce retries to {name}." if overload["bounded"] else f"Reduce retries, or bound the queue ({field})."
+        return Problem(ProblemKind.RETRY_STORM, Verdict.DEGRADED, step, f"Retries overload {name} {when}: {load}.", fix)
+    if overload["pods"] < overload["pods_at_start"]:
+        load += f" with {overload['pods']} of {overload['pods_at_start']} pods"
+    text = f"{name} is overloaded {when}: {load}."
+    return Problem(ProblemKind.OVERLOAD, Verdict.DEGRADED, step, text, _capacity_fix(overload))
+
+
+def _capacity_fix(step: Row) -> str:
+    """Say what the busiest pod of *step* needs to serve the offered rate."""
+    if step["limit"] == MAX_CONNECTIONS:
+        return _connections_fix(step["step"])
+    needed = step["pod_servers"] * step["offered_rate"] / (step["saturation_rate"] or 1.0)
+    name = step_name(step["step"])
+    if step["limit"] == CPU:
+        return f"Give each pod of {name} more than {needed:.3g} CPU, or add replicas."
+    if step["limit"] == POOL:
+        return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
+    return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod, or add replicas."
+
+
+def _connections_fix(step: str) -> str:
+    caller, _, database = step.rpartition(POOL_SEPARATOR)
+    return f"Raise max_connections of {database}, or {'shrink the' if caller else 'use'} connection pools."
+
+
+def _growing_queues(tables: Tables, overloaded: set[str], *, has_service_times: bool) -> Iterator[Problem]:
+    """Yield the fastest-growing queue of each step that is not already reported as *overloaded*."""
+    reported = set(overloaded)
+    verdict = Verdict.DEGRADED if has_service_times else Verdict.UNKNOWN
+    for queue in table_rows(tables, "growing_queues"):
+        if queue["step"] in reported or not (queue["endless"] or _duration_s(queue) >= BRIEF_S):
+            continue
+        reported.add(queue["step"])
+        lasts = "without bound" if queue["endless"] else f"for {approximate_duration(_duration_s(queue))}"
+        load = f"load {format_rate(queue['offered_rate'])}, served {format_rate(queue['served_rate'])}"
+        yield Problem(
+            ProblemKind.GROWING_QUEUE, verdict, queue["step"], f"The queue at {queue['pod']} grows {lasts}: {load}."
+        )
+
+
+def _connection_limits(tables: Tables, clock_s: float) -> Iterator[Problem]:
+    for database in table_rows(tables, "connections"):
+        if database["refused_from_s"] is None:
+            continue
+        step, since = database["step"], time_of_day(database["refused_from_s"], clock_s)
+        verdict, default = (Verdict.AT_RISK, " by default") if database["by_default"] else (Verdict.DEGRADED, "")
+        text = (
+            f"{step} accepts {database['accepted']} connections{default}; pools need {database['most']} from {since}."
+        )
+        fix = f"Raise max_connections of {step} to {database['most']}, or shrink the connection pools."
+        yield Problem(ProblemKind.CONNECTION_LIMIT, verdict, step, text, fix)
+
+
+def _thin_margins(tables: Tables) -> Iterator[Problem]:
+    """Yield steps that serve their load, but only barely or only thanks to a cache."""
+    steps = table_rows(tables, "saturation")
+    for step in steps:
+        name, offered = step_name(step["step"]), step["offered_rate"]
+        if step["bottleneck"] and NEAR_SATURATION_PERCENT <= step["peak_percent"] < 100:
+            text = f"{name} runs at {step['peak_percent']:.0f}% of its capacity at peak load."
+            yield Problem(ProblemKind.NEAR_SATURATION, Verdict.WARNING, step["step"], text, f"Add capacity to {name}.")
+        uncached = step["rate_without_cache"]
+        if uncached is not None and uncached <= offered < steps[0]["saturation_rate"]:
+            text = f"Without its cache, {name} serves {format_rate(uncached)}; the load is {format_rate(offered)}."
+            fix = f"Add capacity to {name}, or warm new caches before they receive traffic."
+            yield Problem(ProblemKind.CACHE_DEPENDENCE, Verdict.AT_RISK, step["step"], text, fix)
+
+
+def _routing_problem(caller: Row) -> Problem:
+    """Describe a row of the table ``callers``."""
+    step, cause, places = caller["step"], caller["cause"], caller["where"].split()
+    if cause in (KEPT, AFFINITY):
+        pods = counted(len(places), "new pod" if caller["new_pods"] == len(places) else "pod")
+        reason = "sessionAffinity" if cause == AFFINITY else "long-lived connections"
+        text = f"{pods} of {step} {plural(len(places), 'stays', 'stay')} idle because of {reason}."
+        fix = "" if cause == AFFINITY else f"Set a maximum age for connections to {step}."
+        return Problem(ProblemKind.IDLE_PODS, Verdict.WARNING, step, text, fix)
+    requests = f"{caller['requests']:,} {plural(caller['requests'], 'request', 'requests')}"
+    if cause == STOPPING:
+        text = f"Pods of {step} stop before proxies notice ({duration(caller['delay_s'])}) and refuse {requests}."
+        return Problem(ProblemKind.STALE_ENDPOINTS, Verdict.DEGRADED, step, text, _pre_stop_fix(caller))
+    if cause == NOT_READY:
+        text = f"Unready pods of {step} refuse {requests} because of {NOT_READY}."
+        fix = f"Remove {NOT_READY} from {step}; use a headless Service for peers."
+        return Problem(ProblemKind.UNREADY_ENDPOINTS, Verdict.DEGRADED, step, text, fix)
+    text = f"{listed(places, 2)} {plural(len(places), 'drops', 'drop')} {requests} to {step} ({cause}: Local)."
+    if cause == NO_POD_AT_CALLER:
+        fix = f"Replace {cause} on {step} with trafficDistribution: PreferSameNode."
+    elif caller["delay_s"] is None:
+        fix = "Health-check the nodes from the load balancer (healthCheck on the edge in the Model)."
+    else:
+        fix = _pre_stop_fix(caller)
+    return Problem(ProblemKind.NO_LOCAL_ENDPOINT, Verdict.DEGRADED, step, text, fix)
+
+
+def _pre_stop_fix(caller: Row) -> str:
+    """Say how pods can keep serving until proxies notice that they stop. Empty if they already do."""
+    step, delay_s, pre_stop_s = caller["step"], caller["delay_s"], caller["pre_stop_s"]
+    if pre_stop_s is None:
+        return ""
+    if pre_stop_s > delay_s:
+        if caller["grace_s"] > delay_s:
+            return ""
+        return (
+            f"Set terminationGracePeriodSeconds: {int(pre_stop_s) + SLEEP_STEP_S} on {step} to cover its preStop sleep."
+        )
+    sleep_s = SLEEP_STEP_S * (int(delay_s // SLEEP_STEP_S) + 1)
+    target = f"{step} (container {caller['container']})" if caller["container"] else step
+    grace = f" and terminationGracePeriodSeconds: {sleep_s + SLEEP_STEP_S}" if caller["grace_s"] <= sleep_s else ""
+    return f"Set preStop: sleep {sleep_s}{grace} on {target}."
+
+
+def _cold_caches(tables: Tables) -> Iterator[Problem]:
+    all_starts = table_rows(tables, "caches")
+    for step in dict.fromkeys(start["step"] for start in all_starts):
+        starts = [start for start in all_starts if start["step"] == step]
+        if starts[0]["pages"] is None:
+            text = f"Cache {step} restarts and is assumed to be warm at once (pages is not set)."
+        elif max(starts, key=lambda start: start["empty_s"])["warm_s"] is None:
+            text = f"Cache {step} restarts empty and is still cold at the end of the run."
+        else:
+            warm_up_s = max(start["warm_s"] - start["empty_s"] for start in starts if start["warm_s"] is not None)
+            text = f"Cache {step} restarts empty and takes {approximate_duration(warm_up_s)} to warm up."
+        yield Problem(ProblemKind.COLD_CACHE, Verdict.WARNING, step, text)
+
+
+def _amplified_calls(tables: Tables) -> Iterator[Problem]:
+    """Yield the steps that retries call much more often per request while they fail."""
+    # The rows for all users together come last, so they win.
+    rates = {phase["phase"]: phase["rate"] for phase in table_rows(tables, "paths") if phase["path"] == ALL}
+    stations = [station for station in table_rows(tables, "stations") if rates.get(station["phase"])]
+    usual = {step["step"]: step["visits_per_request"] for step in table_rows(tables, "saturation")}
+    for step in dict.fromkeys(station["step"] for station in stations if POOL_SEPARATOR not in station["step"]):
+        phases = [station for station in stations if station["step"] == step]
+        failing = [phase for phase in phases if _attempts_per_s(phase) > phase["visits_per_second"]]
+        if not failing:
+            continue
+        worst = max(failing, key=_attempts_per_s)
+        per_request = _attempts_per_s(worst) / rates[worst["phase"]]
+        baseline = max(_attempts_per_s(phases[0]) / rates[phases[0]["phase"]], usual.get(step, 0.0))
+        if per_request >= MIN_AMPLIFICATION * baseline:
+            text = f"Retries call {step} {per_request:.1f} times per request while it fails."
+            yield Problem(ProblemKind.RETRY_AMPLIFICATION, Verdict.WARNING, step, text)
+
+
+def _attempts_per_s(station: Row) -> float:
+    return float(station["visits_per_second"] + station["unserved_per_second"] + station["no_endpoint_per_second"])
