@@ -95,7 +95,7 @@ def advise(
     before = Resilience(first.start, most or BUDGET.limit(state))
     offered = items_of(shapes) or neighbours(state, workers_of(before))
     pools, notes = pools_of(offered, case.cluster, needs_zones=False) if offered else ([], [])
-    with step(SIMULATE, "losses of nodes and zones") as losses:
+    with step(SIMULATE, "node and zone failures") as losses:
         for done, lost in enumerate(before.losses):
             losses.advance(done, len(before.losses))
             before.outages(lost)

@@ -10,55 +10,57 @@ from gxsim.model.k8s.node import Node
 
 OUTAGE, HEADROOM, PRICE = "outage", "headroom", "price"
 GIVEN_BY = ("gxsim advise",)
-GOAL = Column("goal", str, "What the change is for: outage, headroom or price", "For")
-OBJECT = Column("object", str, "The Service, workload or consensus group that it is for; empty: the nodes", "Object")
+GOAL = Column("goal", str, "Goal of the change: outage, headroom or price", "For")
+OBJECT = Column(
+    "object", str, "The Service, workload or consensus group that benefits; empty for node changes", "Object"
+)
 GAINS = TableSchema(
     "gains",
-    "The changes that gain, each tried alone on the whole cluster; for each goal the largest gain first",
+    "Changes that help, each simulated alone, ranked by benefit within each goal",
     (
         GOAL,
-        Column("rank", int, "Place by gain among the changes of its goal; 1 gains most"),
+        Column("rank", int, "Rank by benefit within the goal; 1 is the best"),
         OBJECT,
-        Column("workload", str, "The workload that is changed; empty: none is"),
+        Column("workload", str, "The workload to change, if any"),
         Column("change", str, "The change"),
-        Column("lost", str, "The node or zone whose loss gives the longest outage of the object; empty: another goal"),
-        Column("none_s", float, "How long the object is down then; empty: until it is repaired, or another goal"),
-        Column("none_with_change_s", float, "The same with the change"),
+        Column("lost", str, "The node or zone whose failure causes the longest outage; empty for other goals"),
+        Column("none_s", float, "Downtime in that failure; empty if permanent, and for other goals"),
+        Column("none_with_change_s", float, "Downtime with the change"),
         Column(
             "gain_s",
             float,
-            "By how much its longest outage in losses of that kind gets shorter; one without an end counts an hour",
+            "Reduction of the longest downtime in failures of that kind; a permanent outage counts as an hour",
         ),
         Column("also_helps", tuple, "Other Services and workloads whose longest outage gets shorter"),
-        Column("callers", int, "Further Services that fail for certain without these"),
-        Column("room", int, "Pods of the median size that fit; empty: another goal"),
-        Column("room_with_change", int, "The same with the change"),
-        Column("room_n1", int, "Those that fit after the worst loss of one node"),
-        Column("room_n1_with_change", int, "The same with the change"),
-        Column("saved_per_month", float, "What the nodes cost less, negative for more; empty: unknown"),
-        Column("cost_per_month", float, "What the nodes of another shape cost; empty: there are none"),
+        Column("callers", int, "Further Services that depend on these"),
+        Column("room", int, "Median-sized pods that fit; empty for other goals"),
+        Column("room_with_change", int, "Median-sized pods that fit with the change"),
+        Column("room_n1", int, "Median-sized pods that fit after the worst node failure"),
+        Column("room_n1_with_change", int, "Median-sized pods that fit after the worst node failure, with the change"),
+        Column("saved_per_month", float, "Monthly saving on nodes, negative for a cost; empty if unknown"),
+        Column("cost_per_month", float, "Monthly cost of the nodes of the new shape, if any"),
         COST["currency"],
-        Column("caveat", str, "What the gain depends on, or what it costs"),
-        Column("command", str, "The command of gxsim that shows it, without the options that name the input"),
-        Column("options", str, "The options of that command that make the change, quoted for a shell"),
+        Column("caveat", str, "Preconditions and side effects"),
+        Column("command", str, "The gxsim command that simulates the change, without input options"),
+        Column("options", str, "The shell-quoted options of that command that apply the change"),
     ),
     GIVEN_BY,
 )
 NO_ADVICE = TableSchema(
     "no_advice",
-    "What was tried and gains nothing or does harm, and what was not tried",
+    "Changes that do harm or do not help, and those that were not tried",
     (
         GOAL,
         OBJECT,
-        Column("lost", str, "The node or zone whose loss stops the object; empty: none, or another goal", "Lost"),
-        Column("change", str, "The change; empty: none in particular", "Change"),
+        Column("lost", str, "The node or zone whose failure takes the object down, if any", "Lost"),
+        Column("change", str, "The change, if a specific one was tried", "Change"),
         Column("verdict", str, "harms, no gain, unknown, no change applies, or not tried", "Verdict"),
-        Column("why", str, "What speaks against it, or why it was not tried", "Why"),
+        Column("why", str, "Why it is rejected or was not tried", "Why"),
     ),
     GIVEN_BY,
 )
 HARMS, NO_GAIN, UNKNOWN, NONE_APPLIES, NOT_TRIED = "harms", "no gain", "unknown", "no change applies", "not tried"
-BEYOND_TRIES = "a larger --tries reaches it"
+BEYOND_TRIES = "raise --tries to include it"
 
 
 class Gain(NamedTuple):

@@ -54,11 +54,11 @@ class NodeSwap:
     def harms(self) -> Iterator[str]:
         """What is lost or stuck on the way; the losses after it are not played here."""
         if bare := [pod.key for pod in self.changed.case.removed.pods if pod not in self.first.case.removed.pods]:
-            yield f"it ends {listed(bare, 2)}, which no controller makes anew"
+            yield f"it deletes {listed(bare, 2)} (bare pod, not recreated)"
         if self.new and (names := self._ended_daemon_sets()):
             yield f"the DaemonSet of {listed(names, 2)} has no pod on the new nodes"
         for node, row in sorted(self.blocked.items()):
-            yield f"a drain of {node} does not end ({': '.join(filter(None, [row['pod'], brief_text(row['why'])]))})"
+            yield f"the drain of {node} is blocked ({': '.join(filter(None, [row['pod'], brief_text(row['why'])]))})"
         yield from (drain_harm(row) for row in self.changed.rolled_out.drain_obstacles if not row["blocks"])
 
     def undrainable(self) -> set[str]:
@@ -74,18 +74,18 @@ class NodeSwap:
     def caveats(self) -> Iterator[str]:
         """What the gain depends on, or what the way costs."""
         if away := [gap.name for gap in self.changed.rolled_out.drain_gaps]:
-            yield f"the drains leave {listed(away, 2)} without a ready endpoint for a while"
+            yield f"the drains briefly take down {listed(away, 2)}"
         if len(self.old) > MOST_DRAINS:
-            yield "not all drains were played"
+            yield "not all drains were simulated"
         yield from lesser_costs(self.first.placed.state, {node.name for node in self.old})
         yield from self.later.caveats(self.changed_later)
         if names := self._ended_daemon_sets():
             yield f"no node is left for the DaemonSet of {listed(names, 2)}"
         had, has = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))
         if has and had - has:
-            yield f"only if all images are built for {listed(sorted(has))}"
+            yield f"all images must be built for {listed(sorted(has))}"
         if spot := sum(_is_spot(node) and bool((price := checked_price(node)) and price.listed) for node in self.old):
-            yield f"it saves less or nothing, as that takes {counted(spot, 'Spot node')} at the price on demand"
+            yield f"the saving may be smaller: {counted(spot, 'Spot node')} counted at the on-demand price"
 
     def why_no_saving(self) -> str:
         """Why the prices of the old and the new nodes do not compare, and what to write."""
@@ -93,11 +93,11 @@ class NodeSwap:
         lacking = []
         if old["without_price"]:
             nodes = listed([node.name for node in self.old if not checked_price(node)], 2)
-            lacking.append(f"no price is known of {nodes} (the annotation gxsim/price of a Node gives one)")
+            lacking.append(f"the price of {nodes} is unknown (set the Node annotation gxsim/price)")
         elif old["cost_per_month"] is None:
-            lacking.append("the nodes that go have prices in several currencies (the annotation gxsim/price sets them)")
+            lacking.append("the removed nodes are priced in several currencies (see the annotation gxsim/price)")
         if new["without_price"]:
-            lacking.append("the shape has no price (price= gives one)")
+            lacking.append("the shape has no price (add price=)")
         if lacking:
             return " and ".join(lacking)
         theirs, own = (money(one["cost_per_month"], one["currency"]) for one in (new, old))

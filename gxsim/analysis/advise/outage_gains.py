@@ -24,7 +24,7 @@ from gxsim.analysis.outage.damage import with_callers
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.loss import LOOK_S
 from gxsim.analysis.outage.outages import API, CHANCE_S, MAJORITY, Subject
-from gxsim.analysis.remediation.describe import advice_patches, advice_row, describe_fixes
+from gxsim.analysis.remediation.describe import advice_patches, advice_row, describe_change, describe_fixes
 from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, format_options
 from gxsim.analysis.remediation.objections import Code, Objection
 from gxsim.analysis.remediation.search import Advice, FixSearch, Review, direct_downtime_s, fixed_workloads
@@ -43,11 +43,11 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
     """Try fixes for up to *tries* workloads, starting with the worst outages in *namespace*."""
     for subject in before.down_s(NOTHING):
         if _is_in_scope(subject, namespace):
-            yield NoAdvice(OUTAGE, NONE_APPLIES, "it is down already: repair it first", _name(subject))
+            yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", _name(subject))
     advisor = OutageAdvisor(before)
     outages = advisor.worst_outages(namespace)
     tried, helped = set[tuple[Target | None, str]](), set[Risk]()
-    with step(SIMULATE, "changes against outages", lambda: len(tried) / max(1, min(tries, len(outages)))):
+    with step(SIMULATE, "fixes", lambda: len(tried) / max(1, min(tries, len(outages)))):
         for subject, lost in outages:
             if (subject, lost.kind) in helped:
                 continue
@@ -117,7 +117,7 @@ class OutageAdvisor:
             if objection.code == Code.HARMFUL:
                 return no_advice(HARMS, str(objection), change=describe_fixes(search, (*search.applied, *fixes))), set()
         row = advice_row(search, advice)
-        why = "; ".join(filter(None, [row["caveat"], row["tried"]])) or "none of the changes that gxsim tries applies"
+        why = "; ".join(filter(None, [str(row["caveat"]), row["tried"]])) or "no known fix applies"
         return no_advice(NO_GAIN if advice.rejected else NONE_APPLIES, why), set()
 
     def _new_search(self, lost: FailureKey) -> FixSearch:
@@ -149,7 +149,7 @@ class OutageAdvisor:
             advice_patches(search, advice),
             **{name: row[name] for name in ("workload", "none_s", "none_with_change_s", "caveat")},
             **saving(self.before.start.state.nodes, search.start(advice.fixes).state.nodes),
-            change=describe_fixes(search, fixes),
+            change=describe_change(search, fixes),
             object=_name(subject),
             lost=lost.label,
             gain_s=gain_s,
@@ -182,7 +182,7 @@ def _hosts(start: Start, workloads: tuple[str, ...]) -> list[str]:
 
 
 def _name(subject: Subject) -> str:
-    return f"the majority of {subject.name}" if subject.kind == MAJORITY else subject.name
+    return f"{subject.name} quorum" if subject.kind == MAJORITY else subject.name
 
 
 def _is_in_scope(subject: Subject, namespace: str) -> bool:

@@ -104,7 +104,7 @@ def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, t
             try:
                 yield from trial(survive=survive, later=later)
             except ScenarioError as error:  # all pods may belong to their nodes, or a Model may name those that go
-                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be played: {error}", change=words)
+                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be simulated: {error}", change=words)
     yield from (NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
@@ -134,28 +134,28 @@ def _without_nodes(
 
 
 def _less(names: Sequence[str]) -> str:
-    return f"{counted(len(names), 'node')} less ({listed(names, 3)})"
+    return f"remove {counted(len(names), 'node')} ({listed(names, 3)})"
 
 
 def _why_none_goes(sizing: Sizing) -> str:
     lack = ""
     if shortage := sizing.shortage:
-        lack = f"a pod of {shortage.workload} has no node" + f" if {shortage.lost} is lost" * bool(shortage.lost)
+        lack = f"a pod of {shortage.workload} stays Pending" + f" if {shortage.lost} fails" * bool(shortage.lost)
     if sizing.state is None:
-        return f"size looks for none to remove, as {lack or 'pods lack a node'} with any number of nodes"
+        return f"{lack or 'pods stay Pending'}, however many nodes there are"
     if not sizing.is_enough:
         more = counted(sum(row["nodes"] for row in sizing.rows_of(SCHEDULED)), "more node")
-        return f"the cluster needs {more} to have room for all pods after a loss"
+        return f"the cluster needs {more} to survive a failure without Pending pods"
     if sizing.refusal:
-        return f"with one less, {sizing.refusal}"
+        return f"with one node fewer, {sizing.refusal}"
     if lack:
-        return f"already now {lack}" if sizing.most_saved is None else f"with one less, {lack}"
+        return f"{lack} already" if sizing.most_saved is None else f"with one node fewer, {lack}"
     limit = sizing.limit
     if limit and limit.kind == STAYING:
-        return "each is a server, or has a pod that cannot leave"
+        return "every node runs the control plane or a pod that cannot move"
     if limit and limit.kind == LOSS:
-        return "with one less, a loss would leave no node"
-    return f"with one less, there is no room for {limit.workload if limit else 'all pods'} after a loss"
+        return "with one node fewer, a failure would leave no node"
+    return f"with one node fewer, a failure leaves no capacity for {limit.workload if limit else 'all pods'}"
 
 
 def _with_shape(
@@ -177,7 +177,7 @@ def _with_shape(
     sizing = size(first.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
     if not (rows := sizing.rows_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
-        yield no_advice(HARMS, f"no number of them is enough{why}")
+        yield no_advice(HARMS, f"no number of these nodes is enough{why}")
         return
     words = f"{counted(sum(row['nodes'] for row in rows), 'node')} {rows[0]['shape']}"
     words += f" in place of {counted(len(workers), 'worker')}"
@@ -187,10 +187,10 @@ def _with_shape(
         *edits({"remove_node": [node.name for node in workers]}),
     ]
     taints = listed(sorted({taint.key for taint in pool.taints}))
-    caveats = [f"they need the workers' taint {taints}, which size does not show"] if pool.taints else []
+    caveats = [f"give them the workers' taint {taints}"] if pool.taints else []
     if sizing.bound and not sizing.is_proven:
         gap = 1 - sizing.bound / sizing.cost_of(SCHEDULED)
-        caveats.append(f"fewer may do if pods are packed (a gap of {gap:.1%} to the bound of size)")
+        caveats.append(f"tighter packing may need fewer nodes ({gap:.1%} above the lower bound)")
     shown = ["size", "--shape", labelled, "--new-nodes", *_options("--survive", survive)]
     shown += ["--max-replicas"] * max_replicas
     swap = NodeSwap(first, _at_once(first, words, steps), later)
@@ -203,9 +203,9 @@ def _with_shape(
 def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
     """Why no shape is tried in place of *workers*; empty: one can be."""
     if not workers:
-        return "all nodes are servers of the control plane"
+        return "all nodes are control-plane nodes"
     if pool.apart:
-        return f"the workers are several pools, which differ in {listed(pool.apart, 3)}, and a shape would replace all"
+        return f"one shape would replace several node pools, which differ in {listed(pool.apart, 3)}"
     if empty := [key for key, value in pool.labels.items() if not value]:
         return f"pods select the workers by {listed(empty, 3)}, and a shape cannot have a label without a value"
     return ""
@@ -235,7 +235,7 @@ def _trial(
         saves = "" if amount is None else f"it would save {money(amount, saved['currency'])} a month, but "
         return no_advice(HARMS, saves + harm)
     if amount is None and swap.new:
-        return no_advice(UNKNOWN, f"what it saves is unknown, as {swap.why_no_saving()}")
+        return no_advice(UNKNOWN, f"the saving is unknown: {swap.why_no_saving()}")
     return gain(
         PRICE,
         (amount is not None, amount or 0.0),

@@ -51,12 +51,12 @@ def request_gains(before: Resilience, first: Revision, usage: Table, *, tries: i
         room, peaks = _room(first, typical), cluster.measured.most_memory
         for row in (_with_peak(row, peaks.get(row["workload"], 0)) for row in rows):
             if (workload := workloads.get(row["workload"])) is None:
-                why = "no Deployment, StatefulSet or DaemonSet of the input decides the requests of its pods"
+                why = "no Deployment, StatefulSet or DaemonSet in the input sets the requests of its pods"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
             elif LOWER not in (row["cpu_advice"], row["memory_advice"]):
                 yield NoAdvice(HEADROOM, NONE_APPLIES, _peak_words(row), row["workload"])
             elif not (requests := _lowered(workload, row)):
-                why = "its containers request little; init containers, sidecars or admission make the request"
+                why = "most of its request comes from init containers, sidecars or admission"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
             elif tried >= tries:
                 yield NoAdvice(HEADROOM, NOT_TRIED, BEYOND_TRIES, row["workload"], _words(workload, requests))
@@ -138,13 +138,13 @@ def _patch(workload: Workload, requests: Requests, notes: tuple[str, ...]) -> Pa
 def _caveats(cluster: Cluster, workload: Workload, row: Mapping[str, Any]) -> Iterator[str]:
     containers = workload.template.containers
     if row["p95_cpu_milli"] is None:
-        yield "only if its peaks are no higher than the one usage that is known"
+        yield "usage is a single sample; check that its peaks are no higher"
     if row["memory_advice"] == STAYS:
         yield _peak_words(row)
     if containers[1:]:
-        yield "its containers keep their shares, whatever each uses"
+        yield "its containers keep their proportions, whatever each uses"
     if any(one.target == workload.full_key for one in cluster.autoscalers):
-        yield "an autoscaler that goes by a share of these requests needs another target"
+        yield "adjust its HPA target, which is relative to these requests"
     if all(one.requests.get(name) == one.limits.get(name, -1) for one in containers for name in STEPS):
         yield "its pods are no longer Guaranteed"
 
@@ -166,11 +166,11 @@ def _trial(
         changed = first.edited(edits({"set": assignments}))
         rollout = changed.rolled_out
     except ScenarioError as error:
-        return no_advice(NONE_APPLIES, f"cannot be played: {error}")
+        return no_advice(NONE_APPLIES, f"cannot be simulated: {error}")
     if refused := next(iter(changed.refused.values()), None):
-        return no_advice(HARMS, f"the API server refuses it: {refused.why}")
+        return no_advice(HARMS, f"the API server rejects it: {refused.why}")
     if rollout.unready:
-        return no_advice(HARMS, "its rollout does not end")
+        return no_advice(HARMS, "its rollout does not finish")
     now, less = _room(changed, typical)
     if (less, now) <= room[::-1]:
         why = "its rollout is paused or waits for pods to be deleted" if rollout.held else "no more pods fit"
@@ -178,7 +178,7 @@ def _trial(
     if harm := before.harm(before.after_change(changed.start)):
         return no_advice(HARMS, harm)
     if away := [gap.name for gap in rollout.interrupted]:
-        caveats = [f"the rollout leaves {listed(away, 2)} without a ready endpoint for a while", *caveats]
+        caveats = [f"the rollout briefly takes down {listed(away, 2)}", *caveats]
     return gain(
         HEADROOM,
         (less - room[1], now - room[0]),

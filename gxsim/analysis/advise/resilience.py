@@ -153,7 +153,7 @@ class Resilience:
             why = brief_text(Shortage(state, self.start.case.profile, pods).reason)
             yield f"pods of {listed(names, 2)} are Pending ({why})"
         if changed.refused > self.refused:
-            yield "admission refuses more pods"
+            yield "admission rejects more pods"
         if why := without_volume(self.start, changed.start):
             yield why
         yield from find_cpu_shortages(self.start.state, changed.start.state, self.start.case.model)
@@ -161,7 +161,7 @@ class Resilience:
         for lost in (NOTHING, *changed.losses):
             killed = changed.out_of_memory(lost)
             if names := sorted(name for name in killed if (lost.kind, name) not in had):
-                when = f" if {lost.label} is lost" * bool(lost.kind)
+                when = f" if {lost.label} fails" * bool(lost.kind)
                 yield f"pods of {listed(names, 2)} run out of memory on {killed[names[0]]}{when}"
         anyway = self.down_s(NOTHING)
         if names := [subject.name for subject in changed.down_s(NOTHING) if subject not in anyway]:
@@ -171,14 +171,14 @@ class Resilience:
             before_s = self.longest_s(subject, kind)
             is_unknown = subject in anyway or (kind == NODE and self.only_node.get(subject) in unplayed)
             if down_s > before_s + CHANCE_S * bool(before_s) and not is_unknown:
-                yield f"worse for {subject.name} if {lost.label} is lost: {lasts(before_s)} → {lasts(down_s)}"
+                yield f"worse for {subject.name} if {lost.label} fails: {lasts(before_s)} → {lasts(down_s)}"
         for lost in (lost for lost in changed.losses if lost in self.losses or not unplayed):
             olds = (self.pending(one, own) for one in self.losses if one.kind == lost.kind)
             old, new = max(olds, key=Counter.total, default=Counter[str]()), changed.pending(lost, own)
             if new.total() > old.total():  # which pods wait where room is short is chance, how many is not
-                yield f"pods of {listed(sorted(new - old), 2)} find no node if {lost.label} is lost"
+                yield f"pods of {listed(sorted(new - old), 2)} stay Pending if {lost.label} fails"
 
 
 def lasts(down_s: float | None) -> str:
     """How long an outage is, in words; None and inf are one that does not end."""
-    return "until repaired" if down_s in (None, np.inf) else human_duration(down_s) if down_s else "0"
+    return "until repair" if down_s in (None, np.inf) else human_duration(down_s) if down_s else "0"

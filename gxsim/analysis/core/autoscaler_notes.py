@@ -10,7 +10,7 @@ from gxsim.loader.objects.objects import PARTLY_MODELLED
 from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NOT_MODELLED, Note
 from gxsim.model.k8s.hpa import Autoscaler
 
-STATED_RATE = "its metrics are the Model's rate over the ready pods, at once and without retries"
+STATED_RATE = "its metrics follow the Model's request rate per ready pod, without delay or retries"
 
 
 def with_autoscaler_notes(notes: Sequence[Note], case: Case, state: ClusterState) -> tuple[Note, ...]:
@@ -30,5 +30,5 @@ def _notes(autoscaler: Autoscaler, load: WorkloadLoad) -> Iterator[Note]:
     reason = "; ".join(filter(None, [STATED_RATE, load.cpu_source]))
     yield Note(category=ASSUMED, subject=subject, reason=reason, source=source, about=ABOUT_SERVICES)
     if unknown:
-        reason = f"one of its metrics, so that it keeps at least the replicas of the start: {unknown}"
+        reason = f"one of its metrics is unknown, so it keeps at least its initial replicas: {unknown}"
         yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source)

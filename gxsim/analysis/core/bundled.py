@@ -13,7 +13,7 @@ SCENARIOS = TableSchema(
     (
         Column("scenario", str, "Name of the scenario"),
         Column("question", str, "The question that it answers"),
-        Column("is_incident", bool, "Whether it plays a recorded incident, with whose date its name begins"),
+        Column("is_incident", bool, "Whether it replays a recorded incident; if so, its name begins with the date"),
     ),
     given_by=("gxsim scenarios",),
 )

@@ -37,7 +37,9 @@ def case_of(
     inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
         if node_shapes or variables or scheduler or strict:
-            raise ScenarioError("case", "is complete already; give its nodes, variables and scheduler to gxsim.load")
+            raise ScenarioError(
+                "case", "is already loaded; pass node shapes, variables and the scheduler to gxsim.load"
+            )
         return inputs
     with step(LOAD):
         case = reading.case_of(

@@ -43,7 +43,7 @@ class ControlPlaneLosses:
         targets = [dependency.target for dependency in self._graph.needs(CONTROL_PLANE)]
         groups = [target.name for target in targets if target.kind == GROUP and failing.get(target) == FAILS]
         if len(self._servers) == 1:
-            return f"{names[0]} is the only server{f', with {listed(groups)}' if groups else ''}"
+            return f"{names[0]} is the only control-plane node{f', with {listed(groups)}' if groups else ''}"
         if groups:
-            return f"{listed(groups)} has no majority without {listed(names)}"
+            return f"{listed(groups)} has no quorum without {listed(names)}"
         return f"no API server is left without {listed(names)}"

@@ -17,5 +17,7 @@ def notes_on_entries(model: Model, away: Collection[str]) -> list[Note]:
     """That the answer does not count what users lose while the nodes *away* are."""
     if not (names := sorted(entry_nodes(model).intersection(away))):
         return []
-    reason = f"their requests fail while their node is away, unless they are sent elsewhere; see gxsim lose {names[0]}"
-    return [Note(category=NOT_MODELLED, subject=f"users who come in at {listed(names, 3)}", reason=reason, first=True)]
+    reason = f"their requests fail while it is down; see gxsim lose {names[0]}"
+    return [
+        Note(category=NOT_MODELLED, subject=f"users whose entry point is {listed(names, 3)}", reason=reason, first=True)
+    ]

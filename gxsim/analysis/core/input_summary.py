@@ -49,22 +49,22 @@ from gxsim.util.units import listed
 
 PENDING_PODS = TableSchema(
     "pending",
-    "Pods without a node when the clock starts, with the sentence of the scheduler",
+    "Pods that are Pending at the start, with the scheduler's message",
     (
         Column("pod", str, "Namespace and name of the pod"),
         Column("workload", str, "Namespace and name of its workload"),
         Column("why", str, "Why the scheduler finds no node for it"),
-        Column("diagnosis", str, "The same without what came of preemption"),
+        Column("diagnosis", str, "The scheduler's message without the part on preemption"),
     ),
     given_by=("gxsim.place().beginning",),
 )
 REFUSED_PODS = TableSchema(
     "refused",
-    "Pods that admission refused",
+    "Pods that admission rejected",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("missing", int, "Pods that it lacks", "Missing"),
+        Column("missing", int, "Number of missing pods", "Missing"),
         Column("why", str, "Message of the API server", "Why"),
     ),
     given_by=("gxsim place",),
@@ -242,8 +242,8 @@ def _written_placement(case: Case) -> Iterator[Note]:
     entries = enumerate(case.placement.pods)
     places = (("spec", "pods", index, "node" if entry.pod else "nodes") for index, entry in entries)
     files = dict.fromkeys(document.written_at(place)[0].file for place in places)  # patches have files of their own
-    subject = f"the placement written in {listed([case.file_names.get(file, file) for file in files])}"
-    reason = "not read from a running cluster; gxsim snapshot shows where pods run"
+    subject = f"the placement in {listed([case.file_names.get(file, file) for file in files])}"
+    reason = "not read from a running cluster"
     yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
 
 
@@ -263,8 +263,8 @@ def overfull_nodes(case: Case, state: ClusterState) -> dict[str, str]:
 
 def _impossible_placement(case: Case, state: ClusterState) -> Iterator[Note]:
     for node, resource in overfull_nodes(case, state).items():
-        reason = f"it cannot be: they request more {resource} than {node} has, so its kubelet would reject some"
-        subject = f"that all pods run which the placement puts on {node}"
+        reason = f"they request more {resource} than it has, so its kubelet would reject some"
+        subject = f"all pods that the Placement puts on {node} run"
         yield Note(category=ASSUMED, subject=subject, reason=f"{reason} with OutOf{resource}", first=True)
 
 
@@ -284,7 +284,7 @@ def apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
     """The consensus groups and datastores of which a policy keeps one member from another at 0."""
     for group, links in health.own.voter_links.items():
         if (state := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
-            lacks = "no majority" if state == FAILS else "fewer members"
+            lacks = "no quorum" if state == FAILS else "fewer members"
             yield RefusedAtStart(group, f"{group.key} has {lacks}: {why}", bool(state == FAILS))
 
 
@@ -306,7 +306,7 @@ def pending_pods(state: ClusterState, profile: Profile) -> Table:
     for pod in pods:
         alike = (int(state.pod_template[pod]), int(state.pod_owner[pod]))
         if framework is not None and alike not in reasons:
-            decision, waits = framework.decide(pod), "a node has room for it: it waits for the scheduler"
+            decision, waits = framework.decide(pod), "it fits on a node and is waiting for the scheduler"
             diagnosis = Reason.unschedulable(decision.diagnosis.fit_error) if decision.diagnosis else waits
             reasons[alike] = {"why": pending_reason(decision) or waits, "diagnosis": diagnosis}
         rows.append({"pod": state.pod_key(pod), "workload": workload_of(state, pod), **reasons[alike]})
@@ -360,7 +360,7 @@ def _missing_ports(state: ClusterState) -> Iterator[Note]:
             continue
         templates = existing.selected_by(service)
         for undeclared in undeclared_ports(service, templates):
-            reason = f"it {undeclared.what}; they are taken to listen on it, else its requests fail"
+            reason = f"it {undeclared.what}; they are assumed to listen on it"
             subject = f"Service {service.key}"
             yield Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, about=ABOUT_SERVICES)
         for port in service.ports if templates else ():
@@ -388,8 +388,8 @@ def _few_addresses(state: ClusterState) -> Iterator[Note]:
     for node, count in pod_addresses(state.cluster).items():
         by_count.setdefault(count, []).append(node)
     for count, nodes in by_count.items():
-        reason = f"its pod network has {count} addresses; further pods are kept away, while the real scheduler could "
-        reason += "choose it for them: they would stay in ContainerCreating"
+        reason = f"its pod network has {count} addresses, so gxsim schedules no more pods there; "
+        reason += "the real scheduler may, and they would stay in ContainerCreating"
         yield Note(category=ASSUMED, subject=f"podCIDR of {listed(nodes, 3)}", reason=reason)
 
 

@@ -15,16 +15,16 @@ from gxsim.model.base.notes import Note, unknown_without
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.util.units import listed
 
-VOLUME_LIMITS = unknown_without("CSINode", "CSINodes", "any number of volumes is taken to fit on a node")
-BUDGETS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "no eviction is taken to be refused")
+VOLUME_LIMITS = unknown_without("CSINode", "CSINodes", "no volume attach limit is assumed")
+BUDGETS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "every eviction is assumed to be allowed")
 # Victims are chosen so that the fewest budgets are violated (pickOneNodeForPreemption in kubernetes pkg/scheduler/
 # framework/preemption/preemption.go).
 VICTIMS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "they may decide which pods are preempted")
-DEPLOYMENTS = unknown_without("Deployment", "Deployments", "none is taken to roll out at peak")
-CRON_JOBS = unknown_without("CronJob", "CronJobs", "no Job of theirs is taken to run at peak")
+DEPLOYMENTS = unknown_without("Deployment", "Deployments", "no rollout is assumed at peak")
+CRON_JOBS = unknown_without("CronJob", "CronJobs", "none of their Jobs is assumed to run at peak")
 MAY_BLOCK = f"{TAKEN_AS_FREE}; those on the node have to be evicted, too, and may block the drain"
 MOST_NAMESPACES = 3  # that a note names
-SERVICES = unknown_without("Service", "Services", "which lose their last ready endpoint is unknown")
+SERVICES = unknown_without("Service", "Services", "which Services go down is unknown")
 
 
 def with_missing_kinds(

@@ -53,7 +53,7 @@ def cpu_count() -> int:
 
 
 def for_each_loss(
-    function: Callable[[Item], Result], failures: Sequence[Item], subject: str = "losses of nodes"
+    function: Callable[[Item], Result], failures: Sequence[Item], subject: str = "node failures"
 ) -> list[Result]:
     """Collect ``parallel_map`` over *failures*, reporting progress as *subject*."""
     results: list[Result] = []

@@ -39,20 +39,22 @@ from gxsim.simulation.results.pod_reasons import owner_blocker, volume_blocker
 MOST_LOSSES = 64  # of the many ways to lose nodes, those looked at when there are more
 HEADROOM = TableSchema(
     "headroom",
-    "What the scheduler does with the pods of each node when that node alone is lost",
+    "How the pods of each node are rescheduled if that node fails",
     (
-        Column("node_lost", str, "Node that is lost", "Without"),
+        Column("node_lost", str, "The failed node", "Without"),
         Column("pods", int, "Pods on it", "Pods"),
         Column("stay_with_node", int, "Pods that are not rescheduled while the node is down", "Stay"),
         Column("to_move", int, "The other pods, which need a new node"),
         Column("placed", int, "Pods for which the scheduler finds a node", "Placed"),
         Column("pending", int, "Pods for which no node fits", "Pending"),
         Column("largest_cpu_percent", float, "Largest share of CPU requested on a remaining node", "Fullest cpu"),
-        Column("largest_memory_percent", float, "The same of memory", "Fullest memory"),
+        Column(
+            "largest_memory_percent", float, "Largest share of memory requested on a remaining node", "Fullest memory"
+        ),
         Column(
             "first_refusal",
             str,
-            "First pod without a node, and the scheduler's reason; or why none is scheduled",
+            "The first Pending pod with the scheduler's reason, or why nothing is scheduled",
             "First refusal",
         ),
     ),

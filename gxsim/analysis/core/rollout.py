@@ -524,7 +524,7 @@ class Rollout:
             stuck = f"{lacking}: the rollout is stuck" if unready else ""
             reason += f": {counted(len(own), 'new pod')}{stuck}" if own else self._without_new_pods(row, root, gone)
         if refusal := self._refused.get(row, ""):
-            reason += f"; new ones are refused: {refusal}"
+            reason += f"; new pods are rejected: {refusal}"
         code = NoteCode.MANIFEST_ADDS if live is None else NoteCode.MANIFEST_CHANGES
         return Note(
             category=ASSUMED,
@@ -543,7 +543,9 @@ class Rollout:
         if len(active) >= self.changed[row].replicas:
             updated = any(self.state.pod_owner[pod] != row and self._is_updated(pod) for pod in active)
             return "; its pods have it already" if updated else "; no pod is replaced yet"
-        return f"; {counted(ended, 'pod')} ended, no node takes new ones" if ended else "; no pod is replaced yet"
+        return (
+            f"; {counted(ended, 'pod')} terminated, and no node fits new ones" if ended else "; no pod is replaced yet"
+        )
 
     def _is_updated(self, pod: int) -> bool:
         """Whether the ReplicaSet of *pod* is the one that its Deployment wants now."""
@@ -565,7 +567,7 @@ class Rollout:
     def _preemption(self, row: int, pods: int) -> Note:
         owner = self.state.owners[row]
         preemptors = "the pods of removed nodes" if self._removed else "the manifests beside the snapshot"
-        reason = f"{counted(pods, 'pod')} preempted to make room for {preemptors}"
+        reason = f"{counted(pods, 'pod')} preempted by {preemptors}"
         return Note(category=ASSUMED, subject=f"{owner.kind} {owner.key}", reason=reason)
 
     def _unattached(self, pods: Sequence[int]) -> str:

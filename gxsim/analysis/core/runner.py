@@ -271,6 +271,6 @@ def with_leader(control_plane: ControlPlane, servers: Sequence[str]) -> ControlP
         return control_plane
     leader = control_plane.leader or servers[0]
     if leader not in servers:
-        problem = f"there is no server {leader!r}; {unknown_name(leader, servers)}"
+        problem = f"there is no control-plane node {leader!r}; {unknown_name(leader, servers)}"
         raise ScenarioError("controlPlane.leader", problem)
     return replace(control_plane, leader=leader)

@@ -8,11 +8,11 @@ from gxsim.model.base.table import Column, Table, TableSchema
 
 SKEWS = TableSchema(
     "skews",
-    "Topology spread constraints of the workloads that got a new revision in the run, and their skew at its end",
+    "Final skew of the topology spread constraints of workloads that rolled out during the run",
     (
         Column("workload", str, "Namespace and name of the workload"),
-        Column("topology_key", str, "The label of nodes that its pods are spread over"),
-        Column("skew", int, "Pods in the fullest domain less those in the emptiest"),
+        Column("topology_key", str, "The node label that its pods are spread across"),
+        Column("skew", int, "Pods in the fullest domain minus those in the emptiest"),
         Column("max_skew", int, "The maxSkew of the constraint"),
     ),
 )

@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import check_namespace, seconds
+from gxsim.analysis.core.arguments import check_namespace, seconds, select_nodes
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import Beginning, OneRun, beginning
@@ -91,7 +91,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent, find_outages
 from gxsim.simulation.dependencies.root_cause import FirstCauses
 from gxsim.simulation.dependencies.states import DEGRADED, is_selector
-from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.health import outage_table
 from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.pod_reasons import PodReasons
@@ -107,16 +107,16 @@ WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
 OF_NO_NAMESPACE = (PATH, ENTRY, CHANNEL, DNS.kind)
 WORKLOADS_WITHOUT_SERVICE = TableSchema(
     "workloads_without_service",
-    "Workloads that no Service selects: their ready pods before the loss, the fewest after it, and why",
+    "Ready pods and downtime of the workloads that no Service selects",
     (
         Column("workload", str, "Namespace and name of the workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("ready_before", int, "Ready pods just before the loss"),
-        Column("fewest_ready", int, "The fewest ready pods after it"),
-        Column("none_s", float, "How long no pod is ready"),
-        Column("none_from_s", float, "When that begins for the first time; empty: never"),
-        Column("none_to_s", float, "When that ends for the last time; empty: it lasts"),
-        Column("why", str, "Why no pod is ready; empty: some are"),
+        Column("ready_before", int, "Ready pods just before the failure"),
+        Column("fewest_ready", int, "Minimum number of ready pods after the failure"),
+        Column("none_s", float, "Downtime: how long no pod is ready"),
+        Column("none_from_s", float, "Start of the downtime; empty if there is none"),
+        Column("none_to_s", float, "End of the downtime; empty if it is permanent"),
+        Column("why", str, "Cause of the downtime; empty if there is none"),
     ),
     given_by=("gxsim lose",),
 )
@@ -124,8 +124,9 @@ WORKLOADS_WITHOUT_SERVICE = TableSchema(
 
 def lose(
     case: Case | Start | str | Path | Sequence[str | Path],
-    targets: str | Sequence[str],
+    targets: str | Sequence[str] = (),
     *,
+    selector: str = "",
     duration_s: float | str | None = None,
     at: str = "",
     namespace: str = "",
@@ -143,6 +144,8 @@ def lose(
     give the table ``ranges``; *progress* is called with the number of those that are done. *changes* and *advise* are
     those of ``run``. Raises ScenarioError for what cannot be found.
 
+    *selector* adds the nodes that match a kubectl label selector, such as ``pool=web``.
+
     For a snapshot without Nodes, the result shows only what goes down at once. Recovery is unknown.
     """
     check_runs(runs)
@@ -150,12 +153,14 @@ def lose(
     if lasting_s is not None and lasting_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
     start, case = (case, case.case) if isinstance(case, Start) else (None, case)
-    missing_nodes = MissingNodes.REJECT if changes or at else MissingNodes.PLACEHOLDERS
+    missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
     case = case_of(case, missing_nodes=missing_nodes).with_seed(seed)
     if case.cluster.has_placeholder_nodes:
         return find_immediate_impact(case, items_of(targets), namespace)
     made = parse_fixes(changes, case.cluster, namespace)
     changed = apply_fixes(case, made)
+    if selector:
+        targets = [*items_of(targets), *(f"node/{name}" for name in select_nodes(changed.cluster.nodes, selector))]
     once = partial(_played, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
     with further_runs(partial(_measured, once, changed), case.scenario.seed, runs) as others:
         loss = once(start if start and start.case is changed else changed)
@@ -207,9 +212,9 @@ def _played(
     check_namespace(case, namespace)
     with case.located():
         names, domains = dict.fromkeys(items_of(targets)), case.model.failure_domains
-        objects = tuple(find_target(start.state, name, namespace, domains=domains) for name in names)
+        objects = tuple(dict.fromkeys(find_target(start.state, name, namespace, domains=domains) for name in names))
     if not objects:
-        raise ScenarioError("lose", "name a node, a zone, a workload or a Service")
+        raise ScenarioError("lose", "name a node, a zone, a workload or a Service, or select nodes with -l")
     return PlayedLoss(start, objects, begin_s(case, at), lasting_s, namespace)
 
 
@@ -303,7 +308,7 @@ class _Answer:
             state, {row["service"] for row in services.rows() if row["none_s"]}, self.loss.still_answering()
         )
         whys = [
-            "; ".join(filter(None, [brief_text(why), earlier[name]])) if name in earlier else why or ""
+            _with_remark(why, earlier.get(name, ""))
             for name, why in zip(services.columns["service"], reasons, strict=True)
         ]
         services = SERVICES_AFTER_LOSS.table(
@@ -510,7 +515,7 @@ class _Answer:
             for pod, fate in self.loss.moved.items():
                 old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate["successor_node"]]]
                 if old and new and (int(root[pod]), new) not in shown:
-                    reason = f"its image is taken to run on {new} as it does on {old}"
+                    reason = f"its image runs on {new} as well as on {old}"
                     yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
 
     def _members(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
@@ -615,6 +620,12 @@ class _Answer:
 
     def _control_plane_down(self) -> bool:
         return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.all_outages)
+
+
+def _with_remark(why: Reason | None, remark: str) -> Reason | str:
+    if why is None or not remark:
+        return why or remark
+    return why.also(Reason(ReasonCode.VERBATIM, details={"message": remark}))
 
 
 def _failing(series: ServiceSeries) -> tuple[int, int]:

@@ -21,7 +21,7 @@ from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.results.services import SERVICES
 from gxsim.util.units import listed
 
-WHY = Column("why", str, "Why it has no ready endpoint, or fewer; empty: it has")
+WHY = Column("why", str, "Cause of the downtime; empty if there is none")
 SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))
 
 

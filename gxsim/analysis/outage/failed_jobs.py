@@ -29,23 +29,22 @@ JOB_ENDS = {  # reasons of a Job's condition Failed, by the fields that decide t
 
 FAILED_JOBS = TableSchema(
     "failed_jobs",
-    "Jobs that fail for good because of the loss, when, by which field of theirs, and whether they still run "
-    "when it begins; empty where nothing shows how long they run",
+    "Jobs that fail permanently because of the failure",
     (
         Column("job", str, "Namespace and name of the Job, or of its CronJob"),
         Column("failed_s", float, "When it fails"),
-        Column("decided_by", str, "Field of the Job that decides it, such as backoffLimit"),
-        Column("still_runs", bool, "Whether it still runs when the loss begins; empty: not known"),
+        Column("decided_by", str, "The field of the Job that makes it fail, such as backoffLimit"),
+        Column("still_runs", bool, "Whether it is still running when the failure begins; empty if unknown"),
     ),
     given_by=("gxsim lose",),
 )
 FAILED_PODS = TableSchema(
     "failed_pods",
-    "Pods that run to completion and fail because of the loss, and the controllers that alone may replace them",
+    "Run-to-completion pods without a Job that fail because of the failure",
     (
         Column("pod", str, "Namespace and name of the pod"),
-        Column("controller", str, "Kind, namespace and name of its controller; empty: none"),
-        Column("controller_kind", str, "Its kind alone"),
+        Column("controller", str, "Kind, namespace and name of its controller, if any"),
+        Column("controller_kind", str, "Kind of its controller"),
     ),
     given_by=("gxsim lose",),
 )

@@ -28,13 +28,13 @@ class Closed(NamedTuple):
 
     @property
     def text(self) -> str:
-        return f"users {'cannot' if self.is_certain else 'may not'} reach {self.service}, as {self.why}"
+        return f"users {'cannot' if self.is_certain else 'may not'} reach {self.service}, because {self.why}"
 
 
 def closed_text(closed: Sequence[Closed]) -> str:
     """The first of *closed* with its reason, and the others by name."""
     others = [one.service for one in closed[1:]]
-    return closed[0].text + (f"; ways to {listed(others, 2)} are in doubt, too" if others else "")
+    return closed[0].text + (f"; ingress to {listed(others, 2)} is also affected" if others else "")
 
 
 class WaysIn:
@@ -73,23 +73,23 @@ class WaysIn:
         present = {service.key for service in self.state.cluster.services}
         for route in self.entries.backends:
             if route.service not in present and route.port != ACTION_PORT:
-                why = f"{route.kind} {route.name} leads to it and the input has no such Service"
+                why = f"{route.kind} {route.name} routes to it and the input has no such Service"
                 yield Closed(route.service, why, is_certain=False)
 
     def _by_route(self, entry: Entry) -> Closed | None:
         assert entry.route is not None
         port, ports = entry.route.port, self.entries.services[entry.service].ports
         if port and ports and not any(port in (one.port, one.name, one.target_port) for one in ports):
-            return Closed(entry.service, f"it has no port {port}, to which {entry.why} leads", is_certain=False)
+            return Closed(entry.service, f"it has no port {port}, to which {entry.why} routes", is_certain=False)
         if not self.state.cluster.network_policies:
             return None
         if not entry.proxy:
             return self._from_unknown_caller(entry.service)
         if self.entries.services[entry.proxy].type in EXPOSED and (shut := self._from_outside(entry.proxy)):
-            return Closed(entry.service, f"its ingress controller {entry.proxy} is closed to them: {shut.why}")
+            return Closed(entry.service, f"its ingress controller {entry.proxy} is unreachable: {shut.why}")
         target = self._party(entry.service)
         why = self._refusal(self._party(entry.proxy), target, routed_ports(target, entry.route))
-        return Closed(entry.service, f"its ingress controller {entry.proxy} cannot: {why}") if why else None
+        return Closed(entry.service, f"its ingress controller {entry.proxy} cannot reach it: {why}") if why else None
 
     def _from_outside(self, service: str) -> Closed | None:
         why = self._refusal(OUTSIDE, self._party(service)) if self.state.cluster.network_policies else ""
@@ -101,7 +101,7 @@ class WaysIn:
         if closed is None or not is_shut(policies := self._connections.policies, target := self._party(service)):
             return None
         has_rule = any(policy.ingress for end in target.ends for policy in policies.selecting(end, INGRESS))
-        return Closed(service, "network policies admit only pods of its namespace", False) if has_rule else closed
+        return Closed(service, "NetworkPolicies admit only pods of its namespace", False) if has_rule else closed
 
     def _refusal(self, source: Party, target: Party, ports: PortSet | None = None) -> str:
         if not (source.ends and target.ends):

@@ -143,12 +143,12 @@ class PlayedLoss:
 
     @property
     def place(self) -> str:
-        """``on worker-2``, ``in zone a``, ``on the lost nodes``; a name that fills the line is left out."""
+        """``on worker-2``, ``in zone a``, ``on the failed nodes``; a name that fills the line is left out."""
         if len(self.targets) == 1 and self.targets[0].kind in (*LABELS, DOMAIN):
             return f"in {KINDS[self.targets[0].kind][0]} {self.targets[0].name}"
         names = [self.state.nodes[row].name for row in self.nodes]
         if len(names) > 1:
-            return "on the lost nodes"
+            return "on the failed nodes"
         return f"on {names[0]}" if len(names[0]) <= LONGEST_NAME else "on this node"
 
     @cached_property

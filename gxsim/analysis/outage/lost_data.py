@@ -24,31 +24,30 @@ from gxsim.util.units import listed
 GIVEN_BY = ("gxsim lose",)
 LOCAL_VOLUMES = TableSchema(
     "local_volumes",
-    "Volumes on disks of the lost nodes: their data is away with the node, and lost with its disk",
+    "Local volumes on the failed nodes; their data is unavailable, and lost if the disk is",
     (
         Column("claim", str, "Namespace and name of the PersistentVolumeClaim"),
-        Column("node", str, "Lost nodes with the data"),
+        Column("node", str, "The failed nodes that hold the data"),
         Column("size_bytes", int, "Size of the volume"),
     ),
     GIVEN_BY,
 )
 HOST_PATHS = TableSchema(
     "host_paths",
-    "Directories of the lost nodes with data of pods that run elsewhere without it",
+    "hostPath directories on the failed nodes whose pods restart elsewhere without their data",
     (
         Column("workload", str, "Namespace and name of the workload"),
-        Column("node", str, "Lost node"),
+        Column("node", str, "The failed node"),
         Column("path", str, "Path of the directory"),
     ),
     GIVEN_BY,
 )
 EMPTY_DIRS = TableSchema(
     "empty_dirs",
-    "Directories of pods with data in an emptyDir that is lost, without caches and scratch space; "
-    "an empty path is data on no volume at all",
+    "emptyDir data that is lost, excluding caches and scratch space; an empty path means the container's file system",
     (
         Column("workload", str, "Namespace and name of the workload"),
-        Column("node", str, "Lost node"),
+        Column("node", str, "The failed node"),
         Column("path", str, "Path of the directory in the container"),
     ),
     GIVEN_BY,

@@ -25,16 +25,16 @@ from gxsim.simulation.results.pod_reasons import owner_blocker
 
 MISSING_PODS = TableSchema(
     "missing_pods",
-    "Pods that the loss takes and that are not replaced; of a loss without an end not those that wait for their node",
+    "Pods that are not replaced, excluding those that only wait for their node to be repaired",
     (
         Column("workload", str, "Namespace and name of the workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("pods", int, "Number of its pods that stay away for this reason"),
-        Column("for_good", bool, "Whether they stay away although all that was lost is back"),
-        Column("cause", str, "Why, in a word or two, as in the table unrecovered"),
-        Column("why", str, "The cause in a sentence, with field, file and line where admission refuses them"),
-        Column("leaves", str, "What is left of a consensus group of which they are members; empty: of none"),
-        Column("is_outage", bool, "Whether it is why their Service, or the workload, has nothing ready at the end"),
+        Column("pods", int, "Number of pods missing for this reason"),
+        Column("for_good", bool, "Whether they stay missing even after repair"),
+        Column("cause", str, "Category of the cause, as in the table unrecovered"),
+        Column("why", str, "Explanation, with field, file and line if admission rejects the pods"),
+        Column("leaves", str, "State of their consensus group, if it has no member to spare"),
+        Column("is_outage", bool, "Whether this is why the Service or workload is down at the end"),
     ),
     given_by=("gxsim lose",),
 )
@@ -170,9 +170,9 @@ class _Missing:
         health, left = self.loss.health, dict[str, str]()
         for name, votes in judged_groups(health):
             if (up := int(votes.up[-1])) <= votes.needed and up < votes.members:
-                what = "no member to spare" if up == votes.needed else "no majority"
+                what = "has no member to spare" if up == votes.needed else "has lost quorum"
                 workloads = (workload_of(self.state, pod) for pod in health.own.pods(group_vertex(name)))
-                left |= dict.fromkeys(workloads, f"the quorum of {name} has {what} ({up} of {votes.members} vote)")
+                left |= dict.fromkeys(workloads, f"{name} {what} ({up} of {votes.members} voters left)")
         return left
 
 

@@ -7,13 +7,13 @@ from gxsim.simulation.results.warning_events import memory_events
 
 OUT_OF_MEMORY = TableSchema(
     "out_of_memory",
-    "Workloads whose pods are killed or evicted for want of memory after the loss, and not without it",
+    "Workloads whose pods are OOMKilled or evicted under memory pressure because of the failure",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("workload", str, "Namespace and name of the workload, or of a pod without one", "Workload"),
-        Column("killed", int, "How often the kernel kills its containers"),
+        Column("workload", str, "Namespace and name of the workload or bare pod", "Workload"),
+        Column("killed", int, "Number of OOM kills"),
         Column("evicted", int, "Pods that the kubelet evicts"),
-        Column("first_s", float, "When that happens first"),
+        Column("first_s", float, "Time of the first kill or eviction"),
     ),
     given_by=("gxsim lose",),
 )

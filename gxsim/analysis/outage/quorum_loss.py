@@ -18,18 +18,18 @@ from gxsim.simulation.raft.voter_names import voter_of
 
 LOST_MAJORITIES = TableSchema(
     "lost_majorities",
-    "Stores that lose the majority of their members: how many are needed, the fewest that vote, and what it means",
+    "Datastores that lose quorum",
     (
         Column("workload", str, "Namespace and name of the workload"),
         Column("store", str, "Kind of the store, such as etcd"),
-        Column("members", int, "Members with a vote"),
-        Column("needed", int, "Members that make a majority"),
-        Column("fewest_ready", int, "The fewest members that can vote after the loss"),
-        Column("none_s", float, "How long it has no majority"),
-        Column("none_from_s", float, "When that begins"),
-        Column("none_to_s", float, "When that ends; empty: it lasts"),
-        Column("effect", str, "What does not work without a majority"),
-        Column("group", str, "Its consensus group: the name that a Model gives it, or else that of the workload"),
+        Column("members", int, "Voting members"),
+        Column("needed", int, "Members needed for quorum"),
+        Column("fewest_ready", int, "Minimum number of voters after the failure"),
+        Column("none_s", float, "Time without quorum"),
+        Column("none_from_s", float, "When quorum is lost"),
+        Column("none_to_s", float, "When quorum is regained; empty if never"),
+        Column("effect", str, "What stops working without quorum"),
+        Column("group", str, "Name of its consensus group in the Model, or else of the workload"),
     ),
     given_by=("gxsim lose",),
 )
@@ -37,9 +37,9 @@ LOST_MAJORITIES = TableSchema(
 
 LOST_VOTERS = TableSchema(
     "lost_voters",
-    "Members of consensus groups that start without their log, and cannot vote until they are removed and added again",
+    "Members that restart without their Raft log, and cannot vote until they are removed and added again",
     (
-        Column("group", str, "Name of the consensus group, or namespace and name of the store"),
+        Column("group", str, "Name of the consensus group, or namespace and name of the datastore"),
         Column("pod", str, "Namespace and name of the pod that starts first without the log"),
         Column("from_s", float, "When it starts"),
         Column("why", str, "Where the log was"),

@@ -19,8 +19,8 @@ def back_earlier(state: ClusterState, services: Collection[str], remaining: NDAr
     for service in state.cluster.services:
         name = service.key
         if name in services and _stand_ins(state, service, remaining).any():
-            condition = "its label is given to" if service.selector else "its endpoints name"
-            remedies[name] = f"back earlier if {condition} another pod of the workload"
+            condition = "its role label moves to" if service.selector else "its endpoints point to"
+            remedies[name] = f"recovers sooner if {condition} another pod of the workload"
     return remedies
 
 

@@ -171,7 +171,7 @@ class FailureRuns:
         found = {place: Stopped() for place, reach in reaches.items() if not reach}
         found.update(self._as_before(place for place, reach in reaches.items() if changing.isdisjoint(reach)))
         runs = _disjoint({place: reach for place, reach in reaches.items() if place not in found})
-        with step(SIMULATE, "failures of pods") as progress:
+        with step(SIMULATE, "pod failures") as progress:
             for done, (places, services) in enumerate(runs):
                 progress.advance(done, len(runs))
                 stopped, undecided = self._first_seconds([self.failures[place] for place in places], services)

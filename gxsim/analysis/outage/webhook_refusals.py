@@ -13,13 +13,13 @@ from gxsim.model.k8s.names import is_in_namespace
 
 REFUSED_BY_WEBHOOKS = TableSchema(
     "refused_by_webhooks",
-    "Workloads whose new pods are refused after a loss, as a webhook with failurePolicy Fail does not answer",
+    "Workloads whose new pods are rejected because a webhook with failurePolicy: Fail is down",
     (
         Column("webhook", str, "Name of the webhook"),
         Column("workload", str, "Namespace and name of the workload"),
-        Column("runs_webhook", bool, "Whether its pods are those of the webhook, which so locks itself out"),
-        Column("refused_from_s", float, "When the first pod is refused"),
-        Column("created_s", float, "When the first pod after the last refusal is created; empty: none is"),
+        Column("runs_webhook", bool, "Whether the workload runs the webhook, which then locks itself out"),
+        Column("refused_from_s", float, "When the first pod is rejected"),
+        Column("created_s", float, "When a pod is first admitted again; empty if never"),
     ),
     given_by=("gxsim lose",),
 )

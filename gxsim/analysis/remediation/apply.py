@@ -109,7 +109,7 @@ def _resize_control_plane(case: Case, fix: Fix) -> Case:
     if not old.api:
         raise ScenarioError(where, "the control plane runs on none of the nodes")
     if fix.size < (size := min(len(names) for names in old if names)):
-        raise ScenarioError(where, f"there are {size} control-plane nodes already; write at least that number")
+        raise ScenarioError(where, f"there are already {size} control-plane nodes; give at least that number")
     new = chosen_servers(start, fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE)
     if new is None:
         raise ScenarioError(where, "too few nodes are eligible: Ready, with Linux, and neither cordoned nor Spot")
@@ -195,7 +195,7 @@ def _standby_assumption(workload: Workload, model: Model) -> str:
     if store.pods_with_data if store else not workload.claim_templates:
         return ""
     assumption = "; the second is assumed to be a standby, for which the application has to replicate its data"
-    return f"{assumption}, which by the Model it does not yet" if store and not store.replicas else assumption
+    return f"{assumption}; according to the Model, it does not yet" if store and not store.replicas else assumption
 
 
 def _current_placement(

@@ -160,8 +160,8 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
             yield f"it keeps an endpoint, but {cause.name if cause else 'a dependency'} needs a fix too"
     elif search.candidates.selects_primary(subject, workload):
         store = store_in_force(search.case.model.stores, target.namespace, target.name)
-        missing = "replication and a failover" if store and not store.replicas else "a failover"
-        yield f"it selects one of {workload.replicas} pods, and needs {missing} that selects another"
+        missing = "replication and failover" if store and not store.replicas else "failover"
+        yield f"set up {missing} (1 of {workload.replicas} pods serves)"
     if broken := search.broken_pods(subject, target):
         names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
         yield f"first repair {listed(names, 2)} (not Ready before the failure)"
@@ -173,7 +173,7 @@ def _control_plane_caveats(search: FixSearch, advice: Advice) -> Iterator[str]:
         if down := [node.name for node in before.state.nodes if node.name in old.names and not node.ready]:
             yield f"first repair {listed(down, 2)} (not Ready before the failure)"
         if not advice.rejected:
-            yield "too few nodes are eligible for a larger control plane"
+            yield "add nodes that are eligible for a larger control plane"
         return
     after, start = search.simulate(advice.fixes), search.start(advice.fixes)
     shorter = (other for other, was_s in before.lasting_s.items() if downtime_s(after, other) < was_s - CHANCE_S)

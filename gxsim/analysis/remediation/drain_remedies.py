@@ -65,7 +65,7 @@ def budget_remedy(state: ClusterState, pod: int, leaving: Sequence[int], profile
         text = f"{repair}, or set unhealthyPodEvictionPolicy: AlwaysAllow in PDB {pdb.name}"
         return _patch_pdb(pdb, {"unhealthyPodEvictionPolicy": "AlwaysAllow"}, text)
     if row == NO_OWNER:
-        return Remedy(f"{edit} for the time of the drain: there is no controller to scale")
+        return Remedy(f"{edit} during the drain: there is no controller to scale")
     owner = state.owners[row]
     if never_allows(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
@@ -76,10 +76,10 @@ def budget_remedy(state: ClusterState, pod: int, leaving: Sequence[int], profile
     # An operator sets up further members itself. Its Deployments, such as Rook's, are not sized by a replica count.
     is_operated = owner.workload.operator_owner and owner.kind != "Deployment"
     if not (selects_role or is_operated) and (hazard := check_scale_up(state, pod)):
-        return Remedy(f"{edit} for the time of the drain: scaling is unsafe, as {hazard}")
+        return Remedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
     extra, problem = _further_replicas(state, pod, row, leaving, profile)
     if problem:
-        return Remedy(f"{edit} for the time of the drain: {problem}")
+        return Remedy(f"{edit} during the drain: {problem}")
     return _second_for_role(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
 
 
@@ -118,7 +118,7 @@ def _unhealthy(state: ClusterState, budget: PodDisruptionBudget) -> Remedy | Non
         return None
     running = [state.pod_key(pod) for pod in lacking if state.pod_node[pod] != PENDING]
     if running:
-        return Remedy(f"repair {' and '.join(running[:2])} first, as the budget counts healthy pods")
+        return Remedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
     workloads = sorted({workload_of(state, pod) for pod in lacking})
     return Remedy(f"uncordon a node for the Pending pods of {' and '.join(workloads[:2])} first, or add one")
 
@@ -143,7 +143,7 @@ def _switchover(state: ClusterState, pod: int, budget: PodDisruptionBudget, leav
             controller = top_controller(state.owners[root_of(state, pod)])
             text = (
                 f"switch over {controller.kind} {controller.name} to another pod, such as {state.pod_names[other]}: "
-                "the budget holds the pod with this role; some operators do so once the node is cordoned"
+                "the PDB protects the pod with this role; some operators switch over once the node is cordoned"
             )
             return Remedy(text, switch=Switch(state.pod_key(pod), state.pod_key(other), frozenset(keys)))
     return None
@@ -216,14 +216,14 @@ def _further_replicas(
         try:
             [new] = replica.create(trial, admission, 1, Recount(REQUESTS))
         except Refused:
-            return further, "a quota lets in no further replica"
+            return further, "a ResourceQuota rejects another replica"
         trial.scale(owner, controller.replicas + further)
         decision = framework.decide(new)
         if not decision.scheduled:
-            return further, "there is no room for a further replica"
+            return further, "there is no capacity for another replica"
         framework.bind(new, decision.node)
         trial.start(new, 0.0)
         trial.mark_pod_ready(new, 0.0)
         if budget_status(trial, budget).disruptions_allowed or budget not in covering(trial, new):
             return further, ""  # or the new pod can take the role that the budget is for
-    return MAX_EXTRA_REPLICAS, f"{MAX_EXTRA_REPLICAS} further replicas would not be enough"
+    return MAX_EXTRA_REPLICAS, f"{MAX_EXTRA_REPLICAS} more replicas would not be enough"

@@ -27,9 +27,9 @@ class Code(Enum):
     MOVES_RISK = "it only moves the risk to {}"
     USES_HEADROOM = "it uses the capacity needed if {} fails"
     HARMFUL = "{}"
-    NO_GAIN = "no gain"
+    NO_GAIN = "no benefit"
     AVOIDS_NO_OUTAGE = "it avoids no outage"
-    LESS_GAIN = "less gain"
+    LESS_GAIN = "less benefit"
     # No fix applies to the outage.
     DEPENDENT = "the root cause is {}"
     NO_PODS = "it has no pods"

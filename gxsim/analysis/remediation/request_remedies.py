@@ -25,14 +25,14 @@ from gxsim.util.units import human_duration
 
 REMEDIES = TableSchema(
     "remedies",
-    "What the run shows of the Services at which requests fail, and what to change; the most requests first",
+    "Problems of the Services at which requests fail, with remedies; most failed requests first",
     (
         Column("step", str, "The Service", "Step"),
-        Column("finding", str, "What is the matter with it", "Finding"),
+        Column("finding", str, "The problem", "Finding"),
         Column(
             "remedy",
             str,
-            "What to change, by a rule and not tried; or that `advice` has it; empty: no change is safe",
+            "A rule-based remedy that was not simulated, or a pointer to `advice`; empty if no change is safe",
             "Change",
         ),
         Column("failed", int, "Requests that fail there, for any cause", "Failed"),
@@ -48,11 +48,11 @@ SHARED_ADDRESS = (
 )
 DEAD_ENDPOINTS = (
     "dead endpoints until the node is marked NotReady",
-    "let callers try another after a short connect timeout",
+    "set a short connect timeout, and retry on another endpoint",
 )
 DEAD_CONNECTIONS = (
-    "kept connections to pods that do not answer",
-    "give calls a short timeout, after which callers close the connection and try again",
+    "keep-alive connections to unresponsive pods",
+    "set a short request timeout, and retry on a new connection",
 )
 NO_REPLICAS = "been scaled to 0"
 KEEP_REPLICA = "keep a replica for as long as it is called"

@@ -23,36 +23,46 @@ from gxsim.util.progress import SIMULATE, step
 
 CLUSTERS = TableSchema(
     "clusters",
-    "One row for each of several clusters, worst first; the figures are those of survive, headroom and drain for it",
+    "One row per cluster, worst first, with results of survive, headroom and drain",
     (
-        Column("cluster", str, "Its file, as it was named", "Cluster"),
-        Column("safe", bool, "Whether nothing fails before a loss, and the loss of no single node stops anything"),
-        Column("nodes", int, "Nodes that it has"),
-        Column("unsafe_nodes", tuple, "Nodes whose loss stops a Service, a workload, a quorum or the control plane"),
-        Column("unsafe_zones", tuple, "The same of zones; both have the worst first"),
-        Column("unsafe_regions", tuple, "The same of regions"),
+        Column("cluster", str, "File name of the cluster, as given", "Cluster"),
+        Column("safe", bool, "Whether nothing is down already and no single node failure causes an outage"),
+        Column("nodes", int, "Number of nodes"),
         Column(
-            "failing_services", tuple, "Services that the loss of one of these nodes stops, those of the worst first"
+            "unsafe_nodes", tuple, "Nodes whose failure takes down a Service, a workload, a quorum or the control plane"
         ),
-        Column("failing_workloads", tuple, "The same of workloads that no Service selects"),
-        Column("failing_before", tuple, "Services that fail before any loss"),
-        Column("down_before", tuple, "Consensus groups without a majority before any loss; the control plane if down"),
-        Column("owners", tuple, "Values of --owner-label of what fails before or by the loss of one node", "Owners"),
-        Column("room", int, "Pods of the median size that fit by requests after the worst loss of one node"),
-        Column("room_limited", bool, "Whether more may fit, as the search ended there"),
-        Column("room_limited_by", str, "What keeps the next of them out"),
-        Column("room_lost", str, "The node of that loss; any: all are equal"),
-        Column("room_otherwise", int, "Where that loss takes the control plane: the room after the worst other one"),
-        Column("pending", int, "Pods without a node after that loss"),
-        Column("blocked_nodes", tuple, "Nodes whose drain does not end, each drained alone"),
+        Column("unsafe_zones", tuple, "Zones whose failure causes an outage, worst first"),
+        Column("unsafe_regions", tuple, "Regions whose failure causes an outage, worst first"),
+        Column(
+            "failing_services", tuple, "Services that a single node failure takes down, those of the worst node first"
+        ),
+        Column("failing_workloads", tuple, "Workloads without a Service that a single node failure takes down"),
+        Column("failing_before", tuple, "Services that are down before any failure"),
+        Column(
+            "down_before",
+            tuple,
+            "Consensus groups without quorum before any failure, and the control plane if it is down",
+        ),
+        Column("owners", tuple, "Values of --owner-label on the objects that are down or go down", "Owners"),
+        Column("room", int, "N-1 headroom: median-sized pods that fit by requests after the worst node failure"),
+        Column("room_limited", bool, "Whether the search stopped at its limit, so that more may fit"),
+        Column("room_limited_by", str, "The constraint that limits the headroom"),
+        Column("room_lost", str, "The node whose failure leaves the least headroom; any if all are equal"),
+        Column(
+            "room_otherwise", int, "Headroom after the next worst failure, if the worst takes down the control plane"
+        ),
+        Column("pending", int, "Pods that stay Pending after that failure"),
+        Column("blocked_nodes", tuple, "Nodes whose drain is blocked when each is drained alone"),
         Column("drain_blockers", tuple, "Pods that block these drains, each with the cause"),
-        Column("drain_causes", tuple, "These causes, each once"),
-        Column("drains_not_played", int, "Further nodes of a very large cluster whose drain may be blocked"),
-        Column("budgets_unknown", bool, "Whether the snapshot lacks PodDisruptionBudgets, which may block more"),
-        Column("taken", str, "When the snapshot was taken, in UTC; empty: the input is no snapshot"),
-        Column("age_s", float, "How long ago that is; empty: the input is no snapshot", "Age"),
-        Column("error", str, "Why there is no answer for it, so that the other columns are empty; empty: there is one"),
-        Column("score_percent", float, "Its score, which grows with the size of a cluster; empty: none", "Score"),
+        Column("drain_causes", tuple, "The distinct causes of blocked drains"),
+        Column(
+            "drains_not_played", int, "Nodes of a very large cluster whose drain was not simulated and may be blocked"
+        ),
+        Column("budgets_unknown", bool, "Whether the snapshot lacks PDBs, which may block further drains"),
+        Column("taken", str, "Time of the snapshot in UTC; empty if the input is not a snapshot"),
+        Column("age_s", float, "Age of the snapshot; empty if the input is not a snapshot", "Age"),
+        Column("error", str, "Why the cluster could not be analysed; if set, the other columns are empty"),
+        Column("score_percent", float, "The score, which grows with cluster size; empty if there is none", "Score"),
         Column("resilient_percent", float, "Share of its Services that survive every single node failure"),
     ),
     given_by=("gxsim survive",),

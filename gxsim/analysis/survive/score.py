@@ -15,17 +15,16 @@ from gxsim.model.base.table import Column, Table, TableSchema
 MOST_POD_RUNS = 250_000 * TIMES  # pods times the failures that get a run of their own, unless asked for; chosen
 ALL = "all"
 GIVEN_BY = ("gxsim survive",)
-PERCENT = Column("score_percent", float, "Share of the standard failures in which a Service keeps answering", "Score")
-AT_WORST = Column("at_worst_percent", float, "The same if all that may fail does, as by an inferred need", "At worst")
-OUTAGES = Column("outages", int, "Pairs of a failure and a Service that does not keep answering in it", "Outages")
+PERCENT = Column("score_percent", float, "Share of the standard failures that a Service survives", "Score")
+AT_WORST = Column("at_worst_percent", float, "The score if every Service at risk also goes down", "At worst")
+OUTAGES = Column("outages", int, "Pairs of a failure and a Service that it takes down", "Outages")
 SCORE = TableSchema(
     "score",
-    "The score of all Services together: first in all standard failures, then in those of each kind; no rows: there "
-    "is none",
+    "The score of all Services, overall and by kind of failure; no rows if there is no score",
     (
         Column("failure_kind", str, f"{ALL}, or one of {', '.join(KINDS)}", "Kind of failure"),
-        Column("failures", int, "Standard failures of that kind", "Failures"),
-        Column("services", int, "Services that count"),
+        Column("failures", int, "Number of standard failures of this kind", "Failures"),
+        Column("services", int, "Number of scored Services"),
         OUTAGES,
         PERCENT,
         AT_WORST,
@@ -34,15 +33,17 @@ SCORE = TableSchema(
 )
 SERVICE_SCORES = TableSchema(
     "service_scores",
-    "The score of each Service, the lowest first",
+    "The score of each Service, lowest first",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         PERCENT,
         AT_WORST,
-        Column("outages", int, "Standard failures in which it does not keep answering", "Outages"),
-        Column("fails_anyway", bool, "Whether it fails without any failure, at least at times; it then scores 0"),
-        Column("stopped_by", tuple, "The failures that stop it; empty where it fails anyway", "Stopped by"),
-        Column("may_be_stopped_by", tuple, "Further failures in which it may fail"),
+        Column("outages", int, "Number of standard failures that take it down", "Outages"),
+        Column("fails_anyway", bool, "Whether it is down at times without any failure; if so, it scores 0"),
+        Column(
+            "stopped_by", tuple, "The failures that take it down; empty if it is down without any failure", "Stopped by"
+        ),
+        Column("may_be_stopped_by", tuple, "Further failures that put it at risk"),
     ),
     GIVEN_BY,
 )
@@ -105,7 +106,9 @@ def score_of(
         return _too_large(len(state.nodes), pods)
     runs = FailureRuns(start, namespace, before, jobs)
     if not runs.services:
-        return Score(why_none="no Service has lasting pods in the input", not_judged=tuple(sorted(runs.not_judged)))
+        return Score(
+            why_none="no Service has long-running pods in the input", not_judged=tuple(sorted(runs.not_judged))
+        )
     if is_limited and pods * runs.whole_runs > MOST_POD_RUNS:
         return _too_large(runs.whole_runs, pods)
     closed = () if before else WaysIn(start.case, state).closed.values()
@@ -120,7 +123,7 @@ def score_text(percent: float) -> str:
 
 
 def _too_large(runs: int, pods: int) -> Score:
-    why = f"it takes at least {runs:,} runs of {pods:,} pods, and the limit is {MOST_POD_RUNS:,} runs times pods"
+    why = f"it needs at least {runs:,} runs of {pods:,} pods (limit: {MOST_POD_RUNS:,} pod runs)"
     return Score(why_none=why, is_too_large=True)
 
 

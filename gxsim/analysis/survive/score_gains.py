@@ -29,16 +29,16 @@ MOST_PODS_BY_FAILURES = 20_000 * TIMES  # with a run of their own, up to which c
 MOST_WORKLOADS, MOST_WORKLOADS_ASKED = 8, 12 * TIMES  # for which they are tried
 SCORE_GAINS = TableSchema(
     "score_gains",
-    "The three best changes for the score, each made alone and to another workload; those with a patch first",
+    "The three fixes that raise the score most, each applied alone; those with a patch first",
     (
-        Column("rank", int, "Place by gain; changes without a patch, such as standbys, come last"),
-        Column("workload", str, "The workload that is changed"),
+        Column("rank", int, "Rank by benefit; fixes without a patch, such as standbys, come last"),
+        Column("workload", str, "The workload to change"),
         GAINS["change"],
-        Column("score_with_change_percent", float, "The score of the changed cluster"),
-        Column("gain_percent", float, "That less the present score, in percentage points"),
-        Column("outages_avoided", int, "How many outages fewer the Services have that work without a failure"),
+        Column("score_with_change_percent", float, "The score with the fix"),
+        Column("gain_percent", float, "Increase of the score, in percentage points"),
+        Column("outages_avoided", int, "Number of outages that the fix prevents"),
         GAINS["caveat"],
-        Column("options", str, "The options of gxsim survive that make the change, quoted for a shell"),
+        Column("options", str, "The shell-quoted options of gxsim survive that simulate the fix"),
     ),
     GIVEN_BY,
 )
@@ -72,7 +72,7 @@ def score_gains(start: Start, score: Score, namespace: str = "", *, jobs: int = 
     if not is_asked and score.work > MOST_PODS_BY_FAILURES:
         return ScoreGains(is_too_large=True)
     most, best, tried = MOST_WORKLOADS_ASKED if is_asked else MOST_WORKLOADS, list[Gain](), 0
-    with step(SIMULATE, "changes for the score", lambda: tried / most):
+    with step(SIMULATE, "fixes", lambda: tried / most):
         search, least = _Search(start, score, namespace, jobs=jobs, most=most), -1.0
         waiting = sorted(search.promised, key=lambda name: name in search.standbys or name not in search.outages)
         while waiting and tried < most and waiting[0] in search.outages:

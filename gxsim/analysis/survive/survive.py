@@ -62,39 +62,39 @@ HORIZON_S = 3600.0
 WARM_UP_S = 60.0  # pods that are starting get so long before a Service counts as down
 BUDGET = Budget(pod_runs=1_000_000, minimum=MAX_EXHAUSTIVE)  # for each size of failure
 SELECTS_NO_POD = str(Reason(ReasonCode.SELECTS_NO_POD))
-OWNER = Column("owner", str, "Its value of the label that --owner-label names; empty: none, or not asked", "Owner")
+OWNER = Column("owner", str, "Value of the label given by --owner-label, if any", "Owner")
 SURVIVAL = TableSchema(
     "survival",
-    "What is left at the end after each loss: consensus groups without a majority, Services that never answer "
-    "again or did not for a while, and which of them are back earlier if another pod is given their label; pods "
-    "fewer than at the start (DaemonSets left out), of them Pending for want of room and waiting for a volume of a "
-    "lost node, and all by their cause; the largest shares of any node that is left, and what is over the limit of "
-    "a node",
+    "One row per failure: outages, lost quorums, missing pods and the load on the remaining nodes",
     (
-        Column("loss", str, "Kind of the loss: 1 node, 2 nodes, zone, region"),
-        Column("lost", str, "Names of the lost nodes, or of the zone or region", "Lost"),
-        Column("quorum_lost", str, "Consensus groups without a majority at the end", "Quorum"),
-        Column("services_lost", int, "Services that fail at the end, by themselves or by their needs", "Services lost"),
-        Column("services_interrupted", int, "Services that fail at any time, also before the loss"),
-        Column("services_may_fail", int, "Further Services that may fail, by a dependency that is not certain"),
-        Column("longest_outage_s", float, "The longest time for which a Service failed", "Outage"),
+        Column("loss", str, "Kind of failure: 1 node, 2 nodes, zone or region"),
+        Column("lost", str, "The failed nodes, zone or region", "Lost"),
+        Column("quorum_lost", str, "Consensus groups without quorum at the end", "Quorum"),
+        Column(
+            "services_lost", int, "Services that are down at the end, directly or through a dependency", "Services lost"
+        ),
+        Column("services_interrupted", int, "Services that are down at any time, including before the failure"),
+        Column("services_may_fail", int, "Further Services at risk through an uncertain dependency"),
+        Column("longest_outage_s", float, "Longest downtime of any Service", "Outage"),
         Column("longest_outage_service", str, "Namespace and name of that Service"),
-        Column("back_earlier", tuple, "Services that are back earlier if another pod is given their label"),
-        Column("lost_webhooks", tuple, "Webhooks that refuse new pods at some time, as their Service has no endpoint"),
-        Column("undetected_s", float, "The longest time for which dead endpoints still got traffic", "Undetected"),
-        Column("pods_short", int, "Pods fewer than at the start, without those of DaemonSets", "Pods short"),
-        Column("pods_pending", int, "Those of them for which no node fits", "Pending"),
-        Column("pods_waiting", int, "Those of them that wait for a volume of a lost node"),
+        Column("back_earlier", tuple, "Services that recover sooner if their role label moves to another pod"),
+        Column("lost_webhooks", tuple, "Webhooks that reject new pods because their Service is down"),
+        Column("undetected_s", float, "Longest time for which dead endpoints still receive traffic", "Undetected"),
+        Column("pods_short", int, "Pods missing at the end, excluding DaemonSet pods", "Pods short"),
+        Column("pods_pending", int, "Missing pods that fit on no node", "Pending"),
+        Column("pods_waiting", int, "Missing pods that wait for a volume on a failed node"),
         Column("causes", str, "Pods that do not recover, by cause", "Blocked by"),
         Column("requests_percent", float, "Largest share of CPU or memory requested on a remaining node", "Requests"),
-        Column("limits_percent", float, "The same of limits", "Limits"),
-        Column("usage_percent", float, "The same of usage, as far as it is known; empty: unknown", "Usage"),
-        Column("over", str, "What is more than a remaining node can give", "Over the limit"),
-        Column("rank", int, "Place by damage among the losses of its kind; 1 is the worst"),
-        Column("unsafe", bool, "Whether it stops a Service, a workload, a quorum or the control plane, for any time"),
-        Column("failing_services", tuple, "Services that it stops, worst first, without those that fail before"),
-        Column("failing_workloads", tuple, "The same of workloads and bare pods that no Service selects"),
-        Column("owners", tuple, "Values of the label that --owner-label names, of what it stops", "Owners"),
+        Column("limits_percent", float, "Largest share of CPU or memory limits on a remaining node", "Limits"),
+        Column(
+            "usage_percent", float, "Largest share of CPU or memory used on a remaining node; empty if unknown", "Usage"
+        ),
+        Column("over", str, "Requests, limits or usage that exceed the capacity of a remaining node", "Over capacity"),
+        Column("rank", int, "Rank by damage among failures of the same kind; 1 is the worst"),
+        Column("unsafe", bool, "Whether it takes down a Service, a workload, a quorum or the control plane"),
+        Column("failing_services", tuple, "Services that it takes down, worst first, excluding those already down"),
+        Column("failing_workloads", tuple, "Workloads and bare pods without a Service that it takes down"),
+        Column("owners", tuple, "Values of --owner-label on the objects that it takes down", "Owners"),
         Column(
             "method",
             str,
@@ -107,17 +107,17 @@ SURVIVAL = TableSchema(
 FAILING_BY_LOSS = replace(
     FAILING,
     name="failing_by_loss",
-    about="What fails or may fail after each loss, with its first cause",
+    about="What each failure takes down or puts at risk, with the root cause",
     columns=(SURVIVAL["lost"], *FAILING.columns, OWNER),
     given_by=("gxsim survive",),
 )
 REGION, ZONE_LABELS = LABELS["Region"][0], LABELS["Zone"]
 FAILING_BEFORE = TableSchema(
     "failing_before",
-    "Services that fail before any loss; they count as failing in every loss",
+    "Services that are down before any failure; they count as down in every failure",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("why", str, "Why it fails", "Why"),
+        Column("why", str, "Why it is down", "Why"),
         OWNER,
     ),
     given_by=("gxsim survive",),
@@ -307,7 +307,7 @@ def survive(
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
     case, sizes = case_of(case), sorted(items_of(sizes))
     if advise and score is False:
-        raise ScenarioError(Argument("advise"), "the changes are ranked by the score, which is turned off")
+        raise ScenarioError(Argument("advise"), "fixes are ranked by the score, which is turned off")
     if changes and case.cluster.nodes:
         case = apply_fixes(case, parse_fixes(changes, case.cluster, namespace))
     start = Start(case)
@@ -320,7 +320,7 @@ def survive(
     )
     domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
     if len(state.nodes) == 1:
-        warnings = (*warnings, "there is one node only: its loss is the loss of everything")
+        warnings = (*warnings, "the cluster has only one node, so its failure takes down everything")
     limit = most or BUDGET.limit(state)
     node_sets = {size_label(size): sweep.node_sets(size, limit) for size in sizes}
     selected = {kind: sweep.select(sets, limit, skip_harmless=not most) for kind, sets in node_sets.items()} | domains
@@ -388,7 +388,7 @@ def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[
         if outage.kind == OutageKind.QUORUM:
             votes = baseline.own.votes(outage.vertex)
             up = int(at(votes.times_s, votes.up, outage.start_s))
-            yield outage.name, f"no majority: {up} of {votes.members} up" if up < votes.needed else "no leader"
+            yield outage.name, f"no quorum: {up} of {votes.members} up" if up < votes.needed else "no leader"
         elif outage.kind == OutageKind.CONTROL_PLANE:
             yield "control plane", "down"
 
@@ -407,15 +407,15 @@ def _explain_down_services(
         if outage.vertex in denied and (callers := workloads & denials.keys()):
             yield name, denials[min(callers)]
         elif outage.vertex in denied and not outage.is_direct:
-            yield name, "it needs a Service that fails by a network policy"
+            yield name, "it depends on a Service that a NetworkPolicy breaks"
         elif not outage.is_direct:
             needed = (vertex for vertex in graph.below(outage.vertex) if vertex.kind == SERVICE)
             lacks_service = any(baseline.own(vertex).at(outage.start_s) == FAILS for vertex in needed)
-            yield name, "it needs a Service without an endpoint" if lacks_service else "a dependency is down"
+            yield name, "it depends on a Service that is down" if lacks_service else "a dependency is down"
         elif workloads & pending:
             yield name, "its pods are Pending"
         elif workloads & rejected:
-            yield name, "its pods are refused"
+            yield name, "admission rejects its pods"
         elif name in services and (ports := lacking_ports(state, services[name])):
             yield name, f"its pods have no port named {' or '.join(ports)}"
         else:
@@ -503,10 +503,10 @@ def _label_failures(state: ClusterState, kind: FailureKind, key: str) -> tuple[l
     failures = domain_failures(state, kind, lambda node: node.labels.get(key))
     noun = FailureKind.ZONE if key in ZONE_LABELS else kind
     if not failures:
-        return [], f"no node has the label {key}: no {noun} is lost; name another label"
+        return [], f"no {noun} failure is simulated: no node has the label {key}"
     if len(failures) == 1:
-        return [], f"every node with the label {key} is in {failures[0].name}: no {noun} is lost"
+        return [], f"no {noun} failure is simulated: every node with the label {key} is in {failures[0].name}"
     if unlabelled := sum(key not in node.labels for node in state.nodes):
         verb = "stays" if unlabelled == 1 else "stay"
-        return failures, f"{counted(unlabelled, 'node')} without the label {key} {verb} in every loss of a {noun}"
+        return failures, f"{counted(unlabelled, 'node')} without the label {key} {verb} up in every {noun} failure"
     return failures, ""

@@ -1,8 +1,7 @@
-"""``gxsim lose``: what happens if this node, zone or workload fails."""
-
-from __future__ import annotations
+"""``gxsim lose``: simulate the failure of a node, zone or workload."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -10,37 +9,35 @@ import typer
 
 from gxsim.cli.common.advice import Advise, Changes
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
-    from gxsim.analysis.lose.lose import LossAnswer
+    from gxsim.analysis.lose.result import LossAnswer
+
+TARGET_HELP = "Nodes, zones, regions, failure domains, workloads or Services: worker-2, zone/a, deploy/web, svc/web."
 
 
 @with_view()
 @with_edits
 def lose(
-    targets: Annotated[
-        list[str],
-        typer.Argument(
-            metavar="TARGET",
-            help="Nodes, or a zone, a region, a failure domain, a workload or a Service: worker-2, zone/a, "
-            "domain/rack-1, deploy/web, svc/web.",
-        ),
-    ],
+    *,
+    targets: Annotated[list[str] | None, typer.Argument(metavar="TARGET", help=TARGET_HELP, show_default=False)] = None,
     filename: Files,
+    selector: Annotated[
+        str, typer.Option("--selector", "-l", metavar="LABELS", help="Fail the nodes that match, such as pool=web.")
+    ] = "",
     duration: Annotated[
-        str, typer.Option("--for", help="How long it lasts, such as 1h; until repaired if absent.")
+        str, typer.Option("--for", metavar="DURATION", help="How long the failure lasts (default: until repair).")
     ] = "",
-    at: Annotated[
-        str, typer.Option(help="Time of day (UTC) at which it begins, such as 22:10; at once if absent.")
-    ] = "",
+    at: Annotated[str, typer.Option(metavar="HH:MM", help="Time of day in UTC when it starts (default: now).")] = "",
     out: Annotated[
-        Path | None, typer.Option(help="Folder for report.html, result.json, tables/ and patches/ with the fixes.")
+        Path | None,
+        typer.Option(metavar="FOLDER", help="Write report.html, result.json, tables and the fixes as patches."),
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed of everything that depends on chance.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
     changes: Changes = None,
     advise: Advise = None,
@@ -48,95 +45,74 @@ def lose(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    *,
     edits: Edits,
     view: View,
 ) -> None:
-    """What happens if this node, zone or workload fails?
+    """Simulate the failure of a node, zone or workload.
 
-    Exits with 1 if a Service, or a workload without one, loses its last ready endpoint, a store its majority, or the
-    control plane is down, in any run. Pods that a snapshot lacks count where gxsim places them.
-    --scale, --grow and the like change the cluster first, as in whatif.
+    Shows what goes down, for how long and why, and which fixes prevent it.
+
+    Exits with 1 if a Service, a workload without one, a quorum or the control plane goes down in any run.
     """
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.lose.immediate_impact import ImmediateImpact
-    from gxsim.analysis.lose.lose import lose as play_loss
-    from gxsim.cli.common.output import variables_of
+    from gxsim.analysis.lose.lose import lose as simulate_failure
+    from gxsim.cli.common.answers import show_answer
     from gxsim.loader.snapshot.missing_nodes import MissingNodes
+    from gxsim.report.common.advice import in_documents
+    from gxsim.report.render import render
 
+    if not targets and not selector:
+        raise typer.BadParameter("name a TARGET, or select nodes with -l")
     variables = variables_of(set_var)
-    needs_capacity = changes or at or out or any(edits.given.values())
-    missing_nodes = MissingNodes.REJECT if needs_capacity else MissingNodes.PLACEHOLDERS
+    needs_nodes = changes or at or out or selector or any(edits.given.values())
+    missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
     case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict, missing_nodes=missing_nodes)
     case = edits.made_to(case, view, variables, strict=strict)
-    with step(SIMULATE, "runs" if runs > 1 else "the loss") as all_runs:
-        answer = play_loss(
+    with step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
+        result = simulate_failure(
             case,
-            targets,
+            targets or (),
+            selector=selector,
             duration_s=duration or None,
             at=at,
             namespace=view.namespace,
             seed=seed,
             runs=runs,
-            progress=lambda done: all_runs.advance(done, runs),
+            progress=lambda done: progress.advance(done, runs),
             changes=changes or (),
             advise=advise,
         )
-    if isinstance(answer, ImmediateImpact):
-        from gxsim.cli.common.answers import show_answer
-        from gxsim.report.commands.lose import immediate_impact_answer
+    if isinstance(result, ImmediateImpact):
+        show_answer(render(result), view)
+        raise typer.Exit(1 if result.is_outage else 0)
 
-        show_answer(immediate_impact_answer(answer), view)
-        raise typer.Exit(1 if answer.is_outage else 0)
     options: dict[str, Sequence[object] | None] = {
-        "-f": filename,
+        "-l": [selector],
         "--at": [at],
         "--for": [duration],
-        "-n": [view.namespace],
+        "-n": [] if "-n" in view.input_options else [view.namespace],
         "--seed": [seed],
-        "--node-shape": node_shape,
-        "--scheduler-config": [scheduler_config],
-        "--set-var": set_var,
-        **edits.options,
         "--with": changes,
     }
-    command = command_words(["lose", *targets], options)
-    _print_answer(answer, view, command)
-    if out is not None or (view.verbose and view.is_terminal):
-        _print_run(answer, out, command, verbose=view.verbose and view.is_terminal)
-    raise typer.Exit(1 if answer.is_outage else 0)
-
-
-def _print_answer(answer: LossAnswer, view: View, command: Sequence[str]) -> None:
-    from shutil import get_terminal_size
-
-    from gxsim.report.failures.lose import markdown, paragraphs
-
-    if view.is_data or view.quiet:
-        from gxsim.cli.common.answers import show_answer
-        from gxsim.report.commands.lose import lose_answer
-
-        show_answer(lose_answer(answer), view)
-    elif view.output == Format.markdown:
-        echo(*markdown(answer, full=view.verbose, command=command).split("\n"))
-    else:
-        echo(*paragraphs(answer, full=view.verbose, width=get_terminal_size().columns, command=command))
-
-
-def _print_run(answer: LossAnswer, out: Path | None, command: tuple[str, ...], *, verbose: bool) -> None:
-    """The same loss as ``gxsim run`` shows it: in the terminal, and as page and tables in *out*."""
-    from dataclasses import replace
-
-    from gxsim.analysis.lose.lose import loss_run
-
-    result = replace(loss_run(answer), command=command)
-    if verbose:
-        from gxsim.cli.common.output import show
-        from gxsim.report.run.terminal import story
-
-        echo("")
-        show(story(result, full=True))
+    question = command_words(["lose", *(targets or ())], options)
+    command = (*question, *view.input_options)
+    answer = render(
+        result,
+        arguments=[*question[1:], *(["--advise"] if advise else [])],
+        command=in_documents(command, case) if view.output == Format.markdown else command,
+        with_fixes=not (view.quiet or view.is_data),
+    )
+    show_answer(answer if out is None else replace(answer, next_command=()), view)
     if out is not None:
-        from gxsim.report.page import files
+        _write_report(result, out, command)
+    raise typer.Exit(1 if result.is_outage else 0)
 
-        echo(f"Written: {files.summary(files.write(result, out), out)}", err=True)
+
+def _write_report(result: "LossAnswer", folder: Path, command: tuple[str, ...]) -> None:
+    """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
+    from gxsim.analysis.lose.lose import loss_run
+    from gxsim.report.page import files
+
+    written = files.write(replace(loss_run(result), command=command), folder)
+    echo(f"Written: {files.summary(written, folder)}", err=True)

@@ -1,4 +1,4 @@
-"""The options of advice."""
+"""The options that search for fixes, apply them and write them as patches."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -17,23 +17,24 @@ Changes = Annotated[
     list[str] | None,
     typer.Option(
         "--with",
-        metavar="CHANGE=WORKLOAD",
-        help="Make a change first, such as spread=shop/cart: replica, standby, spread, zone-spread, any-node, budget "
-        "or toleration; or taint=WORKLOAD:KEY, volume=POD:NODE, uncordon=NODE, node=NODE, servers=3, "
-        " zone-servers=3, up=NODE. Repeatable.",
+        metavar="FIX=TARGET",
+        help="Apply a suggested fix first, such as spread=shop/cart. For a workload: replica, standby, spread, "
+        "zone-spread, any-node, budget, toleration. For a node: node, uncordon, up. Also taint=WORKLOAD:KEY, "
+        "volume=POD:NODE, servers=3 and zone-servers=3. Repeatable.",
     ),
 ]
 Advise = Annotated[
     bool | None,
     typer.Option(
         "--advise/--no-advise",
-        help="Try changes for all outages, or for none; absent: for as many as take a few seconds.",
+        help="Search for fixes to all outages, or to none (default: as many as take a few seconds).",
         show_default=False,
     ),
 ]
 
 
-def _check_out(folder: Path | None) -> Path | None:
+def check_out_folder(folder: Path | None) -> Path | None:
+    """Reject a *folder* that cannot be written before the simulation starts. Raises ScenarioError."""
     if folder is not None:
         check_folder(folder, folder)
     return folder
@@ -42,7 +43,10 @@ def _check_out(folder: Path | None) -> Path | None:
 PatchFolder = Annotated[
     Path | None,
     typer.Option(
-        "--out", help="Folder for patches/, with each manifest fix as a file for kubectl.", callback=_check_out
+        "--out",
+        metavar="FOLDER",
+        help="Write the fixes to FOLDER/patches, ready for kubectl.",
+        callback=check_out_folder,
     ),
 ]
 
@@ -56,4 +60,4 @@ def write_patches(patches: "Iterable[Patch]", folder: Path, case: "Case") -> Non
     if written := write_texts(patch_files(patches), folder, case, replaces_run=False):
         echo(f"Written: {folder / PATCHES}/ ({counted(len(written), 'file')})", err=True)
     else:
-        echo("No patches written: no advised fix is a plain manifest change.", err=True)
+        echo("No patches written: none of the fixes is a manifest change.", err=True)

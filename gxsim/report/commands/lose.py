@@ -1,46 +1,395 @@
-"""What ``lose`` shows where it has tables; the terminal and Markdown have the text of ``report.lose``."""
+"""The report of ``gxsim lose``."""
 
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
+
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.remediation.advice_tables import advised_patches
+from gxsim.kube.state.selection import pods_on_unknown_nodes
+from gxsim.loader.scenario.targets import DOMAIN, KINDS, Target
+from gxsim.model.k8s.names import is_in_namespace, name_in
+from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.failures.lose import ABOUT_LOSSES, headline, loss_grids, loss_lines, short_answer
-from gxsim.report.text.grid import Grid, headings, row
-from gxsim.simulation.results.health import FAILING
-from gxsim.util.units import listed
+from gxsim.report.common.unknown import why_data_is_unknown
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.failures.lose import (
+    ABOUT_LOSSES,
+    Impact,
+    Severity,
+    failed_place,
+    find_impacts,
+    impact_details,
+    impact_grid,
+)
+from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.simulation.dependencies.outages import OutageKind
+from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.reasons import Cause, Reason, brief_text
+from gxsim.simulation.results.ranges import DURATION
+from gxsim.util.units import duration_argument, human_bytes, human_duration
+
+MAX_FACTS = 3
+AREA_KINDS = ("Zone", "Region", DOMAIN)
 
 
-def lose_answer(answer: LossAnswer, *, with_lines: bool = False) -> Answer:
-    """What is down and why; *with_lines* all else that the loss does."""
+def lose_answer(
+    result: LossAnswer, *, arguments: Sequence[str] = (), command: Sequence[str] = (), with_fixes: bool = True
+) -> Answer:
+    """Report what a failure takes down, and how to prevent it.
+
+    *arguments* repeat the question without its input, and *command* with it. Searching for fixes takes further runs,
+    which *with_fixes* can turn off.
+    """
+    impacts, advice = find_impacts(result), result.advice if with_fixes else {}
+    headline, facts = _headline(result, impacts), list(_facts(result, impacts))
+    is_only_at_risk = result.verdict is Verdict.UNKNOWN and not result.on_unknown_nodes
     return Answer(
-        sentences=short_answer(answer),
-        lines=loss_lines(answer) if with_lines else (),
-        grids=lambda: loss_grids(answer),
+        verdict=result.verdict,
+        status="AT RISK" if is_only_at_risk else "",
+        headline=headline,
+        table=impact_grid(impacts),
+        facts=facts[:MAX_FACTS],
+        fixes=[*advice_fixes(advice, command), *_pod_fixes(result)],
+        next_command=_next_command(result, arguments or _default_arguments(result)) if with_fixes else (),
+        caveats=[*_caveats(result), *facts[MAX_FACTS:]],
+        details=lambda: [impact_details(impacts), *_detail_grids(result), *advice_grids(advice)],
         document=lambda: tables_document(
-            "LoseResult", answer.tables.values(), verdict=str(answer.verdict), headline=headline(answer)
+            "LoseResult", result.tables.values(), verdict=str(result.verdict), headline=headline
         ),
         main_table="services",
-        beginning=answer.beginning,
+        beginning=result.beginning,
         about=ABOUT_LOSSES,
         is_of_namespace=True,
     )
 
 
 def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
-    """Render what goes down in a snapshot without Nodes."""
-    effect = f"takes down {listed(impact.down, 3)}" if impact.down else "causes no immediate outage"
-    at_risk = f" At risk: {listed(impact.at_risk, 3)}." if impact.at_risk else ""
-    summary = f"The failure of {listed([target.name for target in impact.targets])} {effect}.{at_risk}"
-    columns = ("object", "kind", "state", "why")
-    rows = tuple(row(*(failing[name] for name in columns)) for failing in impact.failing_objects.rows())
-    grid = Grid(name=FAILING.name, title="Down or at risk", columns=headings(FAILING, *columns), rows=rows)
+    """Report what goes down at once in a snapshot without Nodes."""
+    effect = f"takes down {listed(impact.down, 2)}" if impact.down else "causes no immediate outage"
+    headline = f"Losing {_target_names(impact.targets)} {effect}."
+    rows = (
+        (
+            failing["object"],
+            Cell("down", "bad") if failing["state"] == STATES[FAILS] else Cell("at risk", "warn"),
+            failing["why"],
+        )
+        for failing in impact.failing_objects.rows()
+    )
     return Answer(
-        sentences=[summary, "Recovery is unknown, because the snapshot has no Nodes."],
-        grids=lambda: [grid] if rows else [],
+        verdict=impact.verdict,
+        headline=headline,
+        table=_grid("failing", "Down or at risk", ("Object", "State", "Cause"), rows),
+        facts=["Recovery is unknown, because the snapshot has no Nodes."],
+        fixes=[Fix("Add the output of kubectl get nodes -o json to the input.")],
         document=lambda: tables_document(
-            "LoseResult", impact.tables.values(), headline=summary, verdict=str(impact.verdict), recovery="unknown"
+            "LoseResult", impact.tables.values(), headline=headline, verdict=str(impact.verdict), recovery="unknown"
         ),
         main_table="services",
         beginning=impact.beginning,
         is_of_namespace=True,
     )
+
+
+def _target_names(targets: Sequence[Target]) -> str:
+    if len(targets) > 2 and all(target.kind == "Node" for target in targets):
+        return counted(len(targets), "node")
+    names = [
+        f"{KINDS[target.kind][0]} {target.name}" if target.kind in AREA_KINDS else target.key for target in targets
+    ]
+    return listed(names, 3)
+
+
+def _headline(result: LossAnswer, impacts: Sequence[Impact]) -> str:
+    if result.runs_nothing:
+        reason = "admission rejects every pod" if len(result.beginning.refused) else "the input has no usable workload"
+        return f"Nothing runs even before the failure: {reason}."
+    subject = f"Losing {_target_names(result.targets)}"
+    if result.at:
+        subject += f" at {result.at}"
+    if result.duration_s is not None:
+        subject += f" for {human_duration(result.duration_s)}"
+    if result.taken_down and not result.outages:
+        return f"The changes take down {listed(result.taken_down, 2)} even before the failure."
+    if _is_already_down(result) and not result.outages:
+        down = [name for name in result.down_before if is_in_namespace(name, result.namespace)]
+        effect = f"{listed(down, 2)} {plural(len(down), 'is', 'are')} down now" if down else "no Service is down"
+        return f"{_target_names(result.targets)} is already NotReady; {effect}."
+    return f"{subject} {_outage_clause(result) or _lesser_clause(result, impacts)}."
+
+
+def _outage_clause(result: LossAnswer) -> str:
+    """Say what goes down for certain; empty if nothing does."""
+    by_kind = {kind: [outage for outage in result.outages if outage.kind is kind] for kind in OutageKind}
+    services, workloads, quorums = (
+        by_kind[kind] for kind in (OutageKind.SERVICE, OutageKind.WORKLOAD, OutageKind.QUORUM)
+    )
+    parts = []
+    if by_kind[OutageKind.CONTROL_PLANE]:
+        parts.append("the control plane")
+    elif quorums:
+        parts.append(f"{name_in(quorums[0].name)} quorum" if len(quorums) == 1 else counted(len(quorums), "quorum"))
+    main = services or workloads
+    if len(main) == 1:
+        parts.append(main[0].name)
+    elif services:
+        serving = {service["service"] for service in result.services.rows() if service["answering_at_start"]}
+        parts.append(f"{len(services)} of {len(serving | {outage.name for outage in services})} Services")
+    elif workloads:
+        parts.append(counted(len(workloads), "workload"))
+    if not parts:
+        return "makes requests fail" if result.outages else ""
+    counted_outages = main if len(main) > 1 else result.outages
+    permanent = sum(outage.is_permanent for outage in counted_outages)
+    clause = f"takes down {' and '.join(parts)}"
+    if len(main) > 1 and 0 < permanent < len(main):
+        return f"{clause}; {permanent} {plural(permanent, 'stays', 'stay')} down"
+    if others := [outage for outage in result.outages if outage.is_permanent]:
+        if main and not any(outage.is_permanent for outage in main):
+            return f"{clause}; {_describe_permanent(result)}"
+        if all(outage.name in result.on_new_nodes for outage in others):
+            return f"{clause} until a new node starts"
+        return f"{clause} until repair" if result.duration_s is None else f"{clause} permanently"
+    downtimes = [approximate_duration(outage.downtime_s) for outage in result.outages]
+    return f"{clause} for {'up to ' if len(set(downtimes)) > 1 else ''}{downtimes[0]}"
+
+
+def _describe_permanent(result: LossAnswer) -> str:
+    """Say what stays down although the Services recover."""
+    kinds = Counter(outage.kind for outage in result.outages if outage.is_permanent)
+    if kinds[OutageKind.CONTROL_PLANE] or kinds[OutageKind.QUORUM]:
+        return "quorum is not regained" if kinds[OutageKind.QUORUM] else "it stays down"
+    if count := kinds[OutageKind.WORKLOAD]:
+        return f"{counted(count, 'other workload')} {plural(count, 'stays', 'stay')} down"
+    return "some requests keep failing"
+
+
+def _lesser_clause(result: LossAnswer, impacts: Sequence[Impact]) -> str:
+    counts = Counter(impact.severity for impact in impacts)
+    if result.outage_runs:
+        return f"causes an outage in {result.outage_runs} of {result.runs} runs"
+    if result.down_as_placed:
+        return f"may take down {listed(result.down_as_placed, 2)}; pod placement is unknown"
+    if result.control_plane_down:
+        return "cannot be recovered from: the control plane is already down"
+    if result.on_unknown_nodes:
+        return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
+    if missing := sum(result.missing_pods.columns["pods"]):
+        return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
+    if count := counts[Severity.DEGRADED]:
+        return f"causes no outage, but disrupts {counted(count, 'workload')}"
+    if count := counts[Severity.AT_RISK]:
+        return f"puts {counted(count, 'dependant')} at risk"
+    if len(result.empty_dirs) or len(result.host_paths):
+        return "causes no outage, but rescheduled pods lose their local data"
+    further = "further " if any(is_in_namespace(name, result.namespace) for name in result.down_before) else ""
+    return f"causes no {further}outage in {result.namespace}" if result.namespace else f"causes no {further}outage"
+
+
+def _not_ready_nodes(result: LossAnswer) -> list[str]:
+    nodes = (result.state.nodes[index] for target in result.targets for index in target.nodes)
+    return [node.name for node in nodes if not node.ready]
+
+
+def _is_already_down(result: LossAnswer) -> bool:
+    return len(result.targets) == 1 and 0 < len(_not_ready_nodes(result)) == len(result.targets[0].nodes)
+
+
+def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
+    """Yield what the table does not show, most important first."""
+    if result.taken_down and result.outages:
+        yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
+    yield from _data_facts(result)
+    down = {service["service"] for service in result.lost}
+    unanswered = (webhook.name for webhook in result.state.cluster.webhooks_of(down))
+    if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
+        subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
+        yield f"{subject or f'{len(webhooks)} webhooks are down and reject'} new pods (failurePolicy: Fail)."
+    if broken := sorted({pod["workload"] for pod in result.not_restartable.rows() if pod["stops"]}):
+        yield f"{listed(broken, 2)} cannot restart even without the failure; see gxsim check."
+    if thin := list(dict.fromkeys(filter(None, result.missing_pods.columns["leaves"]))):
+        yield f"Quorum: {thin[0]}."
+    coming = (lag for lag in result.lags.rows() if lag["to_s"] is None and lag["limit_s"] > result.played_s)
+    for lag in islice(sorted(coming, key=lambda lag: lag["limit_s"]), 1):
+        after = approximate_duration(lag["limit_s"] - result.lost_s)
+        yield f"{lag['workload']} falls behind and fails its probe after {after}."
+    if not any(impact.severity <= Severity.TEMPORARY for impact in impacts):
+        yield from _connection_facts(result)
+
+
+def _data_facts(result: LossAnswer) -> Iterator[str]:
+    lost = []
+    if voters := [name_in(pod) for pod in result.lost_voters.columns["pod"]]:
+        lost.append(f"{listed(voters, 2)} (Raft log)")
+    if workloads := list(dict.fromkeys(map(name_in, result.empty_dirs.columns["workload"]))):
+        storage = "emptyDir" if all(result.empty_dirs.columns["path"]) else "no persistent volume"
+        lost.append(f"{listed(workloads, 3)} ({storage})")
+    if lost:
+        yield f"Data loss: {', '.join(lost)}."
+    local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
+    if len(result.volumes):
+        local.append(counted(len(result.volumes), "local volume"))
+    if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):
+        local.append(f"hostPath data of {listed(workloads, 2)}")
+    if local:
+        yield f"Stored only {failed_place(result)}: {listed(local)}."
+
+
+def _connection_facts(result: LossAnswer) -> Iterator[str]:
+    shares = {name: dead / endpoints for name, (dead, endpoints) in result.failing.items() if dead}
+    if not shares:
+        return
+    names = sorted(shares, key=shares.__getitem__, reverse=True)
+    failures = result.node_losses.rows()
+    delays_s = [node["noticed_s"] - node["lost_s"] for node in failures if node["noticed_s"] is not None]
+    when = f"Until detection ({approximate_duration(max(delays_s))})" if delays_s else "During the failure"
+    bound = "up to " if len(set(shares.values())) > 1 else ""
+    yield f"{when}, {bound}{shares[names[0]]:.0%} of connections to {listed([*map(name_in, names)], 2)} fail."
+
+
+def _caveats(result: LossAnswer) -> Iterator[str]:
+    cluster, has_nodes = result.state.cluster, any(target.nodes for target in result.targets)
+    if has_nodes and pods_on_unknown_nodes(result.state).any():
+        lacking = "has no pods" if cluster.lacks("Pod") else "has the pods of some namespaces only"
+        yield f"The snapshot {lacking}, so gxsim placed the missing ones."
+    if not cluster.services:
+        yield "The input has no Services."
+    if has_nodes and (reason := why_data_is_unknown(result.state, result.unknown_volumes)):
+        yield f"Data loss is unknown: {reason}."
+    if result.unknown_copies:
+        yield f"Assumed: {listed(result.unknown_copies, 2)} replicates its volumes to other nodes."
+    if result.contending:
+        yield f"Which pods stay Pending depends on scheduling order ({counted(len(result.contending), 'workload')})."
+    if result.partly_evicted:
+        yield "Evictions pause when too many nodes are down; which pods move before then is random."
+    if result.anyway:
+        yield f"Down at times even without the failure: {listed(result.anyway, 2)}."
+    if (nodes := _not_ready_nodes(result)) and not _is_already_down(result):
+        yield f"Already NotReady: {listed(nodes, 2)}."
+
+
+def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
+    """Yield remedies for pods that are not replaced although their Service stays up."""
+    by_remedy: dict[str, dict[str, None]] = {}
+    for pods in result.missing_pods.typed_rows():
+        if not pods["is_outage"] and isinstance(pods["why"], Reason):
+            remedy = "add a node that can take its pods" if pods["cause"] == Cause.UNSCHEDULABLE else pods["why"].remedy
+            by_remedy.setdefault(remedy, {})[name_in(pods["workload"])] = None
+    yield from (Fix(f"For {listed([*names], 2)}, {remedy}.") for remedy, names in by_remedy.items() if remedy)
+
+
+def _default_arguments(result: LossAnswer) -> list[str]:
+    arguments = ["lose", *(target.written for target in result.targets)]
+    options = {"--at": result.at, "--for": result.duration_s and duration_argument(result.duration_s)}
+    options["-n"] = result.namespace
+    return arguments + [word for option, value in options.items() if value for word in (option, value)]
+
+
+def _next_command(result: LossAnswer, arguments: Sequence[str]) -> list[str]:
+    if advice_caveats(result.advice):
+        return [*arguments, "--advise"]
+    if advised_patches(result.advice):
+        return [*arguments, "--out", "fixes"]
+    if result.runs_nothing:
+        return []
+    return ["survive", *(["-n", result.namespace] if result.namespace else [])]
+
+
+def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[str | Cell]], legend: str = "") -> Grid:
+    columns = tuple(Heading(text, stays=True) for text in titles)
+    return Grid(name=name, title=title, legend=legend, columns=columns, rows=tuple(row(*cells) for cells in rows))
+
+
+def _detail_grids(result: LossAnswer) -> list[Grid]:
+    return [
+        _grid("services", "Fewer ready pods", ("Service or workload", "Before", "Minimum"), _reduced_rows(result)),
+        _grid("volumes", "Data on the failed nodes", ("Owner", "Storage", "Effect"), _data_rows(result)),
+        _grid("timeline", "Timeline", ("After", "Event"), _timeline_rows(result)),
+        _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), _job_legend(result)),
+        _grid(
+            "returns",
+            "Recovery order",
+            ("Object", "Back after", "Waited for"),
+            (
+                (item["object"], "never" if item["after_s"] is None else duration(item["after_s"]), item["why"])
+                for item in result.returns.rows()
+            ),
+            "Times count from the return of the last node.",
+        ),
+        _grid(
+            "ranges",
+            f"Ranges of {result.runs} runs",
+            ("Object", "Metric", "Range", "Runs", "Worst seed"),
+            _range_rows(result),
+        ),
+    ]
+
+
+def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
+    is_autoscaled = len(result.scalings) > 0  # pods that an HPA removes are not missing
+    services = (service for service in result.services.rows() if service["degraded_s"] or not is_autoscaled)
+    counts = [(service["service"], service["answering_at_start"], service["fewest_answering"]) for service in services]
+    counts += [(item["workload"], item["ready_before"], item["fewest_ready"]) for item in result.workloads.rows()]
+    reduced = sorted((item for item in counts if 0 < item[2] < item[1]), key=lambda item: item[2] / item[1])
+    return [tuple(map(str, item)) for item in reduced]
+
+
+def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
+    for voter in result.lost_voters.rows():
+        yield voter["pod"], f"Raft log ({voter['why']})", f"must be removed from {voter['group']} and added again"
+    for directory in result.empty_dirs.rows():
+        storage = f"emptyDir {directory['path']}" if directory["path"] else "no persistent volume"
+        yield directory["workload"], storage, "starts empty"
+    for volume in result.volumes.rows():
+        size = f" ({human_bytes(volume['size_bytes'])})" if volume["size_bytes"] else ""
+        yield volume["claim"], f"local volume{size}", f"only on {volume['node']}"
+    for directory in result.host_paths.rows():
+        yield directory["workload"], f"hostPath {directory['path']}", f"stays on {directory['node']}"
+    for workload, paths in result.required_paths.items():
+        yield workload, f"hostPath {listed(paths)}", "must exist on the new node"
+    if result.emptied:
+        yield counted(result.emptied, "pod"), "emptyDir", "deleted with the pod"
+
+
+def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
+    events = [(node["noticed_s"], f"{node['node']} is marked NotReady") for node in result.node_losses.rows()]
+    for column, event in (("evicted_s", "the first pod is evicted"), ("serving_s", "the first pod serves again")):
+        events.append((min(filter(None, result.pods.columns[column]), default=None), event))
+    for scaling in result.scalings.rows():
+        replicas = f"from {scaling['replicas_before']} to {scaling['replicas']} replicas"
+        events.append((scaling["time_s"], f"its HPA scales {scaling['workload']} {replicas}"))
+    for rejected in result.refused_by_webhooks.rows():
+        event = f"webhook {rejected['webhook']} rejects the pods of {rejected['workload']}"
+        events.append((rejected["refused_from_s"], f"{event}, its own backend" if rejected["runs_webhook"] else event))
+        events.append((rejected["created_s"], f"a pod of {rejected['workload']} is admitted"))
+    for lag in result.lags.rows():
+        if lag["to_s"] is None or lag["limit_s"] < lag["to_s"]:
+            events.append((lag["limit_s"], f"{lag['workload']} fails its probe: {lag['target']} is stale"))
+    if result.duration_s is not None:
+        events.append((result.lost_s + result.duration_s, "the failure ends"))
+    timed = sorted((time_s, event) for time_s, event in events if time_s is not None and time_s >= result.lost_s)
+    return [(duration(time_s - result.lost_s), event) for time_s, event in timed]
+
+
+def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
+    for cron_job in (item for item in result.cron_jobs.rows() if item["cron_job"] in result.hurt_jobs):
+        outcomes = (outcome for outcome in ("succeeded", "failed", "skipped", "late") if cron_job[outcome])
+        counts = ", ".join(f"{cron_job[outcome]} {outcome}" for outcome in outcomes) or "no run finished"
+        yield cron_job["cron_job"], f"{counts}; up to {duration(cron_job['without_success_s'])} without a success"
+    for job in (item for item in result.jobs.rows() if (item["cron_job"] or item["job"]) in result.hurt_jobs):
+        yield job["job"], "; ".join(filter(None, [job["outcome"], brief_text(job["why"])]))
+
+
+def _job_legend(result: LossAnswer) -> str:
+    return f"Simulated until {time_of_day(result.played_s, result.case.scenario.clock_s)} UTC."
+
+
+def _range_rows(result: LossAnswer) -> Iterator[tuple[str, ...]]:
+    for figure in result.ranges.rows() if result.ranges else ():
+        bounds = (figure["low"], figure["high"])
+        texts = [duration(value) if figure["unit"] == DURATION else f"{value:g}" for value in bounds]
+        runs = f"{figure['runs_above_zero']} of {figure['runs']}"
+        yield figure["object"], figure["measure"], " to ".join(dict.fromkeys(texts)), runs, str(figure["high_seed"])

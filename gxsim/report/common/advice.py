@@ -4,6 +4,7 @@ import math
 import shlex
 import textwrap
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from enum import IntEnum, auto
 from itertools import pairwise
 from pathlib import PurePath
 from typing import Any
@@ -56,6 +57,15 @@ RECOVERY_INSTRUCTIONS = {
 }
 
 
+class _Rank(IntEnum):
+    ENDS_ONGOING = auto()
+    PREVENTS_PERMANENT = auto()
+    PREVENTS_TEMPORARY = auto()
+    ENDS_PERMANENT = auto()
+    SHORTENS_TEMPORARY = auto()
+    NOT_ENOUGH_ALONE = auto()
+
+
 def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = ()) -> list[Fix]:
     """Return the fixes for the outages of a result, most useful first.
 
@@ -69,15 +79,14 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = ()) -> li
     if ADVICE.name not in tables:
         return []
     ranked = []
-    changes = (advice for advice in tables[ADVICE.name].typed_rows() if advice["change"])
-    for group in _group(changes, _change_key):
-        ends_permanent = any(advice["none_s"] is None and advice["none_with_change_s"] is not None for advice in group)
-        ranked.append((1 if ends_permanent else 3, _change_fix(group, command)))
+    tried = (advice for advice in tables[ADVICE.name].typed_rows() if advice["is_tried"])
+    for group in _group((advice for advice in tried if advice["change"] or advice["caveat"]), _change_key):
+        fix = _change_fix(group, command) if group[0]["change"] else _manual_fix(group)
+        ranked.append((min(map(_change_rank, group)), fix))
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
     safest_first = sorted(actions, key=lambda action: list(RISKS).index(action["action"]))
     for group in _group(safest_first, lambda action: (action["is_under_way"], action["action"])):
-        rank = 2 if any(action["left_s"] is None for action in group) else 4
-        ranked.append((0 if group[0]["is_under_way"] else rank, _recovery_fix(group)))
+        ranked.append((min(map(_recovery_rank, group)), _recovery_fix(group)))
     return [fix for _, fix in sorted(ranked, key=lambda item: item[0])]
 
 
@@ -85,7 +94,7 @@ def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
     """Say how many outages were left out of the search for fixes, if any."""
     rows = tables[ADVICE.name].rows() if ADVICE.name in tables else ()
     untried = sum(not advice["is_tried"] and not advice["caveat"] for advice in rows)
-    return [f"Use --advise to search for fixes to {counted(untried, 'outage')} not tried yet."] if untried else []
+    return [f"No fix was tried for {counted(untried, 'outage')}; use --advise."] if untried else []
 
 
 def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
@@ -93,6 +102,7 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
     if ADVICE.name not in tables:
         return []
     unfixed = _group((advice for advice in tables[ADVICE.name].rows() if not advice["change"]), _why_no_fix)
+    actions = _group(tables[RECOVERY_ACTIONS.name].rows(), _recovery_cells)
     return [
         Grid(
             name=ADVICE.name,
@@ -105,10 +115,7 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
             title="Recovery actions",
             legend="Downtime counts from when the node is marked NotReady.",
             columns=(Heading("Down"), *(Heading(title, stays=True) for title in ("Action", "Without", "With"))),
-            rows=tuple(
-                row(_subject(action), action["action"], *map(approximate_duration, _recovery_downtimes_s(action)))
-                for action in tables[RECOVERY_ACTIONS.name].rows()
-            ),
+            rows=tuple(row(", ".join(map(_subject, group)), *_recovery_cells(group[0])) for group in actions),
         ),
     ]
 
@@ -154,6 +161,31 @@ def _change_key(advice: Row) -> Hashable:
     return advice["change"].labels, advice["caveat"], advice["lost_before"], advice["none_with_change_s"] == 0
 
 
+def _change_rank(advice: Row) -> _Rank:
+    if advice["change"] and advice["none_s"] == advice["none_with_change_s"]:
+        return _Rank.NOT_ENOUGH_ALONE
+    return _Rank.PREVENTS_PERMANENT if advice["none_s"] is None else _Rank.PREVENTS_TEMPORARY
+
+
+def _recovery_rank(action: Row) -> _Rank:
+    if action["is_under_way"]:
+        return _Rank.ENDS_ONGOING
+    return _Rank.ENDS_PERMANENT if action["left_s"] is None else _Rank.SHORTENS_TEMPORARY
+
+
+def _manual_fix(group: Sequence[Row]) -> Fix:
+    """Word what the search leaves to the operator, such as setting up a database failover."""
+    first, *others = group[0]["caveat"].items
+    text = _fit(lambda names: f"For {names}, {first}.", _shortest_names(group))
+    return Fix(" ".join([text, *map(as_sentence, others)]))
+
+
+def _shortest_names(group: Sequence[Row]) -> list[str]:
+    """Name each workload by the shortest of its Services."""
+    by_workload = _group(group, lambda advice: advice["workload"] or advice["object"])
+    return [min((name_in(advice["object"]) for advice in rows), key=len) for rows in by_workload]
+
+
 def _change_fix(group: Sequence[Row], command: Sequence[str]) -> Fix:
     change = group[0]["change"]
     workloads = list(dict.fromkeys(name_in(advice["workload"] or advice["object"]) for advice in group))
@@ -164,7 +196,8 @@ def _change_fix(group: Sequence[Row], command: Sequence[str]) -> Fix:
         subject = "downtime" if names_workloads or not group[0]["workload"] else f"{names}:"
         return as_sentence(f"{instruction(change, names)} ({subject} {effect})")
 
-    text = " ".join([_fit(describe, workloads), *map(as_sentence, group[0]["caveat"].items)])
+    summary = _fit(describe, workloads if names_workloads else _shortest_names(group))
+    text = " ".join([summary, *map(as_sentence, group[0]["caveat"].items)])
     if not command:
         return Fix(text)
     if failed_nodes := group[0]["lost_before"]:
@@ -192,6 +225,8 @@ def _recovery_fix(group: Sequence[Row]) -> Fix:
     effect = _effect([_recovery_downtimes_s(item) for item in worst])
     subjects = list(dict.fromkeys(name_in(item["object"]) for item in worst))
     text = _fit(lambda names: as_sentence(f"{step} ({names}: {effect})"), subjects)
+    if len(text) > MAX_FIX_LENGTH and len(subjects) > 1:
+        text = as_sentence(f"{step} ({counted(len(subjects), 'outage')}: {effect})")
     risks = list(dict.fromkeys(as_sentence(risk) for item in group for risk in item["risk"].items))
     comments = [f"# {line}" for risk in risks for line in textwrap.wrap(risk, COMMENT_WIDTH)]
     return Fix(
@@ -220,6 +255,10 @@ def _seconds(downtime_s: float | None) -> float:
 
 def _recovery_downtimes_s(action: Row) -> tuple[float, float]:
     return _seconds(action["left_s"]), _seconds(action["left_with_action_s"]) + (action["restore_s"] or 0.0)
+
+
+def _recovery_cells(action: Row) -> tuple[str, ...]:
+    return action["action"], *map(approximate_duration, _recovery_downtimes_s(action))
 
 
 def _subject(advice: Row) -> str:
