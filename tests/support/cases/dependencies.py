@@ -8,8 +8,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
-from gxsim.report.failures.lose import paragraphs
 from tests.support import builders
+from tests.support.answers import screen
 from tests.support.builders import Object
 from tests.support.cases.web_app import saved
 
@@ -75,7 +75,7 @@ def intervals(result, name: str, kind: str = "Service") -> list[tuple[int, int, 
 
 
 def text(answer) -> str:
-    return "\n".join(paragraphs(answer, width=1000))
+    return screen(answer, verbose=True, width=1000)
 
 
 def stateful(name: str, replicas: int, **container: object) -> list[dict]:
