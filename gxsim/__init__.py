@@ -174,9 +174,9 @@ def __dir__() -> list[str]:
 
 
 def _render(result: Any) -> Any:
-    from gxsim.notebook.showing import reply_to
+    from gxsim.notebook.reply import Reply
 
-    return reply_to(result)
+    return Reply(result)
 
 
 set_renderer(_render)

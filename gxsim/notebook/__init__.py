@@ -1,1 +1,1 @@
-"""The object behind ``gxsim.cluster``: a Case with the functions behind the commands as methods."""
+"""The notebook interface. Start at ``cluster.py``, whose methods return the ``Reply`` of ``reply.py``."""

@@ -1,12 +1,11 @@
-"""A cluster as one object: its tables, changes that give a new one, and the questions of the commands."""
+"""A cluster as one object, with tables, changes that return a new cluster, and the commands as methods."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
-from functools import partial
 from os import PathLike
 from typing import TYPE_CHECKING, Any
 
@@ -16,13 +15,10 @@ from gxsim.analysis.placement import inventory
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import items_of
-from gxsim.notebook.names import check_options, no_attribute
-from gxsim.notebook.reply import Reply, notes_frame
-from gxsim.notebook.showing import reply_to
-from gxsim.notebook.source import Prometheus, Snapshot, Source, Step
-from gxsim.report.common.view import Answer
+from gxsim.notebook.names import attribute_error, check_options
+from gxsim.notebook.reply import Reply, frames_html, notes_frame
+from gxsim.notebook.source import LiveCluster, Prometheus, Source, Step
 from gxsim.util.gc_tuning import collector_paused, keep_freed_memory
-from gxsim.util.units import duration_argument
 
 if TYPE_CHECKING:
     import pandas
@@ -34,7 +30,7 @@ if TYPE_CHECKING:
 
 File = str | PathLike[str]
 Names = str | Sequence[str]
-LEAST_PERCENT = 5  # from this on, a number for growth may be meant as per cent
+MAX_GROWTH_FACTOR = 5  # a larger number is more likely meant as a percentage
 
 
 def cluster(
@@ -43,55 +39,90 @@ def cluster(
     scheduler: File | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    live: bool = False,
     context: str = "",
+    kubeconfig: File | None = None,
     namespace: str = "",
     prometheus: str = "",
     since: str | float = "",
     prometheus_selector: str = "",
 ) -> Cluster:
-    """The cluster in *inputs*; without any, the running one of kubectl's current context, which is only read.
+    """Load a cluster from files, or read a live one through kubectl.
 
-    *inputs* are what ``-f`` takes: snapshots, manifests, a Model, a Scenario, measured usage, as files, folders,
-    archives or bundled names such as ``gx``; or one Case. *node_shapes*, *scheduler*, *variables* and *strict* are as
-    for ``load``. *context* and *namespace* choose what kubectl lists; *inputs* are then added to that.
-    *prometheus* is the address of a server from which the usage of the period *since* is read, 7d unless given.
-    *prometheus_selector*, such as ``cluster=prod``, restricts its series. Raises ScenarioError.
+    A live cluster is only read, and its snapshot stays in memory.
+
+    Parameters
+    ----------
+    *inputs
+        Snapshots, manifests, a Model, a Scenario or measured usage, as files, folders, archives or bundled names such
+        as ``"gx"``. Alternatively, one Case. They apply on top of a live cluster.
+    node_shapes
+        Nodes to add before any pod is placed, such as ``"count=4,cpu=16,memory=64Gi"``.
+    scheduler
+        A KubeSchedulerConfiguration file.
+    variables
+        Values for ``${NAME}`` in manifests.
+    strict
+        Fail on invalid objects instead of skipping them.
+    live
+        Read the cluster of the current kubectl context. Implied by *context*, by *kubeconfig*, and by a call without
+        *inputs* and *node_shapes*.
+    context, kubeconfig
+        Select the live cluster, as kubectl's options do.
+    namespace
+        Read only this namespace of the live cluster, and the cluster-scoped objects.
+    prometheus, since, prometheus_selector
+        Read usage from this server: of the last period *since* (default 7d), for labels such as ``"cluster=prod"``.
+
+    Returns
+    -------
+    Cluster
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or the cluster cannot be read.
+
+    Examples
+    --------
+    >>> c = gxsim.cluster("gx")
+    >>> len(c.nodes)
+    4
+    >>> prod = gxsim.cluster("model.yaml", context="prod")  # doctest: +SKIP
     """
-    given = [one for part in inputs for one in ([part] if isinstance(part, Case | PathLike) else items_of(part))]
-    cases = [one for one in given if isinstance(one, Case)]
-    if (inputs and not given) or any(not isinstance(one, str | PathLike | Case) for one in given):
-        raise ScenarioError("cluster", 'expected the names of files or folders, such as gxsim.cluster("cluster.json")')
-    if cases and (given[1:] or context or namespace):
-        raise ScenarioError("cluster", "a Case is complete already; give it alone")
-    if namespace and (given or node_shapes) and not context:
-        problem = "chooses what kubectl lists, not from files; questions such as lose() take a namespace"
+    sources = [item for part in inputs for item in ([part] if isinstance(part, Case | PathLike) else items_of(part))]
+    cases = [source for source in sources if isinstance(source, Case)]
+    is_live = bool(live or context or kubeconfig) or not (inputs or node_shapes)
+    reads_usage = bool(prometheus or since or prometheus_selector)
+    if (inputs and not sources) or not all(isinstance(source, str | PathLike | Case) for source in sources):
+        raise ScenarioError("cluster", 'expected files or folders, such as gxsim.cluster("cluster.json")')
+    if cases and (sources[1:] or is_live or namespace):
+        raise ScenarioError("cluster", "a Case cannot be combined with other input")
+    if namespace and not is_live:
+        problem = "applies only to a live cluster; pass it to a method such as lose() instead"
         raise ScenarioError(Argument("namespace", namespace), problem)
-    reads_usage = prometheus or since or prometheus_selector
     if cases and reads_usage:
-        raise ScenarioError(Argument("prometheus"), "cannot be added to a Case; give gxsim.cluster the files")
+        raise ScenarioError(Argument("prometheus"), "cannot be added to a Case; pass the files to gxsim.cluster")
     keep_freed_memory()
     source = Source(
         prometheus=Prometheus(prometheus, since, prometheus_selector) if reads_usage else None,
-        inputs=cases[0] if cases else tuple(map(str, given)),
-        snapshot=Snapshot(context, namespace) if context or not (given or node_shapes) else None,
+        inputs=cases[0] if cases else tuple(map(str, sources)),
+        live=LiveCluster(context, str(kubeconfig or ""), namespace) if is_live else None,
         node_shapes=tuple(items_of(node_shapes)),
         scheduler=str(scheduler or ""),
         variables=dict(variables or {}),
         strict=strict,
     )
-    return Cluster(source, source.revision())
+    return Cluster(source, source.load())
 
 
 class Cluster:
-    """A cluster that never changes; ``gxsim.cluster`` makes one.
+    """An immutable cluster. Create one with ``gxsim.cluster``.
 
-    Tables: ``nodes``, ``workloads``, ``pods``, ``services``, ``volumes``, ``notes``.
-    Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
-    rolled out before the next; pods that it does not concern stay where they are.
-    Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``size``, ``optimise``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``,
-    ``availability``, ``can_i``. They take the keywords of the functions of the same names, and raise ScenarioError.
-    ``plot`` draws it, and ``explore`` gives widgets.
+    The properties are DataFrames. ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes`` and ``remove`` roll out a
+    change and return a new cluster; unaffected pods stay on their nodes. The methods named after commands return a
+    ``Reply``, which shows the command's answer and has its tables as DataFrames. Invalid names and values raise
+    ScenarioError.
     """
 
     __slots__ = ("_revision", "_source")
@@ -99,368 +130,723 @@ class Cluster:
     def __init__(self, source: Source, revision: Revision):
         self._source, self._revision = source, revision
 
-    # ---- what it consists of ----------------------------------------------------------------------------------------
+    # Tables and figures
 
     @property
     def nodes(self) -> pandas.DataFrame:
-        """Each node: what it offers, what its pods request, what is free, what it costs."""
+        """The nodes, with their allocatable, requested and free resources and their cost.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").nodes.pods.tolist()
+        [21, 21, 17, 2]
+        """
         return inventory.node_table(self._placed).frame()
 
     @property
     def workloads(self) -> pandas.DataFrame:
-        """Each workload: replicas, ready and Pending pods, and what they request and use together."""
+        """The workloads, with their replicas, ready and Pending pods, requests and usage.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").workloads.set_index("workload").nodes["backend-mainnet/api-gateway"].item()
+        3
+        """
         return inventory.workload_table(self._placed).frame()
 
     @property
     def pods(self) -> pandas.DataFrame:
-        """Each pod: its node or why it has none, and what it requests and uses."""
+        """The pods, with their node or the reason for having none, their requests and their usage.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").pods.node.nunique()
+        4
+        """
         return inventory.pod_table(self._placed).frame()
 
     @property
     def services(self) -> pandas.DataFrame:
-        """Each Service: its endpoints, and on how many nodes they run."""
+        """The Services, with their endpoints and the number of nodes that these run on.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").services.query("nodes == 1"))
+        34
+        """
         return inventory.service_table(self._placed).frame()
 
     @property
     def volumes(self) -> pandas.DataFrame:
-        """Each claim: its volume, size and pods, and the nodes that reach it."""
+        """The PVCs, with their PV, size and pods, and the nodes that can mount them.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").volumes)
+        27
+        """
         return inventory.volume_table(self._placed).frame()
 
     @property
     def notes(self) -> pandas.DataFrame:
-        """What of the input and the changes is left out, not modelled, without effect, assumed or unknown."""
+        """The parts of the input and the changes that were skipped, assumed or not simulated.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").notes.columns.tolist()
+        ['category', 'subject', 'value', 'reason', 'source']
+        """
         return notes_frame(self._placed)
 
     @property
     def case(self) -> Case:
-        """This cluster for any function of gxsim, such as ``gxsim.graph(c.case)``."""
+        """This cluster as a Case, which every gxsim function accepts.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> gxsim.allocation(c.case).frame().node.nunique()
+        4
+        """
         with collector_paused():
             return self._revision.case
 
     def plot(self, size: Size = "notebook") -> ShownFigure:
-        """The pods as blocks in their nodes, of the *size* for a "notebook" or a "slide"."""
-        from gxsim.notebook.pictures import figure_of
+        """Draw the pods as blocks on their nodes.
 
-        return figure_of(self._placed, size=size)
+        Parameters
+        ----------
+        size
+            ``"notebook"``, or ``"slide"`` for 16:9.
+
+        Examples
+        --------
+        >>> figure = gxsim.cluster("gx").plot("slide")
+        >>> figure.get_size_inches().round(1).tolist()
+        [13.3, 7.5]
+        """
+        from gxsim.notebook.pictures import draw_figure
+
+        return draw_figure(self._placed, repr(self), size=size)
 
     def explore(self) -> Explorer[Cluster]:
-        """Widgets to lose nodes, scale workloads and move growth, with the picture and what fails; needs ipywidgets."""
+        """Show widgets that fail nodes, scale workloads and grow the cluster. Requires ipywidgets.
+
+        Examples
+        --------
+        >>> explorer = gxsim.cluster("gx").explore()
+        >>> explorer.command
+        'gxsim place -f gx'
+        """
         try:
             from gxsim.notebook.explorer import Explorer
         except ModuleNotFoundError as error:
             raise ModuleNotFoundError("explore() needs ipywidgets: pip install ipywidgets", name=error.name) from None
         return Explorer(self, self._placed, lambda changed: changed._source)
 
-    # ---- changes ----------------------------------------------------------------------------------------------------
+    # Changes
 
     def scale(self, workload: str, replicas: float) -> Cluster:
-        """With so many *replicas* of *workload*, such as ``shop/web``; its autoscaler keeps it within its bounds."""
-        replicas = int(replicas) if isinstance(replicas, float) and replicas.is_integer() else replicas  # of a table
-        return self._with(f".scale({workload!r}, {replicas})", "scale", f"{workload}={replicas}")
+        """Scale a workload.
+
+        Parameters
+        ----------
+        workload
+            A name such as ``"shop/web"``.
+        replicas
+            The new count. An HPA keeps it within its bounds.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> len(c.scale("backend-mainnet/api-gateway", 4).pods) - len(c.pods)
+        1
+        """
+        if isinstance(replicas, float) and replicas.is_integer():  # as taken from a DataFrame
+            replicas = int(replicas)
+        return self._changed(f".scale({workload!r}, {replicas})", "scale", f"{workload}={replicas}")
 
     def set(self, name: str, field: str | Mapping[str, Any] = "", value: Any = None) -> Cluster:
-        """With a *field* of the object *name* set: ``set("shop/web", "spec.template.spec.priorityClassName", "high")``.
+        """Set fields of an object.
 
-        A mapping sets several fields at once. Alone, *name* is the text of ``gxsim whatif --set``.
+        Parameters
+        ----------
+        name
+            The object. Without *field*, the whole argument of ``gxsim whatif --set``.
+        field, value
+            A dotted path and its value, or a mapping of several.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> changed = c.set("node/srv1089624", "metadata.labels.rack", "a")
+        >>> [node.name for node in changed.case.cluster.nodes if "rack" in node.labels]
+        ['srv1089624']
         """
-        values = field if isinstance(field, Mapping) else {field: value} if field else {}
-        texts = [f"{name}:{path}={_as_json(one)}" for path, one in values.items()] or [name]
-        return self._with(f".set({name!r}{f', {dict(values)!r}' * bool(values)})", "set", *texts)
+        if not field:
+            return self._changed(f".set({name!r})", "set", name)
+        values = dict(field) if isinstance(field, Mapping) else {field: value}
+        texts = [f"{name}:{path}={_set_argument(new)}" for path, new in values.items()]
+        return self._changed(f".set({name!r}, {values!r})", "set", *texts)
 
     def apply(self, *manifests: File) -> Cluster:
-        """With the files or folders of *manifests* applied, as by ``kubectl apply``."""
-        if not manifests or not all(isinstance(one, str | PathLike) for one in manifests):
-            raise ScenarioError("apply", 'expected the names of files or folders, such as apply("web.yaml")')
+        """Apply manifests, as ``kubectl apply`` does.
+
+        Parameters
+        ----------
+        *manifests
+            Files or folders.
+
+        Examples
+        --------
+        >>> import pathlib, tempfile
+        >>> folder = pathlib.Path(tempfile.mkdtemp())
+        >>> _ = (folder / "pod.yaml").write_text(
+        ...     "{apiVersion: v1, kind: Pod, metadata: {name: debug}, spec: {containers: [{name: sh, image: busybox}]}}"
+        ... )
+        >>> "default/debug" in set(gxsim.cluster("gx").apply(folder).pods.pod)
+        True
+        """
+        if not manifests or not all(isinstance(path, str | PathLike) for path in manifests):
+            raise ScenarioError("apply", 'expected files or folders, such as apply("web.yaml")')
         texts = [*map(str, manifests)]
-        return self._with(f".apply({', '.join(map(repr, texts))})", "apply", *texts)
+        return self._changed(f".apply({', '.join(map(repr, texts))})", "apply", *texts)
 
     def grow(self, growth: str | float, of: str = "") -> Cluster:
-        """With more replicas: by ``"20%"``, or by a factor such as ``1.5``.
+        """Add replicas in proportion.
 
-        All Deployments outside kube-system grow; with *of* those of this namespace, or this one workload.
+        Parameters
+        ----------
+        growth
+            A percentage such as ``"20%"``, or a factor such as ``1.5``.
+        of
+            A namespace or a workload. By default, all Deployments outside kube-system grow.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> len(c.grow("100%", of="backend-mainnet/api-gateway").pods) - len(c.pods)
+        3
         """
-        if not isinstance(growth, str) and not 1 <= growth < LEAST_PERCENT:
+        if not isinstance(growth, str) and not 1 <= growth < MAX_GROWTH_FACTOR:
             percent = f"{growth * 100 if growth < 1 else growth:g}%"
-            raise ScenarioError("grow", f'{growth:g} may mean two things; write "{percent}" or "{growth:g}x"')
+            raise ScenarioError("grow", f'{growth:g} is ambiguous; write "{percent}" or "{growth:g}x"')
         amount = growth if isinstance(growth, str) else f"{growth:f}".rstrip("0").rstrip(".") + "x"
-        return self._with(f".grow({amount!r}{f', {of!r}' * bool(of)})", "grow", f"{of}={amount}" if of else amount)
+        if of:
+            return self._changed(f".grow({amount!r}, {of!r})", "grow", f"{of}={amount}")
+        return self._changed(f".grow({amount!r})", "grow", amount)
 
     def add_nodes(self, shape: str, count: int = 1) -> Cluster:
-        """With *count* more nodes of a machine type (``m6i.xlarge``), a shape (``cpu=8,memory=32Gi``) or like a node.
+        """Add nodes. Only Pending pods move to them.
 
-        A machine type that nodes of the cluster have gives copies of these. Only Pending pods move to new nodes.
+        Parameters
+        ----------
+        shape
+            A machine type (``"m6i.xlarge"``), a node shape (``"cpu=8,memory=32Gi"``) or a node to copy. If the cluster
+            has nodes of that machine type, they are copied.
+        count
+            The number of nodes.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").add_nodes("m6i.xlarge", 2).nodes)
+        6
         """
         text = shape if count == 1 else f"{shape},count={count}"
-        if not self._revision.has_nodes:  # the first placement
+        if not self._revision.has_nodes:  # nothing is placed yet, so this is part of the input
             source = replace(self._source, node_shapes=(*self._source.node_shapes, text))
-            return Cluster(source, source.revision())
-        return self._with(f".add_nodes({shape!r}, {count})", "add_node", text)
+            return Cluster(source, source.load())
+        return self._changed(f".add_nodes({shape!r}, {count})", "add_node", text)
 
     def remove(self, *nodes: Names) -> Cluster:
-        """Without *nodes*, for good; their pods are made anew on the others, where they can be."""
-        if not (names := _flat(nodes)):
-            raise ScenarioError("remove", 'expected the name of a node, such as remove("worker-2")')
-        return self._with(f".remove({', '.join(map(repr, names))})", "remove_node", *names)
+        """Remove nodes permanently. Their pods are rescheduled where possible.
 
-    def _with(self, python: str, change: str, *texts: str) -> Cluster:
+        Parameters
+        ----------
+        *nodes
+            Node names.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").remove("srv1117946").nodes)
+        3
+        """
+        if not (names := _flatten(nodes)):
+            raise ScenarioError("remove", 'expected a node name, such as remove("worker-2")')
+        return self._changed(f".remove({', '.join(map(repr, names))})", "remove_node", *names)
+
+    def _changed(self, python: str, change: str, *texts: str) -> Cluster:
         step = Step(python, change, texts)
-        return Cluster(self._source.with_step(step), self._source.after(self._revision, step))
+        return Cluster(self._source.with_step(step), self._source.apply(self._revision, step))
 
-    # ---- questions; each imports what it needs, for start-up time ---------------------------------------------------
+    # Questions. Each imports its analysis on use, to keep start-up fast.
 
     def place(self, *, seed: int | None = None) -> Reply:
-        """On which node does each pod run? *seed* breaks ties at random."""
+        """Show the node of each pod.
+
+        Parameters
+        ----------
+        seed
+            Break the scheduler's ties at random.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").place().placement)
+        61
+        """
         from gxsim.analysis.placement.place import place
 
-        return reply_to(self._placed if seed is None else place(self._with_nodes, seed=seed))
+        return Reply(self._placed if seed is None else place(self._case_with_nodes, seed=seed))
 
     def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
-        """Why is this pod or workload there, or Pending, or not on *node*? Why does ``svc/NAME`` fail *at* a time?"""
+        """Explain a pod's placement or a Service's outage.
+
+        Parameters
+        ----------
+        name
+            A pod, a workload, or a Service as ``"svc/NAME"``.
+        node
+            Consider only this node.
+        at
+            The time in the Scenario at which the Service fails.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").explain("backend-mainnet/api-gateway").explain)
+        4
+        """
         from gxsim.analysis.explain.explain import explain
 
-        return reply_to(explain(self._with_nodes, name, node, at=at))
+        return Reply(explain(self._case_with_nodes, name, node, at=at))
 
     @collector_paused()
     def lose(self, *targets: Names, hours: float = 0, minutes: float = 0, **options: Any) -> Reply:
-        """What happens if these nodes, zones or workloads fail, for so many *hours* and *minutes* or until repaired?"""
+        """Simulate the failure of nodes, zones or workloads.
+
+        Parameters
+        ----------
+        *targets
+            Names such as ``"worker-2"``, ``"zone/a"`` or ``"deploy/web"``. They fail together.
+        hours, minutes
+            How long the failure lasts. By default, until repair.
+        **options
+            Keywords of ``gxsim.lose``, such as *at*, *runs* or *selector*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").lose("srv1089624", minutes=10, advise=False).is_outage
+        True
+        """
         from gxsim.analysis.lose.lose import lose
-        from gxsim.analysis.lose.result import LossAnswer
-        from gxsim.report.commands.lose import lose_answer
-        from gxsim.report.common.advice import advice_lists
 
         check_options(lose, options, ("hours", "minutes"))
-        if (hours or minutes) and options.setdefault("duration_s", seconds := 3600 * hours + 60 * minutes) != seconds:
-            raise ScenarioError(Argument("duration_s"), "says another time than hours and minutes; give one of them")
-        answer = lose(self._revision_with_nodes.start, names := _flat(targets), **options)
-        assert isinstance(answer, LossAnswer)  # the cluster has real nodes
-        lasting = ["--for", duration_argument(answer.duration_s)] if answer.duration_s else []
-        command = self._source.command("lose", *names, *lasting) if options.keys() <= {"duration_s", "advise"} else ()
-        shown = partial(lose_answer, answer, with_lines=True)
-        return Reply(answer, shown, advice=lambda: advice_lists(answer.advice, command))
+        duration_s = 3600 * hours + 60 * minutes
+        if duration_s and options.setdefault("duration_s", duration_s) != duration_s:
+            raise ScenarioError(Argument("duration_s"), "conflicts with hours and minutes; give only one of them")
+        return Reply(lose(self._revision_with_nodes.start, _flatten(targets), **options))
 
     def run(self, scenario: File = "", **options: Any) -> Reply:
-        """What happens in the Scenario of this file, or else in that of the input, and when?"""
+        """Run a Scenario and check its expectations.
+
+        Parameters
+        ----------
+        scenario
+            A Scenario file. By default, the Scenario of the input.
+        **options
+            Keywords of ``gxsim.run``, such as *seed* or *runs*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx/node-loss").run(advise=False).passed
+        True
+        """
         from gxsim.analysis.run.run import run
-        from gxsim.report.common.advice import advice_lists
-        from gxsim.report.run.terminal import run_answer
 
         check_options(run, options)
-        case = self._source.revision(str(scenario)).case if scenario else self.case
+        case = self._source.load(str(scenario)).case if scenario else self.case
         if case.document is None:
-            raise ScenarioError("run", "there is no Scenario in this input, so nothing fails; name its file, or lose()")
-        result = run(case, **options)
-        return Reply(result, partial(run_answer, result), advice=lambda: advice_lists(result.tables, ()))
+            raise ScenarioError("run", "the input has no Scenario; pass a Scenario file, or use lose()")
+        return Reply(run(case, **options))
 
     @collector_paused()
     def headroom(self, workload: str = "", **options: Any) -> Reply:
-        """How many more fit: now, at peak, with one node less and with two?
+        """Count how many more pods fit: now, during rollouts, and with one or two nodes down.
 
-        Asks for replicas of *workload*, copies of the namespace ``tenant=``, the manifests of ``mix=`` or
-        ``podspec=``, or else pods of the median size. ``buy=`` compares further nodes of these machine types.
-        ``usage=True`` answers by what pods were measured to use.
+        Parameters
+        ----------
+        workload
+            Count replicas of this workload.
+        **options
+            Keywords of ``gxsim.headroom``, such as *tenant*, *buy* or *usage*.
+
+        Examples
+        --------
+        >>> fits = gxsim.cluster("gx").headroom("backend-mainnet/api-gateway", max_limit=20).fits
+        >>> fits.query("counting == 'requests' and situation == 'now'").fits.item()
+        4
         """
         from gxsim.analysis.headroom.headroom import headroom
-        from gxsim.report.commands.headroom import headroom_answer
 
         check_options(headroom, options)
-        answer = headroom(self._with_nodes, workload=workload, **options)
-        by_domain, buys = bool(options.get("by")), bool(options.get("buy"))
-        return Reply(
-            answer, partial(headroom_answer, answer, options.get("namespace", ""), by_domain=by_domain, buys=buys)
-        )
+        return Reply(headroom(self._case_with_nodes, workload=workload, **options))
 
     def whatif(self, **changes: Any) -> Reply:
-        """What do *changes* do, one after the other? Without any: what did those do that made this cluster?
+        """Preview changes. Without any, review the changes that produced this cluster.
 
-        They are as for ``gxsim.whatif``; ``scale`` may be a mapping such as ``{"shop/web": 6}``.
+        Parameters
+        ----------
+        **changes
+            As for ``gxsim.whatif``. *scale* may also be a mapping, such as ``{"shop/web": 6}``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").whatif(scale={"backend-mainnet/api-gateway": 4}).moves.pods.tolist()
+        [1]
         """
         from gxsim.analysis.whatif.whatif import compared_revisions
 
         if isinstance(scale := changes.get("scale"), Mapping):
             changes["scale"] = [f"{name}={replicas}" for name, replicas in scale.items()]
-        first = self._revision if changes else self._revision.origin
-        return reply_to(compared_revisions(first, self._revision.edited(edits(changes, self._source.variables))))
+        before = self._revision if changes else self._revision.origin
+        return Reply(compared_revisions(before, self._revision.edited(edits(changes, self._source.variables))))
 
     def survive(self, **options: Any) -> Reply:
-        """Which nodes, pairs of nodes and zones must not fail? ``sizes=1`` plays single nodes only."""
+        """Find the nodes, pairs of nodes and zones whose failure causes an outage.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.survive``. ``sizes=1`` fails single nodes only.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").survive(sizes=1, score=False, advise=False).is_safe
+        False
+        """
         from gxsim.analysis.survive.survive import survive
-        from gxsim.report.commands.survive import survive_answer
-        from gxsim.report.failures.score import gain_lists
 
         check_options(survive, options)
-        answer = survive(self.case, **options)
-        return Reply(answer, partial(survive_answer, answer), advice=lambda: gain_lists(answer.gains, None))
+        return Reply(survive(self.case, **options))
 
     def drain(self, *nodes: Names, all: bool = False, **options: Any) -> Reply:
-        """In which order can *nodes* be drained, or *all* of them as in an upgrade, and what blocks it?"""
+        """Rehearse a drain or a rolling node upgrade.
+
+        Parameters
+        ----------
+        *nodes
+            The nodes to drain.
+        all
+            Drain and reboot every node in turn.
+        **options
+            Keywords of ``gxsim.drain``, or with *all* of ``gxsim.upgrade``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").drain("srv1117946", advise=False).verdict.name
+        'OK'
+        """
         from gxsim.analysis.drain.drain import drain
         from gxsim.analysis.drain.upgrade import upgrade
-        from gxsim.report.commands.drain import drain_answer, upgrade_answer
-        from gxsim.report.common.advice import advice_lists
 
-        if bool(names := _flat(nodes)) == all:
-            raise ScenarioError("drain", "name the nodes to drain, or give all=True")
+        names = _flatten(nodes)
+        if bool(names) == all:
+            raise ScenarioError("drain", "give either node names or all=True")
         check_options(upgrade if all else drain, options, ("all",))
-        advice, namespace = partial(advice_lists, command=(), endless="to the end"), options.get("namespace", "")
-        if all:
-            whole = upgrade(self._with_nodes, **options)
-            return Reply(whole, partial(upgrade_answer, whole, namespace), advice=lambda: advice(whole.advice))
-        plan = drain(self._with_nodes, names, **options)
-        return Reply(plan, partial(drain_answer, plan, namespace), advice=lambda: advice(plan.advice))
+        case = self._case_with_nodes
+        return Reply(upgrade(case, **options) if all else drain(case, names, **options))
 
     def forecast(self, *, start: date | None = None, **options: Any) -> Reply:
-        """When are disks, volumes and nodes full, by the Model or ``growth="3%/month"``? With *start* as dates."""
+        """Estimate when disks, volumes and nodes fill up.
+
+        Parameters
+        ----------
+        start
+            Show dates from this day on, instead of durations.
+        **options
+            Keywords of ``gxsim.forecast``, such as *horizon_days* or *growth*.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").forecast(horizon_days=90, paths=100).disks)
+        34
+        """
         from gxsim.analysis.forecast.forecast import forecast
-        from gxsim.report.commands.forecast import forecast_answer
 
         check_options(forecast, options, ("start",))
-        answer = forecast(self._with_nodes, **options)
-        return Reply(answer, partial(forecast_answer, answer, start), start=start)
+        return Reply(forecast(self._case_with_nodes, **options), first_day=start)
 
     def diff(self, other: Cluster) -> Reply:
-        """From this cluster to *other*: what moves, what waits, what fails when a node is lost, and what it costs?"""
+        """Check whether the change from this cluster to another is safe.
+
+        Parameters
+        ----------
+        other
+            The cluster after the change.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> c.diff(c.scale("backend-mainnet/api-gateway", 4)).fails
+        False
+        """
         from gxsim.analysis.review.diff import diff_of_revisions
-        from gxsim.report.commands.diff import diff_answer
-        from gxsim.report.common.cost import cost_lines
 
         if not isinstance(other, Cluster):
             raise ScenarioError("diff", f"expected another cluster, such as c.scale(…), got {type(other).__name__}")
-        review = diff_of_revisions(self._revision, other._revision)
-
-        def shown() -> Answer:
-            answer = diff_answer(review)
-            gain = [f"{review.gain}."] * bool(review.gain)
-            lines = [line for line in answer.lines if line not in gain]
-            return replace(answer, sentences=[*answer.sentences, *gain, *cost_lines(review.cost)], lines=lines)
-
-        return Reply(review, shown, sides=(self._placed, other._placed))
+        return Reply(diff_of_revisions(self._revision, other._revision), sides=(self._placed, other._placed))
 
     def size(self, *shapes: Names, **options: Any) -> Reply:
-        """How many nodes of these *shapes* are needed, or which can go? ``survive="node"`` leaves room for a loss."""
+        """Find the cheapest nodes to add, or the nodes that can be removed.
+
+        Parameters
+        ----------
+        *shapes
+            Machine types or node shapes to choose from.
+        **options
+            Keywords of ``gxsim.size``, such as ``survive="node"`` for N-1.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").size("m6i.4xlarge").mixes[["plan", "shape"]].values.tolist()
+        [['remove', 'srv1117946']]
+        """
         from gxsim.analysis.size.size import size
 
         check_options(size, options)
-        return reply_to(size(self.case, _flat(shapes), **options))
+        return Reply(size(self.case, _flatten(shapes), **options))
 
     def availability(self, **options: Any) -> Reply:
-        """How many minutes a year is each Service down, and why?"""
+        """Estimate the yearly downtime of each Service.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.availability``, such as *namespace*.
+
+        Examples
+        --------
+        >>> answer = gxsim.cluster("gx").availability(namespace="ingress-nginx")
+        >>> float(answer.availability.down_minutes.max()) > 0
+        True
+        """
         from gxsim.analysis.availability.availability import availability
 
         check_options(availability, options)
-        return reply_to(availability(self._with_nodes, **options))
+        return Reply(availability(self._case_with_nodes, **options))
 
     def optimise(self, **options: Any) -> Reply:
-        """How far is the placement from the best one, and which moves lead there? ``goal="load"`` chooses these."""
+        """Find pod moves that improve the placement.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.optimise``, such as ``goal="load"``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").optimise(goal="pending").goals.set_index("goal").best["nodes"].item()
+        3
+        """
         from gxsim.analysis.optimise.optimise import optimise
 
         check_options(optimise, options)
-        return reply_to(optimise(self._with_nodes, **options))
+        return Reply(optimise(self._case_with_nodes, **options))
 
     def advise(self, *shapes: Names, **options: Any) -> Reply:
-        """Which small changes gain most? ``usage=True`` also tries lower requests; *shapes* are nodes to try."""
+        """Rank small changes by their effect on downtime, headroom and cost.
+
+        Parameters
+        ----------
+        *shapes
+            Machine types or node shapes to try.
+        **options
+            Keywords of ``gxsim.advise``, such as *usage*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").advise(most=1, tries=1).gains.goal.tolist()
+        ['outage', 'price']
+        """
         from gxsim.analysis.advise.advise import advise
-        from gxsim.report.commands.advise import advise_answer, gain_lists
 
         check_options(advise, options)
-        answer = advise(self._with_nodes, _flat(shapes), **options)
-        words = None if self._source.steps else self._source.command()[1:] or None  # size takes no changes
-        return Reply(answer, partial(advise_answer, answer, words), advice=lambda: gain_lists(answer, words))
+        return Reply(advise(self._case_with_nodes, _flatten(shapes), **options))
 
     def check(self, **options: Any) -> Reply:
-        """Find outages, single points of failure and pods that cannot restart."""
+        """Find outages, single points of failure and pods that cannot restart.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.check``, such as *namespace* or *fail_on*.
+
+        Examples
+        --------
+        >>> "single-point" in set(gxsim.cluster("gx").check().findings.rule)
+        True
+        """
         from gxsim.analysis.review.check import check
 
-        return self._asked(check, options)
+        check_options(check, options)
+        return Reply(check(self.case, **options))
 
     def graph(self, **options: Any) -> Reply:
-        """What does each workload need?"""
+        """Show the dependencies between workloads.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.graph``, such as *namespace*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").graph().tables
+        ['dependencies', 'workloads']
+        """
         from gxsim.analysis.explain.graph import graph
 
-        return self._asked(graph, options)
+        check_options(graph, options)
+        return Reply(graph(self.case, **options))
 
     def reach(self, source: str = "", target: str = "", port: int | str | None = None, **options: Any) -> Reply:
-        """Which pod may connect to which? With *source* and *target*: allowed or denied, and which policy decides."""
+        """Check which connections NetworkPolicies allow.
+
+        Parameters
+        ----------
+        source, target
+            A workload, Service, pod, node, address or ``"outside"``. By default, all workloads.
+        port
+            A port such as ``443`` or ``"53/UDP"``. By default, any.
+        **options
+            Keywords of ``gxsim.reach``.
+
+        Examples
+        --------
+        >>> bool(gxsim.cluster("gx").reach("backend-mainnet/api-gateway", "backend-mainnet/svc/postgres-primary", 5432))
+        True
+        """
         from gxsim.analysis.access.reach import reach
 
         check_options(reach, options)
-        return reply_to(reach(self.case, source, target, port, **options))
+        return Reply(reach(self.case, source, target, port, **options))
 
     def can_i(self, verb: str = "", resource: str = "", **options: Any) -> Reply:
-        """May the account ``as_user=`` do that? Without one: who may?"""
+        """Check an RBAC permission of ``as_user``, or list who has it.
+
+        Parameters
+        ----------
+        verb, resource
+            As for ``kubectl auth can-i``.
+        **options
+            Keywords of ``gxsim.can_i``, such as *as_user* or *namespace*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").can_i("delete", "nodes", as_user="backend-mainnet/api-gateway").allowed
+        False
+        """
         from gxsim.analysis.access.can_i import can_i
 
         check_options(can_i, options)
-        return reply_to(can_i(self.case, verb, resource, **options))
+        return Reply(can_i(self.case, verb, resource, **options))
 
     def paths(self, **options: Any) -> Reply:
-        """Which requests fail or are slow, and where is the bottleneck? ``rate=`` gives the requests a second."""
+        """Show request errors, latency and bottlenecks.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.paths``, such as *rate* in requests per second.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").paths(rate=1, advise=False).paths.path[0]
+        'identity'
+        """
         from gxsim.analysis.run.paths import paths
 
-        return self._asked(paths, options)
+        check_options(paths, options)
+        return Reply(paths(self.case, **options))
 
     def quorum(self, **options: Any) -> Reply:
-        """How many members may each consensus group lose?"""
+        """Show how many failures each consensus group tolerates.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.quorum``, such as *namespace*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").quorum().consensus_groups[["group", "tolerates_nodes"]].values.tolist()
+        [['orderers', 1], ['etcd', 1]]
+        """
         from gxsim.analysis.scenario.quorum import quorum
 
-        return self._asked(quorum, options)
+        check_options(quorum, options)
+        return Reply(quorum(self.case, **options))
 
     def ledger(self, **options: Any) -> Reply:
-        """How long does a write to the ledger take, and when does it stall?"""
+        """Show commit latency and stalls of a Hyperledger Fabric ledger.
+
+        Parameters
+        ----------
+        **options
+            Keywords of ``gxsim.ledger``, such as *rates*.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").ledger(rates=10).ledger.channel.tolist()
+        ['mainnet']
+        """
         from gxsim.analysis.scenario.ledger import ledger
 
-        return self._asked(ledger, options)
-
-    def _asked(self, question: Callable[..., Any], options: Mapping[str, Any]) -> Reply:
-        check_options(question, options)
-        return reply_to(question(self.case, **options))
-
-    # ---- how it is shown --------------------------------------------------------------------------------------------
+        check_options(ledger, options)
+        return Reply(ledger(self.case, **options))
 
     @property
     def _revision_with_nodes(self) -> Revision:
         if not self._revision.has_nodes:
-            raise ScenarioError("cluster", 'the input has no node; add some, for example add_nodes("m6i.xlarge", 3)')
+            raise ScenarioError("cluster", 'the input has no nodes; add some, for example add_nodes("m6i.xlarge", 3)')
         return self._revision
 
     @property
-    def _with_nodes(self) -> Case:
+    def _case_with_nodes(self) -> Case:
         return self._revision_with_nodes.case
 
     @property
     def _placed(self) -> Placed:
-        case = self._with_nodes
+        case = self._case_with_nodes
         return replace(self._revision.placed, case=case)
 
     def __getattr__(self, name: str) -> Any:
-        raise no_attribute("a cluster", name, dir(type(self)))
+        raise attribute_error("a cluster", name, dir(type(self)))
 
     def __repr__(self) -> str:
-        from gxsim.notebook.totals import totals_sentence
+        from gxsim.notebook.totals import totals_line
 
-        return totals_sentence(self._placed) if self._revision.has_nodes else "No node yet; add_nodes() adds some."
+        return totals_line(self._placed) if self._revision.has_nodes else "No nodes. Add some with add_nodes()."
 
     def _repr_html_(self) -> str | None:
-        from gxsim.notebook.html import answer_html, grid_html
-        from gxsim.notebook.pictures import cluster_picture
+        from gxsim.notebook.pictures import cluster_image
         from gxsim.notebook.totals import totals_grid
+        from gxsim.report.common.view import Answer
+        from gxsim.report.html import answer_html
 
         if not self._revision.has_nodes:
             return None
         placed = self._placed
-        beside = f"<div>{cluster_picture(placed)}</div><div>{grid_html(totals_grid(placed))}</div>"
-        return answer_html(
-            Answer(sentences=[repr(self)], document=dict, beginning=placed.beginning),
-            tables=("nodes", "workloads", "pods", "services", "volumes"),
-            picture=f'<div style="display:flex;flex-wrap:wrap;gap:1em;align-items:flex-start">{beside}</div>',
-        )
+        summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=placed.beginning)
+        footer = frames_html(["nodes", "workloads", "pods", "services", "volumes"])
+        return answer_html(summary, figure=cluster_image(placed), footer=footer)
 
 
-def _flat(names: Sequence[Names]) -> list[str]:
+def _flatten(names: Sequence[Names]) -> list[str]:
     return [str(name) for part in names for name in items_of(part)]
 
 
-def _as_json(value: Any) -> str:
-    """*value* as ``--set`` takes it: a text as it is, unless it would be read as a number or a truth value."""
+def _set_argument(value: Any) -> str:
+    """Spell *value* for ``--set``. A string is quoted only if it would otherwise parse as JSON."""
     if isinstance(value, str):
         try:
             json.loads(value)

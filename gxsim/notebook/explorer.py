@@ -1,4 +1,4 @@
-"""``cluster.explore()``: widgets that lose nodes, scale workloads and grow the cluster; ipywidgets' own, no script."""
+"""``cluster.explore()``: an interactive view built from stock ipywidgets, without custom scripts."""
 
 from __future__ import annotations
 
@@ -15,26 +15,27 @@ from gxsim.analysis.placement.inventory import workload_table
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.names import split_key
-from gxsim.notebook.html import cell_html, code, grid_html, paragraph
-from gxsim.notebook.pictures import cluster_picture, loss_picture
+from gxsim.notebook.pictures import cluster_image, failure_image
 from gxsim.report.charts.sheet import text_width
-from gxsim.report.common.footer import input_lines
-from gxsim.report.failures.lose import ABOUT_LOSSES, failing_rows
+from gxsim.report.common.caveats import ranked_caveats
+from gxsim.report.html import MAX_ROWS, cell_html, code, paragraph, table_html, verdict_html
+from gxsim.report.render import render
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.units import counted
 
 if TYPE_CHECKING:
     from gxsim.notebook.reply import Reply
     from gxsim.notebook.source import Source
 
-MOST_GROWTH_PERCENT, MOST_KEPT = 300, 16  # chosen; so many changed clusters and answers are kept for the way back
-CONTROL_WIDTH, CONTROL_TYPE, AROUND_NAME = 300, 13, 120  # pixels: ipywidgets' own two; for label and arrow
-HINT = "Ctrl-click or ⌘-click adds a node to the lost ones, or takes it out."
-BUSY = "Computing… Below is the answer to the earlier choice."
-SCALED = ("Deployment", "StatefulSet")
-NO_COMMAND = "none: commands make changes in another order, or the cluster has no files"
-Kept = TypeVar("Kept")
+MAX_GROWTH_PERCENT = 300
+MAX_CACHED = 16  # changed clusters, and answers
+CONTROL_WIDTH_PX, CONTROL_FONT_PX = 300, 13  # the defaults of ipywidgets
+LABEL_WIDTH_PX = 120  # of a control's label and arrow
+HINT = "Ctrl-click or ⌘-click to fail several nodes, or to restore one."
+BUSY = "Simulating… The answer below is out of date."
+SCALABLE_KINDS = ("Deployment", "StatefulSet")
+NO_COMMAND = "not available for this input or order of changes"
+T = TypeVar("T")
 
 
 class Explorable(Protocol):
@@ -49,29 +50,37 @@ ClusterT = TypeVar("ClusterT", bound=Explorable)
 
 
 class Explorer(Generic[ClusterT]):
-    """The widgets ``lost``, ``workload``, ``replicas`` and ``growth``, and what follows from their values.
+    """Widgets that fail nodes, scale workloads and grow a cluster.
 
-    That is the changed ``cluster``, its ``answer`` (None after an ``error``), and the line of ``python`` and the
-    ``command`` that give the same. Lost nodes stay down until they are repaired.
+    Attributes
+    ----------
+    lost, workload, replicas, growth, reset
+        The controls. Failed nodes stay down until repair.
+    cluster
+        The cluster with the chosen replicas and growth, and all of its nodes.
+    answer, error
+        The current answer, or None and the error message.
+    python, command
+        Code that reproduces the answer.
     """
 
     def __init__(self, cluster: ClusterT, placed: Placed, source_of: Callable[[ClusterT], Source]):
         self.cluster, self._first, self._source_of = cluster, cluster, source_of
         self.answer: Reply | None = None
         self.python = self.command = self.error = ""
-        self._replicas = _scalable(placed, {one.full_key for one in placed.state.cluster.workloads})
+        self._replicas = _scalable_replicas(placed)
         self._scaled: dict[str, int] = {}  # in the order of the changes
-        self._kept: dict[tuple[Any, ...], ClusterT] = {}
+        self._clusters: dict[tuple[Any, ...], ClusterT] = {}
         self._answers: dict[tuple[Any, ...], Reply] = {}
         nodes = [node.name for node in placed.state.nodes]
         self.lost = ipywidgets.SelectMultiple(
-            options=nodes, description="Lose", rows=min(len(nodes), 6), layout=_wide_enough(nodes)
+            options=nodes, description="Fail", rows=min(len(nodes), 6), layout=_layout_for(nodes)
         )
-        layout = _wide_enough(self._replicas)
+        layout = _layout_for(self._replicas)
         self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload", layout=layout)
         self.replicas = ipywidgets.IntSlider(description="Replicas", continuous_update=False, layout=layout)
         self.growth = ipywidgets.IntSlider(
-            max=MOST_GROWTH_PERCENT, step=5, description="Growth %", continuous_update=False, layout=layout
+            max=MAX_GROWTH_PERCENT, step=5, description="Growth %", continuous_update=False, layout=layout
         )
         self.reset = ipywidgets.Button(description="Reset", layout={"width": "80px", "flex": "none"})
         self._status, self._output = ipywidgets.HTML(), ipywidgets.HTML()
@@ -94,13 +103,14 @@ class Explorer(Generic[ClusterT]):
         self._update()
 
     def _repr_mimebundle_(self, **options: Any) -> Any:
-        return {**self.widget._repr_mimebundle_(**options), "text/plain": repr(self)}
+        # Viewers without a kernel show the HTML instead of the widgets.
+        return {**self.widget._repr_mimebundle_(**options), "text/html": self._output.value, "text/plain": repr(self)}
 
     def __repr__(self) -> str:
         return self.error or repr(self.answer)
 
     def _show_replicas(self) -> None:
-        """Move the slider to the replicas of the chosen workload, which changes nothing."""
+        """Move the slider to the replicas of the selected workload, without triggering a change."""
         if name := self.workload.value:
             was_setting, self._is_setting = self._is_setting, True
             count = self._scaled.get(name, self._replicas[name])
@@ -122,107 +132,99 @@ class Explorer(Generic[ClusterT]):
         self._update()
 
     def _update(self) -> None:
-        """Answer the present choice. The earlier answer is pale meanwhile, and does not outlast a failure."""
+        """Recompute the answer. The previous one is dimmed meanwhile, and removed on an error."""
         if self._is_setting:
             return
         self._status.value = f"<strong>{BUSY}</strong>"
         self._output.value = f'<div style="opacity:0.35">{self._output.value}</div>'
         try:
-            # The width does not follow the content: a wide table scrolls alone, and texts still wrap in the window.
-            self._output.value = f'<div style="width:0;min-width:100%">{self._answered()}</div>'
-        except BaseException as error:  # a widget would only write it to the log
-            is_foreseen = isinstance(error, ScenarioError)
+            # A width independent of the content lets wide tables scroll while text still wraps.
+            self._output.value = f'<div style="width:0;min-width:100%">{self._recompute()}</div>'
+        except BaseException as error:  # ipywidgets would only log it
+            is_input_error = isinstance(error, ScenarioError)
             self.answer, self.python, self.command = None, "", ""
-            self.error = str(error) if is_foreseen else f"No answer: {error!r}"
+            self.error = str(error) if is_input_error else f"No answer: {error!r}"
             self._output.value = cell_html(paragraph([self.error]))
-            if not is_foreseen:
+            if not is_input_error:
                 raise
         finally:
             self._status.value = f"<small>{HINT}</small>"
 
-    def _answered(self) -> str:
-        """Set the cluster, its answer and the lines that give it, and return them as HTML."""
-        changes: list[tuple[Any, ...]] = [("scale", *one) for one in self._scaled.items()]
-        changes += [("grow", f"{self.growth.value}%")] * bool(self.growth.value)
-        self.cluster, lost = self._first, self.lost.value
-        for count, (method, *arguments) in enumerate(changes, 1):  # what was rolled out before is not again
-            self.cluster = _kept(self._kept, (*changes[:count],), partial(getattr(self.cluster, method), *arguments))
-        ask = partial(self.cluster.lose, *lost, advise=False) if lost else self.cluster.place
-        self.answer, self.error = _kept(self._answers, (*changes, lost), ask), ""
-        source, question = self._source_of(self.cluster), "lose" if lost else "place"
-        self.python = f"{source.python}.{question}({', '.join(map(repr, lost))})"
-        self.command = shlex.join(source.command(question, *lost))
+    def _recompute(self) -> str:
+        """Update the cluster, the answer and the equivalent code, and return them as HTML."""
+        changes: list[tuple[Any, ...]] = [("scale", name, count) for name, count in self._scaled.items()]
+        if self.growth.value:
+            changes.append(("grow", f"{self.growth.value}%"))
+        self.cluster, failed = self._first, self.lost.value
+        for count, (method, *arguments) in enumerate(changes, 1):  # each prefix is cached, so rollouts are reused
+            change = partial(getattr(self.cluster, method), *arguments)
+            self.cluster = _cached(self._clusters, tuple(changes[:count]), change)
+        ask = partial(self.cluster.lose, *failed, advise=False) if failed else self.cluster.place
+        self.answer, self.error = _cached(self._answers, (*changes, failed), ask), ""
+        source, question = self._source_of(self.cluster), "lose" if failed else "place"
+        self.python = f"{source.python}.{question}({', '.join(map(repr, failed))})"
+        self.command = shlex.join(source.command(question, *failed))
         return self._html(self.answer)
 
     def _html(self, reply: Reply) -> str:
-        """The lines to copy stand before the tables, which can be longer than the screen."""
-        answer = reply.answer
-        assert isinstance(answer, Placed | LossAnswer)
-        waiting, sentences = _waiting(answer), [str(reply)]
-        if waiting and isinstance(answer, LossAnswer):
-            sentences.append(f"Pending or refused: {counted(waiting.total(), 'pod')}.")
+        """Put the code to copy above the tables, which can be longer than the screen."""
+        result = reply.answer
+        assert isinstance(result, Placed | LossAnswer)
+        report = render(result)
+        outages = report.table if isinstance(result, LossAnswer) else None
         return cell_html(
-            f"<strong>{paragraph(sentences)}</strong>",
-            paragraph(input_lines(answer.beginning, about=ABOUT_LOSSES, option=".answer.notes"), small=True),
-            cluster_picture(answer) if isinstance(answer, Placed) else loss_picture(answer),
+            verdict_html(report),
+            cluster_image(result) if isinstance(result, Placed) else failure_image(result),
             f"<p>Python: {code(self.python)}<br>Command: {code(self.command) if self.command else NO_COMMAND}</p>",
-            grid_html(_without_endpoints(answer)),
-            grid_html(_pending(waiting)),
+            table_html(outages, MAX_ROWS) if outages else "",
+            table_html(_pending_grid(result), MAX_ROWS),
+            paragraph(ranked_caveats(report), small=True),
         )
 
 
-def _kept(values: dict[tuple[Any, ...], Kept], key: tuple[Any, ...], make: Callable[[], Kept]) -> Kept:
-    """The value of *key*, made if it is not among the *values*, which are those that were used last."""
-    values[key] = values.pop(key) if key in values else make()
-    if len(values) > MOST_KEPT:
-        del values[next(iter(values))]
-    return values[key]
+def _cached(cache: dict[tuple[Any, ...], T], key: tuple[Any, ...], compute: Callable[[], T]) -> T:
+    """Look up *key* in a least-recently-used *cache*, and *compute* the value if it is missing."""
+    cache[key] = cache.pop(key) if key in cache else compute()
+    if len(cache) > MAX_CACHED:
+        del cache[next(iter(cache))]
+    return cache[key]
 
 
-def _wide_enough(names: Iterable[str]) -> ipywidgets.Layout:
-    """The layout of a control that shows the longest of *names* beside its label, and is no narrower than usual."""
-    widest = max((text_width(name, CONTROL_TYPE) for name in names), default=0)
-    return ipywidgets.Layout(width=f"{max(CONTROL_WIDTH, AROUND_NAME + widest):.0f}px", max_width="98%")
+def _layout_for(names: Iterable[str]) -> ipywidgets.Layout:
+    """Return the layout of a control that is wide enough for the longest of *names*."""
+    widest = max((text_width(name, CONTROL_FONT_PX) for name in names), default=0)
+    return ipywidgets.Layout(width=f"{max(CONTROL_WIDTH_PX, LABEL_WIDTH_PX + widest):.0f}px", max_width="98%")
 
 
-def _scalable(placed: Placed, given: set[tuple[str, str, str]]) -> dict[str, int]:
-    """The replicas of each workload that the input has; with the kind where two have one name."""
-    rows = [one for one in workload_table(placed).rows() if one["kind"] in SCALED]
-    rows = [one for one in rows if (one["kind"], *split_key(one["workload"])) in given]
-    names = Counter(one["workload"] for one in rows)
-    return {
-        one["workload"].replace("/", f"/{one['kind'].lower()}/" if names[one["workload"]] > 1 else "/"): one["replicas"]
-        for one in rows
-    }
+def _scalable_replicas(placed: Placed) -> dict[str, int]:
+    """Map each scalable workload of the input to its replicas. A name includes the kind if it is ambiguous."""
+    declared = {workload.full_key for workload in placed.state.cluster.workloads}
+    workloads = [
+        workload
+        for workload in workload_table(placed).rows()
+        if workload["kind"] in SCALABLE_KINDS and (workload["kind"], *split_key(workload["workload"])) in declared
+    ]
+    counts = Counter(workload["workload"] for workload in workloads)
+    replicas = {}
+    for workload in workloads:
+        name = workload["workload"]
+        if counts[name] > 1:
+            name = name.replace("/", f"/{workload['kind'].lower()}/")
+        replicas[name] = workload["replicas"]
+    return replicas
 
 
-def _without_endpoints(answer: Placed | LossAnswer) -> Grid:
-    rows = [] if isinstance(answer, Placed) else failing_rows(answer)
-    before = [name for name in answer.beginning.unready_services if all(name != one[0] for one in rows)]
-    rows += [(name, "from the start", "it has no ready pod") for name in before]
-    return Grid(
-        name="services",
-        title=f"Services that have no endpoint or fail: {len(rows) or 'none'}",
-        columns=(Heading("Service"), Heading("For", stays=True), Heading("Why", stays=True)),
-        rows=tuple(row(*one) for one in rows),
-    )
-
-
-def _waiting(answer: Placed | LossAnswer) -> Counter[tuple[str, str]]:
-    """The pods that are Pending or refused, by workload and reason."""
-    waiting = Counter((one["workload"], brief_text(one["diagnosis"])) for one in answer.beginning.pending.typed_rows())
-    waiting.update({(one["workload"], one["why"]): one["missing"] for one in answer.beginning.refused.rows()})
-    if isinstance(answer, LossAnswer):
-        waiting.update(
-            (one["workload"], brief_text(one["why"])) for one in answer.pods.typed_rows() if one["outcome"] == "Pending"
-        )
-    return waiting
-
-
-def _pending(waiting: Counter[tuple[str, str]]) -> Grid:
+def _pending_grid(result: Placed | LossAnswer) -> Grid:
+    """Count the Pending and rejected pods by workload and cause."""
+    start = result.beginning
+    counts = Counter((pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows())
+    counts.update({(workload["workload"], workload["why"]): workload["missing"] for workload in start.refused.rows()})
+    if isinstance(result, LossAnswer):
+        pending = (pod for pod in result.pods.typed_rows() if pod["outcome"] == "Pending")
+        counts.update((pod["workload"], brief_text(pod["why"])) for pod in pending)
     return Grid(
         name="pods",
-        title=f"Pods that are Pending or refused: {waiting.total() or 'none'}",
-        columns=(Heading("Workload"), Heading("Pods", True, stays=True), Heading("Why", stays=True)),
-        rows=tuple(row(name, str(count), why) for (name, why), count in waiting.most_common()),
+        title="Pending or rejected pods",
+        columns=(Heading("Workload"), Heading("Pending or rejected", numeric=True), Heading("Cause")),
+        rows=tuple(row(name, str(count), cause) for (name, cause), count in counts.most_common()),
     )

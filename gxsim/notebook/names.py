@@ -1,4 +1,4 @@
-"""A wrong name of an attribute or argument, answered with the nearest right one."""
+"""Errors for misspelled attributes and keyword arguments, with the nearest valid name."""
 
 import inspect
 from collections.abc import Callable, Collection, Iterable
@@ -7,16 +7,18 @@ from typing import Any
 from gxsim.loader.files.fields import unknown_name
 
 
-def no_attribute(owner: str, name: str, known: Iterable[str]) -> AttributeError:
-    """The error for the attribute *name*, which *owner* does not have."""
-    public = [one for one in known if not one.startswith("_")]
+def attribute_error(owner: str, name: str, attributes: Iterable[str]) -> AttributeError:
+    """Return the error for the attribute *name*, which *owner* lacks."""
+    public = [attribute for attribute in attributes if not attribute.startswith("_")]
     hint = "" if name.startswith("_") else f"; {unknown_name(name, public)}"
-    return AttributeError(f"{owner} has no {name!r}{hint}")
+    return AttributeError(f"{owner} has no attribute {name!r}{hint}")
 
 
-def check_options(function: Callable[..., Any], options: Iterable[str], own: Collection[str] = ()) -> None:
-    """Raise TypeError for one of *options* that is no keyword of *function*; *own* are further ones to suggest."""
+def check_options(function: Callable[..., Any], options: Iterable[str], extra: Collection[str] = ()) -> None:
+    """Raise TypeError if one of *options* is not a keyword of *function*. *extra* names may be suggested too."""
     parameters = inspect.signature(function).parameters.values()
-    known = [one.name for one in parameters if one.kind is one.KEYWORD_ONLY]
-    if wrong := next((name for name in options if name not in known), None):
-        raise TypeError(f"{function.__name__}() has no argument {wrong!r}; {unknown_name(wrong, [*own, *known])}")
+    keywords = [parameter.name for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
+    for name in options:
+        if name not in keywords:
+            hint = unknown_name(name, [*extra, *keywords])
+            raise TypeError(f"{function.__name__}() has no argument {name!r}; {hint}")

@@ -1,18 +1,18 @@
-"""Which picture belongs to which answer. Each function imports what it draws, for start-up time."""
+"""Choose the figure for a result. Drawing code is imported on use, to keep start-up fast."""
 
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Sequence
 from html import escape
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.core.result import Answer, Size
+from gxsim.analysis.core.result import Answer as Result
+from gxsim.analysis.core.result import Size
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import unknown_name
-from gxsim.notebook.totals import totals_sentence
+from gxsim.notebook.totals import totals_line
 from gxsim.report.capacity.node_blocks import FEW_NODES, MOST_NODES, nodes_picture
 from gxsim.report.capacity.node_contents import Contents, contents_after, contents_of, contents_of_change
 from gxsim.report.charts.shapes import Picture
@@ -26,117 +26,117 @@ if TYPE_CHECKING:
 
     from gxsim.report.charts.notebook import ShownFigure
 
-NARROW = PAPERS["notebook"]._replace(width=660)  # of a cell: its type is not shrunk in a window of 800 pixels
+NARROW = PAPERS["notebook"]._replace(width=660)  # fits a cell in an 800-pixel window without shrinking
 
 
-def figure_of(
-    answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None, start: date | None = None
+def draw_figure(
+    result: Result,
+    verdict_line: str,
+    *,
+    size: Size = "notebook",
+    sides: tuple[Placed, Placed] | None = None,
+    first_day: date | None = None,
 ) -> ShownFigure:
-    """The picture of *answer*. Raises ScenarioError where it has none.
+    """Draw *result* under its *verdict_line*. Raises ScenarioError if it has no figure.
 
-    *sides* are the clusters of a diff, and *start* is the first day of a forecast.
+    *sides* are the two clusters of a diff, and *first_day* is the start of a forecast.
     """
     from gxsim.analysis.explain.graph import GraphAnswer
     from gxsim.analysis.forecast.forecast import StorageForecast
     from gxsim.analysis.scenario.paths import PathsAnswer
-    from gxsim.analysis.scenario.result import Result
+    from gxsim.analysis.scenario.result import Result as RunResult
     from gxsim.report.capacity import forecast_plot
-    from gxsim.report.capacity.forecast_opening import forecast_sentences
     from gxsim.report.charts.notebook import sheet_figure
     from gxsim.report.files import graph_plot
     from gxsim.report.page import plots
-    from gxsim.report.run.terminal import run_answer
     from gxsim.report.traffic import paths_plot
 
     if not isinstance(size, str) or size not in PAPERS:
-        raise ScenarioError(Argument("size", str(size)), f"there is no such size; {unknown_name(size, PAPERS)}")
+        raise ScenarioError(Argument("size", str(size)), f"unknown size; {unknown_name(size, PAPERS)}")
     paper = PAPERS[size]
-    if isinstance(answer, StorageForecast):
-        title = title_of(forecast_sentences(answer, start), paper)
-        return forecast_plot.answer_figure(answer.levels, paper, title, start)
-    if isinstance(answer, Result) and not paper.is_fixed:
-        return plots.figure(answer, title_of(run_answer(answer).sentences, paper))
-    if isinstance(answer, PathsAnswer):
-        return paths_plot.figure(answer.traffic, answer.tables)
-    if isinstance(answer, GraphAnswer):
-        return graph_plot.figure(graph_plot.drawing_of(answer))
-    return sheet_figure(picture_of(answer, paper, sides), paper)
+    title = title_of([verdict_line], paper)
+    if isinstance(result, StorageForecast):
+        return forecast_plot.answer_figure(result.levels, paper, title, first_day)
+    if isinstance(result, RunResult) and not paper.is_fixed:
+        return plots.figure(result, title)
+    if isinstance(result, PathsAnswer):
+        return paths_plot.figure(result.traffic, result.tables)
+    if isinstance(result, GraphAnswer):
+        return graph_plot.figure(graph_plot.drawing_of(result))
+    return sheet_figure(draw_picture(result, paper, title, sides), paper)
 
 
-def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None = None) -> Picture:
-    """The shapes of *answer* on *paper*, under its first sentences. Raises ScenarioError where it has none."""
+def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Placed, Placed] | None = None) -> Picture:
+    """Lay out *result* on *paper*. Raises ScenarioError if it has no figure."""
     from gxsim.analysis.drain.drain import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
     from gxsim.analysis.headroom.headroom import Headroom
     from gxsim.analysis.review.diff import Review
-    from gxsim.analysis.scenario.result import Result
+    from gxsim.analysis.scenario.result import Result as RunResult
     from gxsim.analysis.size.size import Sizing
     from gxsim.analysis.survive.survive import Survival
     from gxsim.analysis.whatif.whatif import WhatIf
     from gxsim.report.capacity.size_levels import resilience_picture
-    from gxsim.report.commands import diff, drain, headroom, lose, whatif
     from gxsim.report.failures.endpoints_over_time import course_of_loss, course_of_run, course_picture
-    from gxsim.report.failures.survive import survival_sentences
     from gxsim.report.files.answer_bars import drains_picture, headroom_picture, survival_picture
-    from gxsim.report.run.terminal import run_answer
 
-    def change(before: Placed, after: Placed, sentences: Sequence[str]) -> Picture:
-        both = contents_of_change(before.state, after.state)
-        return nodes_picture(both, paper, title_of(sentences, paper), arrived="new on the node")
+    def draw_change(before: Placed, after: Placed) -> Picture:
+        return nodes_picture(contents_of_change(before.state, after.state), paper, title, arrived="new on the node")
 
-    match answer:
+    match result:
         case Placed():
-            return nodes_picture([contents_of(answer.state)], paper, totals_sentence(answer))
+            return nodes_picture([contents_of(result.state)], paper, totals_line(result))
         case Headroom():
-            return headroom_picture(answer, paper, title_of(headroom.headroom_answer(answer).sentences, paper))
+            return headroom_picture(result, paper, title)
         case LossAnswer():
-            return course_picture(course_of_loss(answer), paper, title_of(lose.lose_answer(answer).sentences, paper))
-        case Result():
-            return course_picture(course_of_run(answer), paper, title_of(run_answer(answer).sentences, paper))
+            return course_picture(course_of_loss(result), paper, title)
+        case RunResult():
+            return course_picture(course_of_run(result), paper, title)
         case Survival():
-            return survival_picture(answer, paper, title_of(survival_sentences(answer), paper))
-        case DrainPlan():
-            return drains_picture(answer, paper, title_of(drain.drain_answer(answer).sentences, paper))
-        case UpgradePlan():
-            return drains_picture(answer, paper, title_of(drain.upgrade_answer(answer).sentences, paper))
+            return survival_picture(result, paper, title)
+        case DrainPlan() | UpgradePlan():
+            return drains_picture(result, paper, title)
         case Sizing():
-            return resilience_picture(answer, paper)
+            return resilience_picture(result, paper)
         case WhatIf():
-            return change(answer.before, answer.after, whatif.whatif_answer(answer).sentences)
+            return draw_change(result.before, result.after)
         case Review() if sides:
-            return change(*sides, diff.diff_answer(answer).sentences)
-    return _of_study(answer, paper)
+            return draw_change(*sides)
+    return _draw_sweep(result, paper)
 
 
-def _of_study(answer: Answer, paper: Paper) -> Picture:
-    """Asked last: the libraries of studies take a second to import."""
+def _draw_sweep(result: Result, paper: Paper) -> Picture:
+    """Tried last, because the libraries behind sweeps take a second to import."""
     from gxsim.analysis.sweep.results import Sweep
     from gxsim.report.files.sweep_pictures import sweep_pictures
 
-    if isinstance(answer, Sweep) and (pictures := sweep_pictures(answer, paper)):
+    if isinstance(result, Sweep) and (pictures := sweep_pictures(result, paper)):
         return next(iter(pictures.values()))
-    raise ScenarioError("plot", "this answer has no picture; its sentences and tables say all")
+    raise ScenarioError("plot", "this answer has no figure; use its tables")
 
 
-def cluster_picture(placed: Placed) -> str:
-    """The nodes of *placed* with their pods, as HTML."""
+def cluster_image(placed: Placed) -> str:
+    """Return an HTML image of the nodes and their pods."""
     return _image(contents_of(placed.state))
 
 
-def loss_picture(answer: LossAnswer) -> str:
-    """The nodes with their pods once the loss has run its course, as HTML."""
-    return _image(contents_after(answer))
+def failure_image(result: LossAnswer) -> str:
+    """Return an HTML image of the nodes and their pods at the end of a failure."""
+    return _image(contents_after(result))
 
 
 def _image(contents: Contents) -> str:
-    """An image that needs no script and no style sheet, and in which no name is markup."""
+    """Embed the SVG as a data URL, so that it needs no script or style sheet and names stay text."""
     has_columns = FEW_NODES < len(contents.nodes) <= MOST_NODES
     picture = nodes_picture([contents], PAPERS["notebook"] if has_columns else NARROW)
     blocks = [block for node in contents.nodes for block in node.blocks]
-    moved = sum(block.has_arrived for block in blocks)
     facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]
-    facts += [f"{moved} moved"] * bool(moved) + [f"{len(contents.pending)} Pending"] * bool(contents.pending)
-    marked = [f"{node.name} is {node.condition}" for node in contents.nodes if node.condition]
-    alt = escape(printable_line("; ".join([*facts, *[listed(marked)] * bool(marked)])))
+    if moved := sum(block.has_arrived for block in blocks):
+        facts.append(f"{moved} moved")
+    if contents.pending:
+        facts.append(f"{len(contents.pending)} Pending")
+    if conditions := [f"{node.name} is {node.condition}" for node in contents.nodes if node.condition]:
+        facts.append(listed(conditions))
+    alt = escape(printable_line("; ".join(facts)))
     source = f"data:image/svg+xml;base64,{b64encode(svg_file(picture).encode()).decode()}"
     return f'<img src="{source}" alt="{alt}" width="{picture.x_limits[1]}" style="max-width:100%;height:auto">'

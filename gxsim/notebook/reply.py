@@ -1,49 +1,42 @@
-"""What a question to a cluster returns: a sentence, DataFrames by name, a table for notebooks and a picture."""
+"""A result as a notebook shows it: verdict line, HTML, DataFrames and figure."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import fields, replace
+from dataclasses import fields
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.result import Answer as Result
 from gxsim.model.base.table import Table
-from gxsim.notebook.names import no_attribute
+from gxsim.notebook.names import attribute_error
+from gxsim.report.render import render
 
 if TYPE_CHECKING:
-    from datetime import date
-
     import pandas
 
     from gxsim.analysis.core.result import Size
     from gxsim.analysis.placement.place import Placed
     from gxsim.report.charts.notebook import ShownFigure
-    from gxsim.report.common.view import Answer as Shown
-    from gxsim.report.text.advice_text import AdviceList
+    from gxsim.report.common.view import Answer
 
-FACTS = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")  # what the exit code of a command says
+# Attributes of results that decide the exit code of their command.
+VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
 
 
 class Reply:
-    """The answer to one question.
+    """The answer to one question about a cluster.
 
-    ``str()`` is its first sentences. Each table of the command is a DataFrame under its name, such as ``.services``;
-    ``tables`` lists them, and ``notes`` says what was assumed or left out. ``answer`` is what the function of the same
-    name returns.
+    ``repr()`` is the verdict line. Each result table is a DataFrame attribute, such as ``.services``.
+
+    Attributes
+    ----------
+    answer
+        The result that the gxsim function of the same name returns.
     """
 
-    def __init__(
-        self,
-        answer: Answer,
-        show: Callable[[], Shown],
-        *,
-        advice: Callable[[], Sequence[AdviceList]] = tuple,
-        sides: tuple[Placed, Placed] | None = None,
-        start: date | None = None,
-    ):
+    def __init__(self, answer: Result, *, sides: tuple[Placed, Placed] | None = None, **render_options: Any):
         self.answer = answer
-        self._show, self._advice, self._sides, self._start = show, advice, sides, start
+        self._sides, self._render_options = sides, render_options
 
     @property
     def tables(self) -> list[str]:
@@ -52,26 +45,27 @@ class Reply:
 
     @property
     def notes(self) -> pandas.DataFrame:
-        """What of the input is left out, not modelled, without effect, assumed or unknown."""
+        """The parts of the input that were skipped, assumed or not simulated."""
         return notes_frame(self.answer)
 
     def table(self, name: str) -> pandas.DataFrame:
-        """The table *name*; raises ScenarioError with the nearest name."""
-        return self.answer.table(self._names.get(name, name))
+        """Return the table *name*. Raises ScenarioError with the nearest name."""
+        return self.answer.table(self._table_names.get(name, name))
 
     def plot(self, size: Size = "notebook") -> ShownFigure:
-        """The answer as a picture of the *size* for a "notebook" or a "slide"; its ``savefig`` writes a file."""
-        from gxsim.notebook.pictures import figure_of
+        """Draw the answer for a ``"notebook"`` or a ``"slide"``. The figure's ``savefig`` writes a file."""
+        from gxsim.notebook.pictures import draw_figure
 
-        return figure_of(self.answer, size=size, sides=self._sides, start=self._start)
-
-    @cached_property
-    def _shown(self) -> Shown:
-        return self._show()
+        first_day = self._render_options.get("first_day")
+        return draw_figure(self.answer, self._report.verdict_line, size=size, sides=self._sides, first_day=first_day)
 
     @cached_property
-    def _names(self) -> dict[str, str]:
-        """The name of each table, also under that of the field which holds it."""
+    def _report(self) -> Answer:
+        return render(self.answer, **self._render_options)
+
+    @cached_property
+    def _table_names(self) -> dict[str, str]:
+        """Map each table's name, and the name of the field that holds it, to the table's name."""
         values = ((field.name, getattr(self.answer, field.name)) for field in fields(self.answer))
         aliases = {name: value.name for name, value in values if isinstance(value, Table)}
         return aliases | {name: name for name in self.answer.tables}
@@ -80,16 +74,17 @@ class Reply:
         return self.table(name)
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("_") or name == "answer":  # asked for by copy and IPython, also before __init__
+        if name.startswith("_") or name == "answer":  # copy and IPython probe these, even before __init__
             raise AttributeError(name)
-        if name in self._names:
+        if name in self._table_names:
             return self.table(name)
-        if name in FACTS and hasattr(self.answer, name):
+        if name in VERDICT_ATTRIBUTES and hasattr(self.answer, name):
             return getattr(self.answer, name)
-        raise no_attribute("this answer", name, dir(self))
+        raise attribute_error("this answer", name, dir(self))
 
     def __dir__(self) -> list[str]:
-        return sorted({*super().__dir__(), *self._names, *(name for name in FACTS if hasattr(self.answer, name))})
+        verdicts = (name for name in VERDICT_ATTRIBUTES if hasattr(self.answer, name))
+        return sorted({*super().__dir__(), *self._table_names, *verdicts})
 
     def _ipython_key_completions_(self) -> list[str]:
         return self.tables
@@ -98,18 +93,25 @@ class Reply:
         return bool(self.answer)
 
     def __repr__(self) -> str:
-        return " ".join(self._shown.sentences)
+        return self._report.verdict_line
 
     def _repr_html_(self) -> str:
-        from gxsim.notebook.html import answer_html
+        from gxsim.report.html import answer_html
 
-        filled = [name for name, table in self.answer.tables.items() if len(table)]
-        return answer_html(replace(self._shown, advice=self._advice()), tables=filled)
+        names = [name for name, table in self.answer.tables.items() if len(table)]
+        return answer_html(self._report, footer=frames_html(names))
 
 
-def notes_frame(answer: Answer) -> pandas.DataFrame:
-    """The notes of *answer*, one in each row."""
+def notes_frame(result: Result) -> pandas.DataFrame:
+    """Return the notes of *result*, one per row."""
     import pandas
 
     columns = ["category", "subject", "value", "reason", "source"]
-    return pandas.DataFrame([[getattr(note, name) for name in columns] for note in answer.notes], columns=columns)
+    return pandas.DataFrame([[getattr(note, name) for name in columns] for note in result.notes], columns=columns)
+
+
+def frames_html(names: list[str]) -> str:
+    """Return a line that lists the DataFrame attributes *names*."""
+    from gxsim.report.html import paragraph
+
+    return paragraph([f"DataFrames: {', '.join(f'.{name}' for name in names)}"], small=True) if names else ""

@@ -1,9 +1,6 @@
-"""Where a cluster of a notebook comes from, and the changes made since: to load it again, and to write it down."""
+"""The input of a notebook's cluster and the changes since, from which it is reloaded or written as a command."""
 
-import shutil
-import tempfile
 import warnings
-import weakref
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -15,37 +12,33 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import equal_parts_read_once
-
-SNAPSHOT = "cluster.json"  # what commands call the snapshot of a running cluster
+from gxsim.util.memory_files import mounted
+from gxsim.util.shell_command import command_words
 
 
 class Step(NamedTuple):
-    """One call of a method that changes the cluster: as *python*, and as the *texts* of the *change* of ``whatif``."""
+    """A call that changed the cluster: as *python*, and as the *texts* of the keyword *change* of ``whatif``."""
 
     python: str
     change: str
     texts: tuple[str, ...]
 
 
-class Snapshot:
-    """The objects that kubectl lists now, in a private file that lasts as long as this object."""
+class LiveCluster:
+    """A snapshot in memory, and the *arguments* of ``gxsim.cluster`` that took it."""
 
-    def __init__(self, context: str, namespace: str):
-        from gxsim.analysis.snapshot.kubectl import Connection
-        from gxsim.analysis.snapshot.redact import redact
-        from gxsim.analysis.snapshot.running_cluster import list_objects
-        from gxsim.analysis.snapshot.snapshot_file import write_file
+    def __init__(self, context: str, kubeconfig: str, namespace: str):
+        from gxsim.analysis.snapshot.kubectl import Connection  # start-up time
+        from gxsim.analysis.snapshot.live import live_snapshot
 
-        objects, origin = list_objects(
-            Connection(context=context), namespace, lambda *_: None, lambda line: warnings.warn(line, stacklevel=2)
-        )
-        self.path = Path(tempfile.mkdtemp(prefix="gxsim-")) / SNAPSHOT
-        weakref.finalize(self, shutil.rmtree, self.path.parent, ignore_errors=True)
-        write_file(redact(objects).objects, origin, self.path, private=True)
+        self.namespace = namespace
+        self.arguments = {"live": True, "context": context, "kubeconfig": kubeconfig, "namespace": namespace}
+        connection = Connection(context=context, kubeconfig=Path(kubeconfig).expanduser() if kubeconfig else None)
+        self.file = live_snapshot(connection, lambda line: warnings.warn(line, stacklevel=2), namespace)
 
 
 class Prometheus:
-    """The usage that the server at *address* has now of the period *since*; it is asked once."""
+    """The usage of the last period *since*, queried once from the server at *address*."""
 
     def __init__(self, address: str, since: str | float, selector: str):
         from gxsim.loader.usage.prometheus_client import queried_usage, without_credentials  # start-up time
@@ -60,10 +53,10 @@ class Prometheus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
-    """The *inputs* with the arguments of ``load``, and the *steps* since; a *snapshot* stands before the inputs."""
+    """The arguments of ``load``, and the *steps* since. The *inputs* apply on top of a *live* cluster."""
 
     inputs: tuple[str, ...] | Case
-    snapshot: Snapshot | None = None
+    live: LiveCluster | None = None
     prometheus: Prometheus | None = None
     node_shapes: tuple[str, ...] = ()
     scheduler: str = ""
@@ -71,57 +64,66 @@ class Source:
     strict: bool = False
     steps: tuple[Step, ...] = ()
 
-    def revision(self, *more: str) -> Revision:
-        """The cluster as it is loaded, with *more* files, and changed. Raises ScenarioError."""
-        if isinstance(self.inputs, Case) and more:
-            raise ScenarioError(more[0], "cannot be added to a Case; give gxsim.cluster the files")
-        files = [str(self.snapshot.path)] if self.snapshot else []
+    def load(self, *more_files: str) -> Revision:
+        """Load the cluster with *more_files*, and repeat the steps. Raises ScenarioError."""
+        if isinstance(self.inputs, Case) and more_files:
+            raise ScenarioError(more_files[0], "cannot be added to a Case; pass the files to gxsim.cluster")
+        snapshots = [self.live.file] if self.live else []
         usage = [self.prometheus.input] if self.prometheus else []
-        paths = self.inputs if isinstance(self.inputs, Case) else [*files, *self.inputs, *more, *usage]
-        read, scheduler = dict[Hashable, Any](), self.scheduler or None
-        with equal_parts_read_once(read):
+        paths: Case | list[str]
+        if isinstance(self.inputs, Case):
+            paths = self.inputs
+        else:
+            paths = [*(file.name for file in snapshots), *self.inputs, *more_files, *usage]
+        parsed, scheduler = dict[Hashable, Any](), self.scheduler or None
+        with mounted(*snapshots), equal_parts_read_once(parsed):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
-        revision = replace(Revision.first(case, strict=self.strict), read=read)
+        revision = replace(Revision.first(case, strict=self.strict), read=parsed)
         for step in self.steps:
-            revision = self.after(revision, step)
+            revision = self.apply(revision, step)
         return revision
 
-    def after(self, revision: Revision, step: Step) -> Revision:
-        """*revision* after *step*. Raises ScenarioError."""
+    def apply(self, revision: Revision, step: Step) -> Revision:
+        """Return *revision* after *step*. Raises ScenarioError."""
         return revision.edited(edits({step.change: step.texts}, self.variables))
 
     def with_step(self, step: Step) -> "Source":
+        """Return this source with one more *step*."""
         return replace(self, steps=(*self.steps, step))
 
     @property
     def python(self) -> str:
-        """The expression that gives this cluster."""
-        given: dict[str, Any] = {"node_shapes": [*self.node_shapes], "scheduler": self.scheduler}
-        given |= {"variables": dict(self.variables), "strict": self.strict}
-        given |= self.prometheus.arguments if self.prometheus else {}
-        inputs = ["case"] if isinstance(self.inputs, Case) else [*map(repr, self._files)]
-        arguments = [*inputs, *(f"{name}={value!r}" for name, value in given.items() if value)]
+        """The Python expression that builds this cluster."""
+        keywords: dict[str, Any] = {
+            **(self.live.arguments if self.live else {}),
+            "node_shapes": [*self.node_shapes],
+            "scheduler": self.scheduler,
+            "variables": dict(self.variables),
+            "strict": self.strict,
+            **(self.prometheus.arguments if self.prometheus else {}),
+        }
+        inputs = ["case"] if isinstance(self.inputs, Case) else [*map(repr, self.inputs)]
+        arguments = [*inputs, *(f"{name}={value!r}" for name, value in keywords.items() if value)]
         return "".join([f"gxsim.cluster({', '.join(arguments)})", *(step.python for step in self.steps)])
 
     def command(self, *words: str) -> tuple[str, ...]:
-        """The command that begins with *words* and is about this cluster.
+        """Return the command that starts with *words* and reads this cluster.
 
-        It is empty where there is none: for a Case, for usage from a server, and for steps in another order than
-        commands make them in.
+        The result is empty if no command does: for a Case, usage from a server, a snapshot of one namespace, or steps
+        in another order than the CLI applies them.
         """
         order = [[*Changes.__annotations__].index(step.change) for step in self.steps]
-        if isinstance(self.inputs, Case) or self.prometheus or order != sorted(order):
+        is_partial = self.live is not None and bool(self.live.namespace)
+        if isinstance(self.inputs, Case) or self.prometheus or is_partial or order != sorted(order):
             return ()
-        options: list[tuple[str, Sequence[str]]] = [
-            ("-f", self._files),
-            ("--node-shape", self.node_shapes),
-            ("--scheduler-config", [self.scheduler] * bool(self.scheduler)),
-            ("--set-var", [f"{name}={value}" for name, value in self.variables.items()]),
-            *((f"--{step.change.replace('_', '-')}", step.texts) for step in self.steps),
-        ]
-        given = (word for name, values in options for value in values for word in (name, value))
-        return ("gxsim", *words, *given, *["--strict"] * self.strict)
-
-    @property
-    def _files(self) -> list[str]:
-        return [] if isinstance(self.inputs, Case) else [*[SNAPSHOT] * bool(self.snapshot), *self.inputs]
+        options: dict[str, Sequence[str]] = {
+            "-f": self.inputs,
+            "--node-shape": self.node_shapes,
+            "--scheduler-config": [self.scheduler],
+            "--set-var": [f"{name}={value}" for name, value in self.variables.items()],
+        }
+        for step in self.steps:
+            flag = f"--{step.change.replace('_', '-')}"
+            options[flag] = [*options.get(flag, ()), *step.texts]
+        command = command_words([*words, *(self.live.file.options if self.live else ())], options)
+        return (*command, "--strict") if self.strict else command
