@@ -488,7 +488,9 @@ class Cluster:
         from gxsim.analysis.headroom.headroom import headroom
 
         check_options(headroom, options)
-        return Reply(headroom(self._case_with_nodes, workload=workload, **options))
+        result = headroom(self._case_with_nodes, workload=workload, **options)
+        namespace = options.get("namespace", "")
+        return Reply(result, namespace=namespace, by_domain=bool(options.get("by")), buys=bool(options.get("buy")))
 
     def whatif(self, **changes: Any) -> Reply:
         """Preview changes. Without any, review the changes that produced this cluster.
@@ -553,7 +555,8 @@ class Cluster:
             raise ScenarioError("drain", "give either node names or all=True")
         check_options(upgrade if all else drain, options, ("all",))
         case = self._case_with_nodes
-        return Reply(upgrade(case, **options) if all else drain(case, names, **options))
+        plan = upgrade(case, **options) if all else drain(case, names, **options)
+        return Reply(plan, namespace=options.get("namespace", ""))
 
     def forecast(self, *, start: date | None = None, **options: Any) -> Reply:
         """Estimate when disks, volumes and nodes fill up.

@@ -79,10 +79,23 @@ def test_an_unknown_namespace_is_refused_with_the_nearest_one(place):
 
 
 def test_the_help_lists_every_command_in_its_group():
-    text = CliRunner().invoke(app, ["--help"]).stdout
-    listed = re.findall(r"^(?:╭─ ([A-Z][\w ]+) ─|│ ([a-z][a-z-]*) )", text.partition("--help")[2], re.MULTILINE)
-    assert [group or name for group, name in listed] == [one for group in GROUPS for one in (group, *GROUPS[group])]
+    text = CliRunner().invoke(app, ["--help"]).stdout.partition("Options:")[0]
+    listed = re.findall(r"^(?:([A-Z][\w ]+):$|  ([a-z][a-z-]*)  )", text, re.MULTILINE)
+    assert [group or name for group, name in listed] == [line for group in GROUPS for line in (group, *GROUPS[group])]
     assert {name for entries in GROUPS.values() for name in entries} == COMMANDS.keys()
+
+
+@pytest.mark.parametrize("name", ["", *sorted(COMMANDS)])
+def test_the_help_shows_no_python_types(name):
+    text = CliRunner().invoke(app, [*name.split(), "--help"]).stdout
+    assert text.count("Usage:") == 1
+    assert not re.search(r"<(?:bool|str|int|float|Path|list)", text)
+
+
+@pytest.mark.parametrize(("name", "alias"), [("place", "--json"), ("snapshot", "--anonymize")])
+def test_a_redundant_spelling_is_accepted_but_not_shown(name, alias):
+    assert any(alias in parameter.opts for parameter in PARSED[name].params)
+    assert alias not in CliRunner().invoke(app, [name, "--help"]).stdout
 
 
 @pytest.mark.parametrize("name", sorted(COMMANDS))
@@ -195,4 +208,4 @@ def test_a_service_that_never_serves_does_not_pass_as_available(run_quietly):
 def test_the_help_cuts_no_name_at_80_columns(monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     text = CliRunner().invoke(app, ["headroom", "--help"]).stdout
-    assert ("--scheduler-config" in text, "--no-ignore-quota" in text, "…" in text) == (True, True, False)
+    assert ("--scheduler-config" in text, "--prometheus-selector" in text, "…" in text) == (True, True, False)

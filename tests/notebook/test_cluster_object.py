@@ -14,7 +14,7 @@ import gxsim
 from gxsim.analysis.headroom.shapes import offer
 from gxsim.analysis.placement.increments import Tenant
 from gxsim.cli import app
-from gxsim.notebook.showing import SHOWN_BY
+from gxsim.report.render import REPORTERS, render
 from tests.support.cases.remediation import SCALER, running
 from tests.support.cases.remediation import deployment as manifest_of
 from tests.support.cases.remediation import write as write_items
@@ -51,7 +51,7 @@ def test_the_tables_say_what_runs_where(cluster):
     assert list(c.services.ready_endpoints) == [2, 3]
     assert c.pods.usage_cpu_milli.isna().tolist() == [True] * 5
     assert c.volumes.empty
-    assert str(c) == "3 nodes with 5 pods. Requested: 17 % of the CPU, 0 % of the memory. Cost a month: 420 USD."
+    assert str(c) == "3 nodes, 5 pods. Requested: 17% of CPU, 0% of memory. Cost: 420 USD per month."
 
 
 @pytest.mark.slow
@@ -86,7 +86,7 @@ def test_an_answer_is_that_of_its_command(cluster, ask, command, table):
     answer = ask(cluster())
     sentences, columns = printed(command, table or answer.tables[0])
     frame = answer[table or answer.tables[0]]
-    assert str(answer) == " ".join(sentences)
+    assert str(answer) == f"{render(answer.answer).status_word}  {sentences[0]}".strip()
     assert (list(frame), list(frame.iloc[:, 0])) == (list(columns), next(iter(columns.values())))
     assert "<table" in answer._repr_html_()
 
@@ -181,7 +181,7 @@ def test_what_a_function_returns_shows_itself_as_the_method_does(question):
 
 
 def test_each_way_to_show_an_answer_takes_the_answer_of_that_name():
-    for name, function in SHOWN_BY.items():
+    for name, function in REPORTERS.items():
         first = next(iter(inspect.signature(resolve_name(f"gxsim.report.{function}")).parameters.values()))
         assert re.search(rf"\b{name}\b", str(first.annotation))
 

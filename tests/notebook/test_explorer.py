@@ -40,7 +40,7 @@ def test_the_chosen_state_gives_the_answer_of_its_command(explorer, lost, table)
     explorer.lost.value = lost
     assert explorer.command.endswith("-f 'my cluster.yaml' --scale shop/web=15 --grow 50%")
     printed = json.loads(CliRunner().invoke(app, [*shlex.split(explorer.command)[1:], "-o", "json"]).stdout)
-    assert str(explorer.answer) == " ".join(printed["answer"])
+    assert str(explorer.answer).endswith(printed["answer"][0])
     for name, values in list(printed["tables"][table]["columns"].items())[:4]:
         assert list(explorer.answer[table][name]) == values
     assert str(eval(explorer.python)) == str(explorer.answer)  # noqa: S307
@@ -48,9 +48,10 @@ def test_the_chosen_state_gives_the_answer_of_its_command(explorer, lost, table)
 
 @pytest.mark.slow
 def test_services_without_endpoints_and_pending_pods_follow_the_widgets(explorer):
-    assert shown(explorer).count(": none</h4>") == 2
+    assert "<table" not in shown(explorer)
     explorer.lost.value = ("node-1",)
-    assert "both replicas run on node-1" in shown(explorer)
+    assert "OUTAGE" in shown(explorer)
+    assert "cart" in shown(explorer).partition("<table")[2]
     explorer.workload.value = "shop/web"
     explorer.replicas.value = 20
     assert "Insufficient cpu" in shown(explorer)

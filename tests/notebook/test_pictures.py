@@ -15,14 +15,12 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.notebook.html import answer_html
-from gxsim.notebook.pictures import cluster_picture, loss_picture, picture_of
+from gxsim.notebook.pictures import cluster_image, draw_picture, failure_image
 from gxsim.report.capacity.node_blocks import nodes_picture
 from gxsim.report.capacity.node_contents import LOST, Block, Contents, NodeContents, contents_after
 from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import PAPERS, Key, Sheet, text_width, title_of
-from gxsim.report.common.view import Answer
 from gxsim.util.units import human_duration
 from tests.support import builders
 from tests.support.cases.usage import cluster, history, written
@@ -54,7 +52,7 @@ def texts(picture: Picture) -> list[str]:
 
 
 def drawn(answer: Any) -> list[str]:
-    return texts(picture_of(answer, PAPERS["notebook"]))
+    return texts(draw_picture(answer, PAPERS["notebook"]))
 
 
 def image_texts(html: str) -> list[str]:
@@ -109,7 +107,7 @@ def test_pods_without_requests_are_counted() -> None:
 
 def test_the_cell_shows_free_space_and_pending_pods(shop: Any) -> None:
     assert {"2.5 free", "6Gi free", "Pending: 1 pod, on another scale"} <= {
-        *image_texts(cluster_picture(shop.place().answer))
+        *image_texts(cluster_image(shop.place().answer))
     }
 
 
@@ -118,7 +116,7 @@ def test_names_stay_text(shop: Any) -> None:
     state = placed.state.copy()
     state.nodes = [replace(state.nodes[0], name=name), *state.nodes[1:]]
     state.unschedulable[0] = True
-    assert {name, "cordoned"} <= {*image_texts(cluster_picture(replace(placed, state=state)))}
+    assert {name, "cordoned"} <= {*image_texts(cluster_image(replace(placed, state=state)))}
 
 
 def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any) -> None:
@@ -126,7 +124,7 @@ def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any
     lost, *others = contents_after(answer).nodes
     assert (lost.condition, lost.blocks) == (LOST, [])
     assert sorted(block.has_arrived for node in others for block in node.blocks) == [False, False, True, True]
-    assert {"lost", "moved here"} <= {*image_texts(loss_picture(answer))}
+    assert {"lost", "moved here"} <= {*image_texts(failure_image(answer))}
 
 
 def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any) -> None:
@@ -137,7 +135,7 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
 
 
 def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any) -> None:
-    picture = picture_of(shop.headroom("shop/web").answer, PAPERS["notebook"])
+    picture = draw_picture(shop.headroom("shop/web").answer, PAPERS["notebook"])
     assert {"8, limited by CPU", "4 (any), limited by CPU", "by usage", "unknown"} <= {*texts(picture)}
     assert not any(area.hatched for area in picture.areas)
 
@@ -146,7 +144,7 @@ def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any
 def test_headroom_by_usage_has_the_count_at_the_percentile(tmp_path: Path) -> None:
     files = history(written(tmp_path, cluster()), [0.5] * 20, [1.5 * GI] * 20)
     for paper in PAPERS.values():
-        picture = picture_of(gxsim.headroom(files, workload="web", usage=True), paper)
+        picture = draw_picture(gxsim.headroom(files, workload="web", usage=True), paper)
         lines = texts(picture)
         assert lines[lines.index("now, requests at p95") + 1].startswith("8, limited by")
         assert_texts_have_room(picture)
@@ -160,12 +158,6 @@ def test_a_long_text_behind_a_bar_takes_two_lines() -> None:
     sheet, text = Sheet(PAPERS["notebook"]), "a long reason " * 8 + "ends"
     draw_rows(sheet, [Row("now", [Bar(0, 1, Key("bar", "warn"))], text)], lambda most: count_scale(most, "pods"))
     assert text in " ".join(texts(sheet.picture()))
-
-
-def test_a_long_closing_line_is_folded_and_whole() -> None:
-    line = "Pending at the start: " + "a pod, " * 99 + "the last."
-    html = answer_html(Answer(sentences=["Yes."], document=dict, closing=["Short.", line]))
-    assert (html.count("<details>"), line in html) == (1, True)
 
 
 @pytest.fixture(scope="module")
@@ -197,7 +189,7 @@ def test_a_run_has_its_answer_as_title(shop: Any, tmp_path: Path) -> None:
         json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "a"}, "spec": spec})
     )
     reply = shop.run(file)
-    assert str(reply).startswith(reply.plot().texts[0].get_text())
+    assert reply.plot().texts[0].get_text().split() == str(reply).split()
 
 
 def test_a_search_that_was_limited_says_at_least(shop: Any) -> None:
@@ -221,7 +213,7 @@ def test_the_texts_of_every_answer_have_room(shop: Any) -> None:
     changed = shop.add_nodes("cpu=8,memory=32Gi").remove("n0")
     replies = [shop.headroom(), shop.lose("n0", hours=24), shop.survive(), shop.drain("n0"), shop.drain(all=True)]
     for reply, paper in itertools.product((*replies, changed.whatif()), PAPERS.values()):
-        assert_texts_have_room(picture_of(reply.answer, paper))
+        assert_texts_have_room(draw_picture(reply.answer, paper))
 
 
 def test_a_title_is_the_answer_and_keeps_its_end() -> None:
@@ -255,5 +247,5 @@ def test_a_wrong_size_is_answered_with_the_nearest(shop: Any) -> None:
 
 
 def test_an_answer_without_a_picture_says_so(shop: Any) -> None:
-    with pytest.raises(ScenarioError, match="has no picture"):
+    with pytest.raises(ScenarioError, match="has no figure"):
         shop.explain("shop/web").plot()
