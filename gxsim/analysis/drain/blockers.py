@@ -68,29 +68,30 @@ OBSTACLES = TableSchema(
     given_by=("gxsim drain", "gxsim drain --all"),
 )
 UNTIL_NODE_IS_BACK = (NO_ROOM, "volume", "volume zone")  # causes that an uncordoned node settles
-NOT_BY_UNCORDON = "settle that first: kubectl uncordon {node} does not bring it back"
-ELSE_PENDING = "; else it is Pending until kubectl uncordon {node}"
-SELECTED = f"widen that, or add a node that matches, first{ELSE_PENDING}"
-SATISFY_POD_RULES = f"first add a node that its pod affinity rules allow (larger nodes do not help){ELSE_PENDING}"
-SPREAD_MEMBERS = "first spread at least three members over separate nodes"
+NOT_BY_UNCORDON = "resolve the cause first; uncordoning {node} does not help"
+SELECTED = "widen the node selector, or add a matching node"
+SATISFY_POD_RULES = "add a node that the pod affinity rules allow; larger nodes do not help"
+SPREAD_MEMBERS = "spread at least three members across nodes"
 PINNED_BY_OPERATOR = "none: its operator pins it to this node"
-REMEDIES = {  # of causes as everywhere, but for a node that is going to come back
-    "volume": "it is Pending until kubectl uncordon {node}; where that is too long, move the data first",
-    NEW_NODE: "nothing: it is away until that node has started, not until kubectl uncordon",
-    "volume zone": "add a node in {area} first; else it is Pending until kubectl uncordon {node}",
+WAITS_FOR_PDB = "none: it is evicted as soon as the PDB allows it"
+REMEDIES = {  # for a node that will come back
+    "volume": "move the data first, or keep the maintenance short",
+    NEW_NODE: "none: it starts on a new node",
+    "volume zone": "add a node in {area}",
     "hostPath": "copy the data first, unless the nodes share it",
-    LOCAL_DATA: "back the data up first, unless other pods have it, too",
-    "bare pod": "start it elsewhere first; the drain deletes it for good",
-    Cause.FAILED_JOB: "let it end first, or create the Job again afterwards",
+    LOCAL_DATA: "back up the data first, unless it is replicated",
+    "bare pod": "start the pod on another node first",
+    Cause.FAILED_JOB: "wait for the Job to finish, or recreate it afterwards",
     "node name": CAUSES["node name"],
-    "one-off pod": "let it end first; the drain deletes it",
-    OUT_OF_MEMORY: "let the pods request the memory that they use, or add a node first",
-    LOST_VOTER: "give its log a persistent volume; else remove and add each such member before the next node",
-    LOST_MAJORITY: "wait until all members are ready, and drain one of their nodes at a time",
-    LOST_WEBHOOK: "give the webhook a ready pod on another node first, and a PodDisruptionBudget",
-    NODE_DOWN: f"once the machine is off: {' '.join(taint_command('{node}'))}",
-    NO_ROOM: "add a node or free what is short first; else it is Pending until kubectl uncordon {node}",
+    "one-off pod": "wait for the pod to finish",
+    OUT_OF_MEMORY: "raise memory requests to match usage, or add a node",
+    LOST_VOTER: "put the Raft log on a PV, or re-add each member before the next drain",
+    LOST_MAJORITY: "wait until all members are Ready, and drain one node at a time",
+    LOST_WEBHOOK: "run a second webhook replica on another node, and add a PDB",
+    NODE_DOWN: f"power off the machine, then run {' '.join(taint_command('{node}'))}",
+    NO_ROOM: "add a node or free up capacity first",
 }
+NO_ACTION = (PINNED_BY_OPERATOR, WAITS_FOR_PDB, REMEDIES[NEW_NODE])
 
 
 class Obstacle(NamedTuple):
@@ -170,14 +171,14 @@ def without_api_server(given_up_s: Mapping[int, float], health: Health) -> Itera
     for node, time_s in given_up_s.items():
         if health.own(CONTROL_PLANE).at(np.nextafter(time_s, 0.0)) == FAILS:
             why, name = Reason(ReasonCode.DRAIN_CONTROL_PLANE_DOWN), health.timeline.state.nodes[node].name
-            yield Obstacle(name, "", NO_API_SERVER, why, "bring the control plane back first", blocks=True)
+            yield Obstacle(name, "", NO_API_SERVER, why, "restore the control plane first", blocks=True)
 
 
 def still_stopping(state: ClusterState, pod: int) -> Obstacle:
     """An evicted *pod* that is not gone when its drain is given up."""
     grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
     why = Reason(ReasonCode.STILL_TERMINATING, details={"grace_s": grace_s})
-    remedy = "wait longer, with --timeout"
+    remedy = "raise --timeout"
     return Obstacle(
         state.nodes[state.pod_node[pod]].name, state.pod_key(pod), "still stopping", why, remedy, blocks=True
     )
@@ -314,7 +315,6 @@ def obstacle_of(
         remedy = Remedy(PINNED_BY_OPERATOR)
     elif cause == NO_ROOM and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:
         remedy = spread_remedy(start.state, workload, leaving, start.case.profile)
-        remedy = remedy._replace(text=remedy.text + ELSE_PENDING)
     elif cause == NO_ROOM and error and error.is_blocked_by_pod_rules:
         remedy = Remedy(SATISFY_POD_RULES)
     name = state.nodes[state.pod_node[pod]].name
@@ -340,8 +340,9 @@ def refused_evictions(
     for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():
         key, node = state.pod_key(pod), state.nodes[state.pod_node[pod]].name
         if pod in evicted and key in refused:
-            waits = "nothing: it is evicted as soon as the budget allows it"
-            refusals.append(RefusedEviction(Obstacle(node, key, "budget", refused[key], waits), Remedy(waits)))
+            refusals.append(
+                RefusedEviction(Obstacle(node, key, "budget", refused[key], WAITS_FOR_PDB), Remedy(WAITS_FOR_PDB))
+            )
         elif key in refused:
             remedy = budget_remedy(future.state, pod, order, profile)
             why = Reason(ReasonCode.NEVER_EVICTED, details={"message": refused[key]})

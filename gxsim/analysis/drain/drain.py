@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import seconds
+from gxsim.analysis.core.arguments import seconds, select_nodes
 from gxsim.analysis.core.case import Input, case_of
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
@@ -19,6 +19,7 @@ from gxsim.analysis.core.result import Answer
 from gxsim.analysis.core.runner import Future, Loss, Start, play
 from gxsim.analysis.core.seeds import check_runs, further_runs
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.drain.affected_pods import AffectedPods, find_affected_pods
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
@@ -180,6 +181,7 @@ class DrainPlan(Answer):
     remedy_patches: tuple[Patch, ...] = ()
     advice: Mapping[str, Table] = field(default_factory=dict)
     model: Model | None = field(default=None, repr=False)
+    affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -192,6 +194,13 @@ class DrainPlan(Answer):
         return all(end is not None for end in self.nodes.columns["ends_s"])
 
     @property
+    def commands(self) -> list[str]:
+        """Return the kubectl commands that carry out the plan."""
+        names = self.nodes.columns["node"]
+        cordon = [shlex.join(["kubectl", "cordon", *names])] if len(names) > 1 else []
+        return [*cordon, *self.nodes.columns["command"]]
+
+    @property
     def duration_s(self) -> float | None:
         """From the first eviction to the end of the last drain; None when one never ends."""
         ends = self.nodes.columns["ends_s"]
@@ -200,8 +209,9 @@ class DrainPlan(Answer):
 
 def drain(
     case: Input,
-    nodes: str | Sequence[str],
+    nodes: str | Sequence[str] = (),
     *,
+    selector: str = "",
     timeout_s: float | str = TIMEOUT_S,
     with_range: bool = True,
     seed: int | None = None,
@@ -217,11 +227,14 @@ def drain(
     them first, and last those that a budget blocks, as the drain of others may free it. *with_range* it is played again
     with the ends of the times of pods that are not given, or stated as ranges. Further *runs* have the seeds after
     *seed*, and widen the ranges; *progress* gets the share of them that is done. *changes*, *advise* and *namespace*
-    are those of ``run``. Raises ScenarioError for a name that is no node.
+    are those of ``run``. *selector* adds the nodes that match a kubectl label selector, such as ``pool=web``.
+    Raises ScenarioError for a name that is no node.
     """
     most_s = seconds("timeout_s", timeout_s)
     check_runs(runs)
     case = case_of(case).with_seed(seed)
+    if selector:
+        nodes = [*items_of(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:
         raise ScenarioError("drain", "name at least one node")
     made = parse_fixes(changes, case.cluster, namespace)
@@ -330,7 +343,11 @@ def _run(
         plan = replace(
             plan, jobs=with_longer_jobs(plan.jobs, start, lambda own: _play_drains(own, order, most_s).future)
         )
-    return replace(plan, beginning=started.with_run(health, has_outage=len(failing) + len(plan.away) > 0))
+    return replace(
+        plan,
+        affected_pods=find_affected_pods(state, drains.future.state, plan.away.columns["service"], obstacles),
+        beginning=started.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
+    )
 
 
 def _replayed(order: Sequence[int], timeout_s: float, start: Start) -> Future:

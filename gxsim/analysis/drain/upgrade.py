@@ -19,6 +19,7 @@ from gxsim.analysis.core.runner import Future, Loss, Start, simulation
 from gxsim.analysis.core.seeds import check_runs, further_runs
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.drain.affected_pods import AffectedPods, find_affected_pods
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
@@ -133,6 +134,7 @@ class UpgradePlan(Answer):
     unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # what the pods of each group lack
     remedy_patches: tuple[Patch, ...] = ()
     advice: Mapping[str, Table] = field(default_factory=dict)
+    affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -286,7 +288,10 @@ def _run(
     if advice_of:
         replay = partial(_replayed, surge=surge, away_s=away_s, timeout_s=timeout_s)
         plan = replace(plan, advice=advice_of(loss=played.future.loss, health=played.health, from_s=0.0, replay=replay))
-    return replace(plan, jobs=jobs, unguarded=unguarded(played.health), beginning=started.with_notes(notes))
+    affected = find_affected_pods(order.start.state, played.future.state, plan.services.columns["service"], obstacles)
+    return replace(
+        plan, jobs=jobs, unguarded=unguarded(played.health), affected_pods=affected, beginning=started.with_notes(notes)
+    )
 
 
 def _replayed(start: Start, *, surge: int, away_s: float, timeout_s: float) -> Future:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -46,6 +46,7 @@ from gxsim.analysis.placement.resource_measures import (
     free,
     resource_measures,
 )
+from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.analysis.placement.webhook_losses import WebhookLosses
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, Refused
@@ -59,7 +60,9 @@ from gxsim.loader.files.fields import items_of
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.spec.model import Model
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.util.units import counted, listed
 
@@ -129,6 +132,17 @@ DOMAINS = TableSchema(
 DOMAIN_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
+class RequestedShare(NamedTuple):
+    """The most requested of CPU and memory on the nodes that a copy may use.
+
+    ``nodes`` is ``worker`` or ``schedulable``, or empty if the copy may use every node.
+    """
+
+    resource: str = "cpu"
+    share: float = 0.0
+    nodes: str = ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Headroom(Answer):
     """``fits``: copies by counting and situation, the worst loss of each; ``nodes``: what is left on each node.
@@ -152,6 +166,11 @@ class Headroom(Answer):
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False
     p95: UsageCoverage | None = None
+    is_default_pod: bool = False
+    pods_without_requests: int = 0
+    requested: RequestedShare = RequestedShare()
+    violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)  # by node, against the next copy
+    candidate_nodes: frozenset[str] = frozenset()  # not excluded by a taint, a cordon or node affinity
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -326,6 +345,13 @@ def headroom_of(
     for situation in _with_preemption(state, increment, search=search, losses=losses[:1]):
         _record(worst, PREEMPTION, situation, situation.rooms[0])
     now = worst[REQUESTS.name, "now"].room
+    violations = {node: now.against(node) for node in np.flatnonzero(state.node_exists).tolist()}
+    candidates = [
+        node
+        for node, reasons in violations.items()
+        if now.by_node[node] or INELIGIBLE_NODES.isdisjoint(reason.constraint for reason in reasons)
+    ]
+    requests = state.template_requests[state.pod_template[state.pod_active]][:, [CPU, MEMORY]]
     return Headroom(
         name=increment.name,
         fits=_fits_table(state, worst, losses, has_p95=usage),
@@ -338,7 +364,21 @@ def headroom_of(
         nouns=_nouns(increment),
         is_of_tenant=isinstance(increment, Tenant),
         p95=p95,
+        is_default_pod=isinstance(increment, OnePod) and bool(increment.size),
+        pods_without_requests=int(np.count_nonzero(~requests.any(axis=1))),
+        requested=_requested_share(state, model, candidates),
+        violations={state.nodes[node].name: reasons for node, reasons in violations.items()},
+        candidate_nodes=frozenset(state.nodes[node].name for node in candidates),
     )
+
+
+def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -> RequestedShare:
+    shares = state.requested[candidates].sum(axis=0) / np.maximum(state.allocatable[candidates].sum(axis=0), 1)
+    resource = max((CPU, MEMORY), key=shares.__getitem__)
+    excluded, nodes = set(np.flatnonzero(state.node_exists).tolist()).difference(candidates), ""
+    if excluded:
+        nodes = "worker" if excluded == set(control_plane_roles(state, model).nodes) else "schedulable"
+    return RequestedShare(state.resources[resource], float(shares[resource]), nodes)
 
 
 def _record(worst: dict[tuple[str, str], _Worst], counting: str, situation: _Situation, capacity: Room) -> Room:

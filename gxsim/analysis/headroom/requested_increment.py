@@ -94,7 +94,7 @@ def median_pod(*states: ClusterState, namespace: str = "") -> OnePod:
         requests = state.template_requests[state.pod_template[pods]]
         size = _median_request(requests[:, CPU]), _median_request(requests[:, MEMORY])
         if any(size):
-            return _plain_pod(f"a pod of the median size {where}", *size, default, namespace=namespace, is_median=True)
+            return _plain_pod(f"a pod of the median size {where}", *size, default, namespace=namespace)
     return _plain_pod("a small pod, as no pod has requests", *SMALL_POD, default, namespace=namespace)
 
 
@@ -114,9 +114,7 @@ def _median_request(amounts: NDArray[np.integer]) -> int:
     return int(np.median(amounts[amounts > 0])) if amounts.any() else 0
 
 
-def _plain_pod(
-    name: str, cpu: int, memory: int, priority: PriorityClass | None, *, namespace: str, is_median: bool = False
-) -> OnePod:
+def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None, *, namespace: str) -> OnePod:
     requests = {"cpu": cpu, "memory": memory}
     limits = {name: amount for name, amount in requests.items() if amount and namespace}  # a quota may ask for them
     container = Container(name="main", requests=requests, limits=limits)
@@ -127,9 +125,7 @@ def _plain_pod(
         policy = priority.manifest.get("preemptionPolicy") or template.preemption_policy
         template = replace(template, priority=priority.value, preemption_policy=policy)
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}"
-    amounts = [f"{human_cpu(cpu)} CPU"] * bool(cpu) + [human_bytes(memory)] * bool(memory)
-    short = f"of {' and '.join(amounts)}"
-    short += " (the median)" * is_median + f" in {namespace}" * bool(namespace)
+    short = f"of {human_cpu(cpu)}/{human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
     return OnePod(name=f"{name} ({size})", single=template, size=short)
 
 

@@ -13,6 +13,7 @@ from gxsim.model.k8s.node import HOSTNAME
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.units import listed
 
+INELIGIBLE_NODES = {Constraint.TAINT, Constraint.CORDON, *NODE_AFFINITY_CONSTRAINTS}  # never candidates for the pod
 CONDITION_TAINT_CODES = {
     "node.kubernetes.io/unreachable": ReasonCode.NODES_NOT_READY,
     "node.kubernetes.io/not-ready": ReasonCode.NODES_NOT_READY,

@@ -1,13 +1,13 @@
-"""``gxsim drain``: an orderly drain, or an upgrade of all nodes, planned."""
+"""``gxsim drain``: simulate a drain, or an upgrade of all nodes."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from gxsim.cli.common.advice import Advise, Changes, PatchFolder, write_patches
+from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, Runs, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
@@ -16,11 +16,12 @@ from gxsim.util.shell_command import command_words
 if TYPE_CHECKING:
     from gxsim.analysis.drain.drain import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
-    from gxsim.report.text.advice_text import AdviceList
+
+DEFAULT_TIMEOUT = "30m"
 
 
 class Failure(StrEnum):
-    """What may give exit code 1."""
+    """A condition for exit code 1."""
 
     blocked = "blocked"
     quorum = "quorum"
@@ -28,26 +29,30 @@ class Failure(StrEnum):
 
 
 @with_view()
+@with_edits
 def drain(
     filename: Files,
     nodes: Annotated[list[str] | None, typer.Argument(help="Nodes to drain.", show_default=False)] = None,
+    selector: Annotated[
+        str, typer.Option("--selector", "-l", metavar="LABELS", help="Drain the nodes that match, such as pool=web.")
+    ] = "",
     every_node: Annotated[
-        bool, typer.Option("--all", help="Upgrade or reboot every node in turn, servers first.")
+        bool, typer.Option("--all", help="Upgrade or reboot every node in turn, control plane first.")
     ] = False,
     surge: Annotated[
-        int, typer.Option(min=0, help="With --all: replace so many workers at a time by new ones that join first.")
+        int, typer.Option(min=0, help="With --all: replace this many workers at a time with new nodes.")
     ] = 0,
     duration: Annotated[
-        str | None, typer.Option("--for", help="With --all: how long a node is away, or a new one takes; assumed: 5m.")
+        str | None, typer.Option("--for", help="With --all: time for a reboot or a new node (default: 5m).")
     ] = None,
-    timeout: Annotated[str, typer.Option(help="Longest wait for one node, as of kubectl drain.")] = "30m",
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed of everything that depends on chance.")] = None,
+    timeout: Annotated[
+        str, typer.Option(help="How long to wait for each node, as in kubectl drain.")
+    ] = DEFAULT_TIMEOUT,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
     fail_on: Annotated[
         list[Failure] | None,
-        typer.Option(
-            help="What gives exit code 1: a blocked drain (the default), a lost quorum, any error. Repeatable."
-        ),
+        typer.Option(help="Exit with 1 on a blocked drain (default), a lost quorum or any error. Repeatable."),
     ] = None,
     changes: Changes = None,
     advise: Advise = None,
@@ -57,16 +62,16 @@ def drain(
     set_var: Variables = None,
     strict: Strict = False,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
-    """In which order can nodes be drained, and what blocks it?
+    """Simulate draining nodes, or upgrading all of them.
 
-    Plays the drains one after the other, and says how long they take and which Services are away.
-    With --all every node is drained, rebooted and uncordoned in turn, as in an upgrade.
+    Shows what blocks the drain, how long it takes and what goes down. With --all, each node is drained, rebooted and
+    uncordoned in turn.
 
-    Exits with 1 if a drain does not end within the time-out, in any of the runs. A lost quorum gives 1 only
-    with --fail-on quorum. --fail-on error covers both, and also outages, pods that stay Pending and data loss.
-    All count whatever the namespace: -n narrows Services and Jobs.
+    Exits with 1 if a drain does not finish within the timeout in any run. Use --fail-on to also fail on a lost quorum,
+    or on outages, Pending pods and data loss. -n does not affect the exit code.
     """
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.drain.drain import drain as plan_drain
@@ -74,27 +79,31 @@ def drain(
     from gxsim.analysis.remediation.advice_tables import advised_patches
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
-    from gxsim.report.commands.drain import drain_answer, upgrade_answer
     from gxsim.report.common.advice import in_documents
+    from gxsim.report.render import render
 
-    if bool(nodes) == every_node:
-        raise typer.BadParameter("name the nodes to drain, or give --all" + (", not both" if nodes else ""))
-    if nodes and (surge or duration is not None):
-        raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all in place of the names of nodes")
-    case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    is_drain = bool(nodes or selector)
+    if is_drain == every_node:
+        raise typer.BadParameter(
+            "name the nodes to drain (or use -l), or give --all" + (", not both" if is_drain else "")
+        )
+    if is_drain and (surge or duration is not None):
+        raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all")
+    variables = variables_of(set_var)
+    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = edits.made_to(case, view, variables, strict=strict)
     options: dict[str, Sequence[object] | None] = {
-        "-f": filename,
+        "-l": [selector],
         "--surge": [surge or None],
         "--for": [duration],
-        "--timeout": [timeout] * (timeout != "30m"),
+        "--timeout": [] if timeout == DEFAULT_TIMEOUT else [timeout],
         "--seed": [seed],
-        "--node-shape": node_shape,
-        "--scheduler-config": [scheduler_config],
-        "--set-var": set_var,
         "--with": changes,
     }
-    command: Sequence[str] = command_words(["drain", *(nodes or ["--all"])], options)
-    command = in_documents(command, case) if view.output == Format.markdown else command
+    targets = ["--all"] if every_node else nodes or []
+    command: Sequence[str] = (*command_words(["drain", *targets], options), *view.input_options)
+    if view.output == Format.markdown:
+        command = in_documents(command, case)
     common: dict[str, Any] = {
         "timeout_s": timeout,
         "seed": seed,
@@ -105,29 +114,21 @@ def drain(
     }
     plan: DrainPlan | UpgradePlan
     with step(SIMULATE, "drains") as drains:
-        if nodes:
-            plan = plan_drain(case, nodes, progress=drains.advance, **common)
-            answer = drain_answer(plan, view.namespace)
+        if is_drain:
+            plan = plan_drain(case, nodes or (), selector=selector, progress=drains.advance, **common)
         else:
             plan = upgrade(case, surge=surge, duration_s=duration, progress=drains.advance, **common)
-            answer = upgrade_answer(plan, view.namespace)
-    show_answer(replace(answer, advice=_advice(plan, command, view)), view)
+    with_fixes = not (view.quiet or view.is_data)
+    show_answer(render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes), view)
     if out is not None:
         write_patches([*plan.remedy_patches, *advised_patches(plan.advice)], out, case)
     raise typer.Exit(_exit_code(plan, fail_on))
-
-
-def _advice(plan: "DrainPlan | UpgradePlan", command: Sequence[str], view: View) -> "list[AdviceList]":
-    from gxsim.report.common.advice import advice_lists
-
-    is_read = not (view.quiet or view.is_data)
-    return advice_lists(plan.advice, command, endless="to the end", full=view.verbose) if is_read else []
 
 
 def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -> int:
     from gxsim.analysis.drain.outages import API_SERVER, is_ever_away
 
     groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
-    found = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(is_ever_away, groups))}
-    found[Failure.error] = plan.verdict.is_error or any(found.values())
-    return int(any(found[failure] for failure in fail_on or [Failure.blocked]))
+    failed = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(is_ever_away, groups))}
+    failed[Failure.error] = plan.verdict.is_error or any(failed.values())
+    return int(any(failed[failure] for failure in fail_on or [Failure.blocked]))

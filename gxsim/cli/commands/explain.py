@@ -1,4 +1,4 @@
-"""``gxsim explain``: why a pod goes where it goes, or why a Service fails."""
+"""``gxsim explain``: explain where a pod is scheduled, or why a Service is down."""
 
 from typing import Annotated
 
@@ -12,13 +12,11 @@ from gxsim.cli.common.view import View, with_view
 def explain(
     pod: Annotated[
         str,
-        typer.Argument(
-            help="A pod or a workload, with or without its namespace/; or svc/NAME, path/NAME, channel/NAME."
-        ),
+        typer.Argument(help="A pod or workload as [NAMESPACE/]NAME, or svc/NAME, path/NAME or channel/NAME."),
     ],
     filename: Files,
-    node: Annotated[str, typer.Argument(help="Ask about this node only.")] = "",
-    at: Annotated[str, typer.Option(help="Why it fails at this time of the scenario, such as 14:05 or 10m.")] = "",
+    node: Annotated[str, typer.Argument(help="Check only this node.")] = "",
+    at: Annotated[str, typer.Option(help="Explain the state at this time of the scenario, such as 14:05 or 10m.")] = "",
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -26,10 +24,12 @@ def explain(
     *,
     view: View,
 ) -> None:
-    """Why is this pod there, or Pending? Why did this Service fail?
+    """Explain where a pod is scheduled, or why a Service is down.
 
-    Gives the scheduler's score or refusal for each node, or the chain of causes in a scenario.
-    Exits with 1 if no node can take the pod, if NODE cannot, or if the Service fails.
+    For a pod, shows the scheduler's score or rejection for each node. For a Service, shows the chain of causes in a
+    scenario.
+
+    Exits with 1 if the pod fits no node, if it does not fit NODE, or if the Service is down.
     """
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.explain.explain import explain as explain_pod

@@ -1,4 +1,4 @@
-"""``gxsim forecast``: when volumes and disks are full, what a loss costs, and whether documented figures agree."""
+"""``gxsim forecast``: forecast when disks, volumes and nodes fill up."""
 
 from datetime import datetime
 from pathlib import Path
@@ -15,14 +15,14 @@ from gxsim.util.progress import SIMULATE, step
 def forecast(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
-    horizon: Annotated[str, typer.Option("--horizon", help="How far to look, such as 90d, 52w or 3y.")] = "3y",
+    horizon: Annotated[str, typer.Option("--horizon", help="How far to look ahead, such as 90d, 52w or 3y.")] = "3y",
     start: Annotated[
         datetime | None,
         typer.Option(
             "--start",
             formats=["%Y-%m-%d", "%Y/%m/%d"],
             metavar="YYYY-MM-DD",
-            help="Date of day 0; absent: times are ahead.",
+            help="Show dates counted from this day (default: times from now).",
         ),
     ] = None,
     growth: Annotated[
@@ -30,17 +30,17 @@ def forecast(
         typer.Option(
             "--growth",
             metavar="RATE",
-            help="Growth of replicas, such as 3%/month, 1%/week or shop=40%/year: in which month do pods lack room?",
+            help="Grow replicas at this rate, such as 3%/month, 1%/week or shop=40%/year.",
         ),
     ] = None,
     traffic: Annotated[
         bool,
-        typer.Option("--traffic", help="Take growth per write, where it is given, in place of that per day."),
+        typer.Option("--traffic", help="Derive data growth from traffic, where the Model gives bytes per write."),
     ] = False,
-    paths: Annotated[int, typer.Option(min=100, help="Draws of the ranges in the model.")] = 10_000,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    paths: Annotated[int, typer.Option(min=100, help="Number of Monte Carlo samples.")] = 10_000,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed (default: that of the scenario).")] = None,
     plot: Annotated[
-        Path | None, typer.Option("--plot", help="Draw the levels into this file (.svg, .png or .pdf).")
+        Path | None, typer.Option("--plot", help="Draw disk usage to this .svg, .png or .pdf file.")
     ] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
@@ -48,19 +48,20 @@ def forecast(
     *,
     view: View,
 ) -> None:
-    """When are disks, volumes and nodes full?
+    """Forecast when disks, volumes and nodes fill up.
 
-    With --growth, in which month CPU, memory or pods run out, now and with one node less.
-    Also what to resize by when; with -v what a loss of data costs, and which documented figures the model contradicts.
+    Shows what is full first and what to resize. With --growth, also shows when CPU, memory or pod slots run out.
+
+    Exits with 0 even if something fills up.
     """
-    from gxsim.analysis.forecast.forecast import forecast as ask
+    from gxsim.analysis.forecast.forecast import forecast as run_forecast
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import case_from
     from gxsim.report.commands.forecast import forecast_answer
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
     with step(SIMULATE, "growth"):
-        answer = ask(
+        result = run_forecast(
             case,
             horizon_days=horizon,
             from_traffic=traffic,
@@ -72,5 +73,5 @@ def forecast(
     if plot is not None:
         from gxsim.report.capacity.forecast_plot import draw
 
-        draw(answer.levels, plot, first_day)
-    show_answer(forecast_answer(answer, first_day), view)
+        draw(result.levels, plot, first_day)
+    show_answer(forecast_answer(result, first_day), view)

@@ -1,4 +1,4 @@
-"""``gxsim headroom``: how many more fit."""
+"""``gxsim headroom``: count how many more pods fit."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -27,18 +27,16 @@ from gxsim.util.progress import SIMULATE, step
 @with_edits
 def headroom(
     filename: Files,
-    podspec: Annotated[Path | None, typer.Option(help="A Pod or workload whose pod is asked for.")] = None,
-    workload: Annotated[str, typer.Option(help="A workload of the input, as [namespace/][kind/]name.")] = "",
-    mix: Annotated[list[Path] | None, typer.Option(help="Manifests of a tenant, all of it a copy. Repeatable.")] = None,
-    tenant: Annotated[
-        list[str] | None, typer.Option(help="A namespace of the input, all of it a copy. Repeatable.")
-    ] = None,
+    podspec: Annotated[Path | None, typer.Option(help="Count copies of the pod in this manifest.")] = None,
+    workload: Annotated[str, typer.Option(help="Count replicas of this workload: [namespace/][kind/]name.")] = "",
+    mix: Annotated[list[Path] | None, typer.Option(help="Count copies of these manifests. Repeatable.")] = None,
+    tenant: Annotated[list[str] | None, typer.Option(help="Count copies of this namespace. Repeatable.")] = None,
     buy: Annotated[
-        list[str] | None, typer.Option(help="A further node to compare: a machine type or a shape. Repeatable.")
+        list[str] | None, typer.Option(help="Compare one more node of this machine type or shape. Repeatable.")
     ] = None,
-    by: Annotated[str, typer.Option(help="Node label to tell domains apart by.")] = "",
-    max_limit: Annotated[int, typer.Option(min=1, help="Most copies to try of what is not a plain pod.")] = 1000,
-    ignore_quota: Annotated[bool, typer.Option(help="Leave ResourceQuotas out.")] = False,
+    by: Annotated[str, typer.Option(help="Group nodes by this label.")] = "",
+    max_limit: Annotated[int, typer.Option(min=1, help="Stop counting replicas or tenants here.")] = 1000,
+    ignore_quota: Annotated[bool, typer.Option(help="Ignore ResourceQuotas.")] = False,
     usage: Usage = False,
     prometheus: Prometheus = "",
     prometheus_selector: PrometheusSelector = "",
@@ -51,14 +49,15 @@ def headroom(
     edits: Edits,
     view: View,
 ) -> None:
-    """How many more pods, replicas or tenants fit, also with one node less?
+    """Count how many more pods, replicas or tenants fit.
 
-    Counts them now, at peak, without any one node and without any two.
-    Without --podspec, --workload, --mix or --tenant, a pod of the median size is asked for: with -n one of that
-    namespace, within its quotas. --scale, --remove-node and the like change the cluster first, as in whatif.
+    Counts with all nodes up, at peak load, and with one or two nodes down. By default it uses a pod of the median size;
+    with -n, that of the namespace and within its quotas.
+
+    Exits with 0 even if nothing fits.
     """
     from gxsim.analysis.core.case import case_of
-    from gxsim.analysis.headroom.headroom import headroom as ask
+    from gxsim.analysis.headroom.headroom import headroom as find_headroom
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.headroom import headroom_answer
@@ -67,7 +66,7 @@ def headroom(
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
     case = case_of(inputs, node_shape or (), variables, scheduler_config, strict=strict)
     with step(SIMULATE, "node failures"):
-        answer = ask(
+        result = find_headroom(
             edits.made_to(case, view, variables, strict=strict),
             tenant=tenant or (),
             buy=buy or (),
@@ -82,5 +81,9 @@ def headroom(
             variables=variables,
             strict=strict,
         )
-    shown = headroom_answer(answer, view.namespace, by_domain=bool(by), buys=bool(buy))
-    show_answer(replace(shown, of_all_namespaces="") if podspec or mix or tenant else shown, view)
+    answer = headroom_answer(result, view.namespace, by_domain=bool(by), buys=bool(buy))
+    if podspec or mix or tenant:
+        answer = replace(answer, of_all_namespaces="")
+    if any(edits.given.values()):  # size does not take the change options
+        answer = replace(answer, next_command=())
+    show_answer(answer, view)

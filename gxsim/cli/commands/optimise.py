@@ -1,4 +1,4 @@
-"""``gxsim optimise``: the present placement against the best one."""
+"""``gxsim optimise``: find the moves that improve a placement."""
 
 from pathlib import Path
 from typing import Annotated
@@ -16,7 +16,7 @@ def optimise(
         str, typer.Option(metavar="nodes|pending|load", help="List the moves for this goal.", show_default=False)
     ] = "",
     patches: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Write the placement as patches of node affinity.")
+        Path | None, typer.Option(metavar="FILE", help="Write the placement as node affinity patches.")
     ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -25,19 +25,20 @@ def optimise(
     *,
     view: View,
 ) -> None:
-    """How far is the placement from the best one, and which moves lead there?
+    """Find pod moves that free nodes, fit Pending pods or balance load.
 
-    Says how many nodes could be emptied, how many Pending pods would fit and how even the loads could be, each with
-    the bound that proves it. Lists the evictions for one of these goals, and plays them with budgets and volumes.
+    Lists the evictions for one goal, and simulates them with PDBs and volumes.
+
+    Exits with 0 even if the placement can be improved.
     """
-    from gxsim.analysis.optimise.optimise import optimise as ask
+    from gxsim.analysis.optimise.optimise import optimise as optimise_placement
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.optimise import optimise_answer, patches_text
     from gxsim.util.atomic_write import check_not_input, write_file
 
     check_not_input(filter(None, [patches]), filename, "name another file")
-    answer = ask(
+    result = optimise_placement(
         filename,
         goal=goal,
         patches=patches is not None,
@@ -47,5 +48,5 @@ def optimise(
         strict=strict,
     )
     if patches:
-        write_file(patches, [patches_text(answer).encode()])
-    show_answer(optimise_answer(answer), view)
+        write_file(patches, [patches_text(result).encode()])
+    show_answer(optimise_answer(result), view)

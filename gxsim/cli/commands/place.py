@@ -1,4 +1,4 @@
-"""``gxsim place``: where every pod goes."""
+"""``gxsim place``: show the node of each pod."""
 
 from typing import Annotated
 
@@ -18,18 +18,17 @@ def place(
     set_var: Variables = None,
     strict: Strict = False,
     seed: Annotated[
-        int | None, typer.Option(min=0, help="Break ties at random, as the real scheduler does; else by node name.")
+        int | None, typer.Option(min=0, help="Break ties at random, as kube-scheduler does (default: by node name).")
     ] = None,
     *,
     edits: Edits,
     view: View,
 ) -> None:
-    """On which node does each pod run?
+    """Show the node of each pod.
 
-    Places every pod that has no node yet as kube-scheduler would.
-    Pods of a snapshot stay where they run. Exits with 1 if a pod stays Pending or is refused,
-    or if a written placement puts more on a node than it has.
-    --scale, --grow and the like change the cluster first, as in whatif.
+    Pods without a node are placed as kube-scheduler would place them. Pods of a snapshot stay where they run.
+
+    Exits with 1 if a pod is Pending or rejected, or if a Placement overfills a node.
     """
     from gxsim.analysis.core.case import case_of
     from gxsim.analysis.placement.place import place as place_pods

@@ -1,4 +1,4 @@
-"""``gxsim size``: how many nodes, and which."""
+"""``gxsim size``: find the cheapest nodes that fit all pods."""
 
 from pathlib import Path
 from typing import Annotated
@@ -7,6 +7,7 @@ import typer
 
 from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.shell_command import command_words
 
 
 @with_view()
@@ -14,23 +15,26 @@ def size(
     filename: Files,
     shape: Annotated[
         list[str] | None,
-        typer.Option(help="What to buy: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38; also zone, max, label:KEY."),
+        typer.Option(
+            help="Node shape to add: m6i.xlarge or cpu=8,memory=32Gi,price=0.38. Also takes zone, max and label:KEY."
+        ),
     ] = None,
-    shapes: Annotated[Path | None, typer.Option(metavar="FILE", help="A CSV file with shapes of your own.")] = None,
+    shapes: Annotated[Path | None, typer.Option(metavar="FILE", help="Read node shapes from a CSV file.")] = None,
     survive: Annotated[
-        list[str] | None, typer.Option(metavar="node|node=2|zone", help="The loss to leave room for. Repeatable.")
+        list[str] | None, typer.Option(metavar="node|node=2|zone", help="Keep capacity for this failure. Repeatable.")
     ] = None,
     growth: Annotated[
-        list[str] | None, typer.Option("--growth", "--grow", help="More replicas, such as 30% or shop=2x. Repeatable.")
+        list[str] | None, typer.Option("--growth", "--grow", help="Add replicas, such as 30% or shop=2x. Repeatable.")
     ] = None,
-    scale: Annotated[list[str] | None, typer.Option(help="Replicas of a workload, such as web=5. Repeatable.")] = None,
-    max_replicas: Annotated[bool, typer.Option("--max-replicas", help="With every autoscaler at its maximum.")] = False,
-    new_nodes: Annotated[bool, typer.Option("--new-nodes", help="Plan without the nodes of the input.")] = False,
+    scale: Annotated[list[str] | None, typer.Option(help="Scale a workload, such as web=5. Repeatable.")] = None,
+    max_replicas: Annotated[bool, typer.Option("--max-replicas", help="Scale every HPA to its maxReplicas.")] = False,
+    new_nodes: Annotated[bool, typer.Option("--new-nodes", help="Ignore the existing nodes.")] = False,
     resilience: Annotated[
-        bool, typer.Option("--resilience", help="Also the price of surviving no loss, one node, two nodes and a zone.")
+        bool,
+        typer.Option("--resilience", help="Compare the cost of surviving 0, 1 or 2 node failures or a zone failure."),
     ] = False,
     plot: Annotated[
-        Path | None, typer.Option("--plot", help="As --resilience, and draw that into this file (.svg, .png or .pdf).")
+        Path | None, typer.Option("--plot", help="Draw --resilience to this .svg, .png or .pdf file.")
     ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -39,18 +43,18 @@ def size(
     *,
     view: View,
 ) -> None:
-    """How many nodes do I need, and which are cheapest?
+    """Find the cheapest nodes that fit all pods.
 
-    Finds the cheapest mix of the shapes on which kube-scheduler places every pod, and how far that is from the best
-    packing. Nodes of the input stay: the answer is how many to add, or which can go.
-    Exits with 1 if no number of these nodes is enough.
+    Shows how many nodes to add, or which can be removed. Every plan is verified with the simulated kube-scheduler.
+
+    Exits with 1 if no number of these nodes lets all pods run.
     """
-    from gxsim.analysis.size.size import size as ask
+    from gxsim.analysis.size.size import size as find_size
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.size import size_answer
 
-    answer = ask(
+    result = find_size(
         filename,
         shape or (),
         shapes_file=shapes,
@@ -68,6 +72,10 @@ def size(
     if plot is not None:
         from gxsim.report.charts.picture_file import write_picture
 
-        write_picture(answer.plot, plot)
-    show_answer(size_answer(answer), view)
-    raise typer.Exit(0 if answer.passed else 1)
+        write_picture(result.plot, plot)
+    changes = {"--growth": growth, "--scale": [*map(view.in_namespace, scale or ())]}
+    options = [*command_words([], {"--shape": shape, "--shapes": [shapes], **changes})[1:]]
+    if max_replicas:
+        options.append("--max-replicas")
+    show_answer(size_answer(result, options, is_changed=bool(growth or scale or max_replicas)), view)
+    raise typer.Exit(0 if result.passed else 1)

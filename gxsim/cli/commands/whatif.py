@@ -1,4 +1,4 @@
-"""``gxsim whatif``: a change tried out before it is made."""
+"""``gxsim whatif``: check a change before it is made."""
 
 from typing import Annotated
 
@@ -20,23 +20,25 @@ def whatif(
     strict: Strict = False,
     fail_on: Annotated[
         str | None,
-        typer.Option(metavar="error|warning|never", help="Also exit with 1 for findings this severe; never exits 0."),
+        typer.Option(
+            metavar="error|warning|never",
+            help="Also exit with 1 on findings this severe. With never, always exit with 0.",
+        ),
     ] = None,
     *,
     edits: Edits,
     view: View,
 ) -> None:
-    """What changes with these replicas, fields or nodes?
+    """Check a change of replicas, fields or nodes before you make it.
 
-    Says whether the change can be applied and what it moves; with -v, which nodes could then be emptied.
-    Changes are made one after the other: files, fields, replicas, growth, new nodes, nodes that go. What is unchanged
-    stays where it is. The findings are those of diff.
+    Applies the changes in this order: --apply, --set, --scale, --grow, --add-node, --remove-node. Unchanged pods stay
+    on their nodes. The findings are those of diff.
 
-    Exits with 1 if a pod is newly Pending or rejected, the API server rejects the change, or a Service or the control
-    plane goes down. New risks, a blocked drain and short outages during a drain give 1 only with --fail-on error.
+    Exits with 1 if a pod becomes Pending or is rejected, the API server rejects the change, or a Service or the control
+    plane goes down. New risks, blocked drains and short outages during a drain need --fail-on error.
     """
     from gxsim.analysis.review.findings import check_fail_on
-    from gxsim.analysis.whatif.whatif import whatif as ask
+    from gxsim.analysis.whatif.whatif import whatif as simulate_change
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.whatif import whatif_answer
@@ -45,7 +47,7 @@ def whatif(
         check_fail_on(fail_on)
     changes = edits.changes(view.in_namespace)
     with step(SIMULATE, "the change"):
-        answer = ask(
+        result = simulate_change(
             filename,
             node_shape or (),
             scheduler=scheduler_config,
@@ -53,6 +55,6 @@ def whatif(
             strict=strict,
             **changes,
         )
-        report = whatif_answer(answer, view.namespace)
-    show_answer(report, view)
-    raise typer.Exit(1 if answer.fails_on(fail_on, view.namespace) else 0)
+        answer = whatif_answer(result, view.namespace)
+    show_answer(answer, view)
+    raise typer.Exit(1 if result.fails_on(fail_on, view.namespace) else 0)

@@ -1,4 +1,4 @@
-"""The options that change the cluster before a question is asked about it."""
+"""The options that change the cluster before a command analyses it."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -9,29 +9,29 @@ from gxsim.cli.common.view import Command, View, option, with_options
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
 
-NODES_HELP = "Nodes by machine type (m6i.xlarge,count=2), by shape (cpu=16,memory=64Gi), or like=NAME[,count=2]."
+NODES_HELP = "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi or like=NAME."
 HELP = {
-    "apply": "Manifests to apply on top.",
-    "set": "A field, such as deploy/web:spec.template.spec.priorityClassName=high.",
-    "scale": "Replicas of a workload, such as deploy/web=5.",
-    "grow": "More replicas of all Deployments outside kube-system, such as 20%; or shop=20%, shop/db=2x.",
+    "apply": "Apply these manifests.",
+    "set": "Set a field, such as deploy/web:spec.template.spec.priorityClassName=high.",
+    "scale": "Scale a workload, such as deploy/web=5.",
+    "grow": "Add replicas: 20% (all Deployments outside kube-system), shop=20% or shop/db=2x.",
     "add_node": NODES_HELP,
-    "remove_node": "A node that goes.",
+    "remove_node": "Drain and delete this node.",
 }
 
 
 class Edits(NamedTuple):
-    """What these options say, by the names that ``whatif`` takes."""
+    """The values of the change options, keyed by the arguments of ``whatif``."""
 
     given: dict[str, list[Any]]
 
     @property
     def options(self) -> dict[str, list[Any]]:
-        """The same by the names of the options."""
+        """Return the values keyed by flag."""
         return {f"--{name.replace('_', '-')}": texts for name, texts in self.given.items()}
 
     def changes(self, in_namespace: Callable[[str], str]) -> dict[str, Any]:
-        """The arguments of ``whatif``, with the names of workloads looked up *in_namespace*."""
+        """Return the arguments of ``whatif``, with workload names qualified by *in_namespace*."""
         from gxsim.loader.scenario.targets import is_of_cluster
 
         sets = [text if is_of_cluster(text) else in_namespace(text) for text in self.given["set"]]
@@ -39,7 +39,7 @@ class Edits(NamedTuple):
         return self.given | {"set": sets, "scale": [*map(in_namespace, self.given["scale"])], "grow": grow}
 
     def made_to(self, case: "Case", view: View, variables: Mapping[str, str], *, strict: bool) -> "Case":
-        """*case* once the changes are made and rolled out."""
+        """Return *case* with the changes applied and rolled out."""
         if not any(self.given.values()):
             return case
         from gxsim.analysis.edits.revisions import changed_case
@@ -48,7 +48,7 @@ class Edits(NamedTuple):
 
 
 def with_edits(command: Command) -> Command:
-    """*command* with these options, which it gets as its keyword ``edits``."""
+    """Add the change options to *command*, which receives them as ``edits``."""
     options = [
         option(name, list[Path] | None if name == "apply" else list[str] | None, None, "", f"{text} Repeatable.")
         for name, text in HELP.items()

@@ -1,1 +1,1 @@
-"""Text and figures for placement, headroom, sizing and growth."""
+"""Tables and figures for placement, headroom, sizing and growth. The reports in ``report.commands`` assemble them."""

@@ -1,4 +1,4 @@
-"""Levels over months as fan charts: one panel for each of the disks and volumes that fill up first."""
+"""Fan charts of disk usage over time, with a panel for each disk or volume that fills up first."""
 
 from datetime import date, timedelta
 from pathlib import Path
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from gxsim.errors import ScenarioError
-from gxsim.report.capacity.forecast import alike
+from gxsim.report.capacity.forecast import alike, group_name
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import drawing, write_picture
 from gxsim.report.charts.sheet import MARGIN, MOST_TITLE_LINES, SMALL, TITLE, Paper, fitting_labels, text_width, wrapped
@@ -22,19 +22,19 @@ if TYPE_CHECKING:
 
     from gxsim.report.charts.notebook import ShownFigure
 
-COLUMNS, MOST_NODES, MOST_VOLUMES = 3, 11, 6
+COLUMNS, MAX_NODES, MAX_VOLUMES = 3, 11, 6
 TITLE_LETTERS = 60
-LEGEND = "Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: the size"
-LEAST_DAYS_IN_MONTHS = 365  # a shorter horizon is labelled with days
+LEGEND = "Disk usage: p50 (line), p10 to p90 (shaded), 85% (dashed), capacity (solid)"
+MIN_DAYS_FOR_MONTHS = 365  # a shorter horizon is labelled with days
 
 
 def draw(forecast: Forecast, file: Path, start: date | None = None) -> None:
-    """Draw the forecast into *file*; raises ScenarioError where that cannot be."""
+    """Write the figure to *file*. Raises ScenarioError if there is nothing to draw."""
     write_picture(lambda: figure(forecast, start), file)
 
 
 def figure(forecast: Forecast, start: date | None = None) -> "Figure":
-    """The fan charts, disks first; alike volumes share a panel."""
+    """Draw the fan charts, disks first. Identical volumes share a panel."""
     from matplotlib.figure import Figure  # after the handler in picture_file
 
     panels = _panels(forecast)
@@ -47,7 +47,7 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     for empty in axes.flat[len(panels) :]:
         empty.set_visible(False)
     nodes = sum(row.kind == "node" for row in forecast.rows)
-    left_out = f". Drawn: the {MOST_NODES} of {nodes} nodes that fill up first" if nodes > MOST_NODES else ""
+    left_out = f". Showing the {MAX_NODES} of {nodes} nodes that fill up first" if nodes > MAX_NODES else ""
     drawn.suptitle(
         f"{LEGEND}{left_out}",
         fontsize=9,
@@ -57,9 +57,9 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
 
 
 def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | None = None) -> "ShownFigure":
-    """The fan charts that have room on *paper* under *title*, disks that get full first, then by their dates.
+    """Draw the fan charts that fit on *paper* under *title*: disks that fill up, then the rest by date.
 
-    Times are dates from *start* on. A disk whose growth is unknown is only counted, unless that holds for all.
+    Times are dates if *start* is given. Disks with unknown growth are left out, unless there are no others.
     """
     from gxsim.report.charts.notebook import empty_figure  # start-up time
 
@@ -71,24 +71,26 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
     known = [panel for panel in panels if not forecast.rows[panel[0]].is_growth_unknown]
     shown = (known or panels)[: COLUMNS * (2 if paper.is_fixed else 3)]
     unknown = sum(row.kind == "node" and row.is_growth_unknown for row in forecast.rows) if known else 0
-    notes = [f"{LEGEND}{'. Drawn: those that are full first' * (len(shown) + unknown < len(forecast.rows))}."]
-    notes += [f"Not drawn: {counted(unknown, 'node')} for which the growth of the disk is unknown."] * bool(unknown)
+    is_cut = len(shown) + unknown < len(forecast.rows)
+    notes = [f"{LEGEND}. Showing those that fill up first." if is_cut else f"{LEGEND}."]
+    if unknown:
+        notes.append(f"Not shown: {counted(unknown, 'node')} with unknown disk growth.")
     columns = max(1, 2 if len(shown) == 4 else min(COLUMNS, len(shown)))
     lines, width = max(1, -(-len(shown) // columns)), paper.width - 2 * MARGIN
     heading = wrapped(title, width, TITLE, MOST_TITLE_LINES)
     above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL * len(notes))
     height = paper.height if paper.is_fixed else above + 190 * lines
     sizes = [f" ({decimal(forecast.rows[row].size_bytes)})" for row, _ in shown]
-    ticks = 3 if start and forecast.shown_days[-1] < LEAST_DAYS_IN_MONTHS else 4  # days are wide
+    ticks = 3 if start and forecast.shown_days[-1] < MIN_DAYS_FOR_MONTHS else 4  # days are wide
     with drawing():
         drawn = empty_figure(paper, height)
         drawn.set_layout_engine("constrained", rect=(0.01, 0, 0.98, 1 - above / height))
         texts = [*((line, TITLE, "ink") for line in heading), *((note, SMALL, "faint") for note in notes)]
         for index, (text, size, colour) in enumerate(texts):
-            y = 1 - (MARGIN + 1.4 * sum(one[1] for one in texts[:index]) + 5) / height
+            y = 1 - (MARGIN + 1.4 * sum(height for _, height, _ in texts[:index]) + 5) / height
             drawn.text(MARGIN / paper.width, y, text, size=size * paper.points, color=LIGHT[colour], va="center")
-        room = width / columns - 50 - max((text_width(size, SMALL) for size in sizes), default=0)
-        labels = fitting_labels([name for _, name in shown], room, SMALL)
+        label_width = width / columns - 50 - max((text_width(size, SMALL) for size in sizes), default=0)
+        labels = fitting_labels([name for _, name in shown], label_width, SMALL)
         for index, ((row, _), label) in enumerate(zip(shown, labels, strict=True)):
             axes = drawn.add_subplot(lines, columns, index + 1, facecolor=LIGHT["paper"])
             _fan(axes, forecast, row, label + sizes[index], start, size_pt=SMALL * paper.points - 0.5, ticks=ticks)
@@ -97,25 +99,25 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
 
 def _panels(forecast: Forecast) -> list[tuple[int, str]]:
     if not forecast.rows:
-        raise ScenarioError("plot", "the picture shows disks and volumes; growth in a Model says what they hold")
+        raise ScenarioError("plot", "there is no disk usage to draw; add growth to a Model")
     nodes = [i for i, row in enumerate(forecast.rows) if row.kind == "node"]
-    if len(nodes) > MOST_NODES:
+    if len(nodes) > MAX_NODES:
         nodes.sort(key=lambda i: _urgency(forecast, i))
     clusters = [i for i, row in enumerate(forecast.rows) if row.kind == "cluster"]
-    disks = [(i, forecast.rows[i].name) for i in (*nodes[:MOST_NODES], *clusters)]
+    disks = [(i, forecast.rows[i].name) for i in (*nodes[:MAX_NODES], *clusters)]
     volumes = [group for group in alike(forecast) if forecast.rows[group[0]].kind in ("volume", "copies")]
     volumes = [group for group in volumes if not np.isnan(forecast.dates[1, group[0], 1])]
     volumes.sort(key=lambda group: _urgency(forecast, group[0]))
-    return disks + [(group[0], _title(forecast, group)) for group in volumes[:MOST_VOLUMES]]
+    return disks + [(group[0], _title(forecast, group)) for group in volumes[:MAX_VOLUMES]]
 
 
 def _title(forecast: Forecast, group: list[int]) -> str:
     name = forecast.rows[group[0]].name.split("/")[-1]
-    return name if len(group) == 1 else f"{name} and {len(group) - 1} alike"
+    return group_name(name, group)
 
 
 def _urgency(forecast: Forecast, i: int) -> list[float]:
-    """Sorts by the day on which a row is full, then by its first alert and its highest level; unknown ones last."""
+    """Return a sort key: the day a row is full, its first alert, its highest level. Unknown values sort last."""
     fullest = forecast.levels_bytes[i, :, 2].max() / (forecast.rows[i].size_bytes or np.nan)
     return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
@@ -146,6 +148,6 @@ def _fan(
 def _label(day: float, horizon_days: float, start: date | None) -> str:
     if start is not None:
         return (start + timedelta(days=round(day))).strftime(
-            "%Y-%m-%d" if horizon_days < LEAST_DAYS_IN_MONTHS else "%Y-%m"
+            "%Y-%m-%d" if horizon_days < MIN_DAYS_FOR_MONTHS else "%Y-%m"
         )
     return f"{day / 365.25:.3g} y" if horizon_days > 600 else f"{day:.0f} d"

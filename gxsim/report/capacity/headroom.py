@@ -1,242 +1,232 @@
-"""The grids of ``gxsim headroom``."""
+"""The tables of ``gxsim headroom``."""
 
+from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
-from gxsim.analysis.headroom.headroom import DOMAINS, FITS, FREE_ON_NODES, Headroom
+from gxsim.analysis.headroom.headroom import DOMAINS, FREE_ON_NODES, Headroom
 from gxsim.analysis.headroom.peak import AUTOSCALERS
 from gxsim.analysis.headroom.request_advice import RAISE, REQUESTS_AND_USAGE, needed
 from gxsim.analysis.headroom.shapes import SHAPES, SMALLEST
 from gxsim.loader.nodes.prices import money
-from gxsim.model.k8s.metrics import MEASURED
-from gxsim.report.capacity.headroom_sentences import binds_of
-from gxsim.report.common.scheduler_reasons import short_limits
-from gxsim.report.common.unknown import UNKNOWN_CELL, disk_cell, disk_note, usage_note
-from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
+from gxsim.report.capacity.names import shorten
+from gxsim.report.common.scheduler_reasons import short_limits, violation_labels
+from gxsim.report.common.unknown import UNKNOWN_CELL, disk_cell
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.util.units import counted, human_bytes, human_cpu
 
-MOST_ADVISED = 10
-SITUATIONS = {"now": "Now", "peak": "At peak", "n-1": "Without any one node", "n-2": "Without any two nodes"}
-OTHER_LOSSES = {  # by whether losses take the control plane, and whether others take a webhook
-    (True, False): "… if the control plane stays",
-    (False, True): "… if webhooks answer",
-    (True, True): "… if the control plane and webhooks stay",
-}
-COUNTS = {
-    "requests": "Requests",
-    "limits": "Limits",
-    "usage": "Usage",
-    "volumes": "Disk, pods",
-    "quota": "Quota",
-}
+Row = Mapping[str, Any]
+SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "1 node down", "n-2": "2 nodes down"}
+MEASURES = {"requests": "Requests", "usage": "Usage", P95: "At p95", "limits": "Limits", "volumes": "Disk"}
 
 
-def headroom_grids(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
-    """Copies by situation and counting, and the autoscalers; domains and further nodes where the user asks for them."""
-    asked = [*(_domains(answer) if by_domain else ()), *(_shapes(answer) if buys else ())]
-    return [_fits(answer), *(_requests(answer) if answer.p95 else ()), *_autoscalers(answer), *asked]
+@dataclass(frozen=True, slots=True)
+class Capacity:
+    """How many copies fit in one situation, what limits them, and which failed nodes leave the fewest."""
+
+    count: int
+    limit: str
+    failed_nodes: str
+    is_lower_bound: bool
+    is_quota: bool
+
+    def __str__(self) -> str:
+        return f"at least {self.count}" if self.is_lower_bound else str(self.count or "none")
 
 
-def headroom_details(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
-    """The nodes, domains and further nodes unless ``headroom_grids`` has them, and requests to change."""
-    unasked = [*(() if by_domain else _domains(answer)), *(() if buys else _shapes(answer))]
-    return [_nodes(answer), *unasked, *(() if answer.p95 else _requests(answer))]
+def stops_scheduling(fit: Row) -> bool:
+    """Return True if a failure behind this row of ``headroom`` takes down the control plane or a webhook."""
+    return bool(fit["losses_of_control_plane"] or fit["losses_of_webhooks"])
 
 
-def headroom_closing(answer: Headroom) -> list[str]:
-    """Of how many pods the usage is known, unless it is of all."""
-    return [*filter(None, [usage_note(answer.usage, "count by their requests")])]
+def capacity_of(fit: Row) -> Capacity | None:
+    """Read a row of ``headroom``. Failures that stop all scheduling are ignored, as they would hide the capacity."""
+    prefix = "other_" if stops_scheduling(fit) else ""
+    count, binds = fit[f"{prefix}fits"], fit[f"{prefix}binds"]
+    if count is None:
+        return None
+    limit = short_limits(binds, all_nodes=fit["situation"] == "now" and not count)
+    if fit["quota"]:
+        limit = f"quota {fit['quota']} ({fit['quota_resources']})"
+    return Capacity(count, limit, fit[f"{prefix}worst_loss"], binds == SEARCH_LIMIT, bool(fit["quota"]))
 
 
-def _fits(answer: Headroom) -> Grid:
+def free_capacity_grid(result: Headroom) -> Grid:
+    """Tabulate the free capacity of the nodes that the pod may use, fullest first."""
+    nodes = [node for node in result.nodes.rows() if node["node"] in result.candidate_nodes]
+    rows = tuple(
+        row(
+            shorten(node["node"], 48),
+            human_cpu(node["requests_cpu_milli"]),
+            human_bytes(node["requests_memory_bytes"]),
+            Cell(str(node["takes"]), "" if node["takes"] else "warn"),
+            violation_labels(result.violations[node["node"]]) or "–",
+        )
+        for node in sorted(nodes or result.nodes.rows(), key=lambda node: node["takes"])
+    )
+    amounts = (Heading(title, numeric=True) for title in ("Free CPU", "Free memory", "New pods"))
+    columns = (Heading("Node"), *amounts, Heading("Limited by"))
+    return Grid(name=FREE_ON_NODES.name, title="Free capacity", columns=columns, rows=rows)
+
+
+def situations_grid(result: Headroom) -> Grid:
+    """Tabulate the copies that fit in each situation, by each measure that is known."""
+    fits = {(fit["situation"], fit["counting"]): fit for fit in result.fits.typed_rows()}
+    measures = {
+        measure: title
+        for measure, title in (MEASURES | {"quota": "Quota"}).items()
+        if ("now", measure) in fits and fits["now", measure]["fits"] is not None
+    }
     rows = []
-    fits = list(answer.fits.typed_rows())
-    counts = COUNTS | ({P95: "At p95"} if answer.p95 else {})
     for situation, title in SITUATIONS.items():
-        here = {fit["counting"]: fit for fit in fits if fit["situation"] == situation}
-        if not here:
+        if (fit := fits.get((situation, "requests"))) is None:
             continue
-        real = here["requests"]
-        cells = [_count(here[name]) if name in here else Cell("–") for name in counts]
-        rows.append(
-            row(
-                title,
-                *cells,
-                real["worst_loss"] or "–",
-                binds_of(real, all_nodes=situation == "now" and not real["fits"]) or "–",
-            )
-        )
-        if real["other_fits"] is not None:
-            cells = [_other_count(here[name]) if name in here else Cell("–") for name in counts]
-            others = OTHER_LOSSES[real["losses_of_control_plane"] > 0, real["losses_of_webhooks"] > 0]
-            rows.append(row(others, *cells, real["other_worst_loss"] or "–", short_limits(real["other_binds"]) or "–"))
-    asked = {fit["situation"]: (fit["losses_asked"], fit["losses"]) for fit in fits}
-    some = [f"{a} of {n} losses, the largest" for a, n in asked.values() if a < n]
-    pending = max((fit["pending"] for fit in fits if fit["situation"] == "peak"), default=0)
-    note = f"Refused or Pending at peak: {counted(pending, 'pod')}." if pending else ""
-    note += f" Played: {'; '.join(some)}." if some else ""
-    scaled = "HorizontalPodAutoscalers have their maxReplicas, " if len(answer.autoscalers) else ""
-    meanings = {
-        P95: "if pods requested the 95th percentile of their workload's usage",
-        "usage": "" if answer.usage.is_unknown else f"{_source(answer)}; a copy without one counts by requests",
-        "volumes": "a disk size is unknown: so is the count, unless a copy takes no disk"
-        if None in answer.nodes.columns["disk_bytes"]
-        else "by disk space and the most pods of a node",
-    }
-    staying = ("requests", "usage", P95) if answer.p95 else ("requests",)
+        if capacity := capacity_of(fit):
+            counts = (_count_cell(fits.get((situation, measure))) for measure in measures)
+            pending = Cell(str(fit["pending"]), "bad" if fit["pending"] else "")
+            rows.append(row(title, *counts, pending, capacity.limit or "–", capacity.failed_nodes or "–"))
+        if stops_scheduling(fit):
+            cause = "control plane down" if fit["losses_of_control_plane"] else "webhook down"
+            rows.append(row(title, *(Cell("0", "bad") for _ in measures), "–", cause, fit["worst_loss"]))
     columns = (
-        heading(FITS["situation"], meaning=f"at peak, {scaled}all Deployments roll out at once and all Jobs run"),
-        *(
-            Heading(title, True, meaning=meanings.get(name, ""), stays=name in staying)
-            for name, title in counts.items()
-        ),
-        heading(FITS["worst_loss"], 100),
-        heading(FITS["binds"]),
+        Heading("Situation"),
+        *(Heading(title, numeric=True, stays=True) for title in measures.values()),
+        Heading("Pending", numeric=True),
+        Heading("Limited by"),
+        Heading("Worst failure", least_width=110 if result.p95 else 0),
     )
-    title = f"Headroom for {answer.name}"
-    return Grid(name="headroom", title=title, note=note.strip(), columns=columns, rows=tuple(rows))
+    legend = "At peak, HPAs are at maxReplicas, all Deployments roll out and all Jobs run."
+    title = f"Additional {result.nouns[1]} that fit"
+    return Grid(name="headroom", title=title, legend=legend, columns=columns, rows=tuple(rows))
 
 
-def _source(answer: Headroom) -> str:
-    """Where the usage of pods comes from."""
-    sources = {
-        source if source.startswith(MEASURED) else "as the Model says" for source in answer.requests.columns["source"]
-    }
-    return " or ".join(sorted(sources)) or "of nodes only"
+def _count_cell(fit: Row | None) -> Cell:
+    if fit is None:
+        return Cell("–")
+    if (capacity := capacity_of(fit)) is None:
+        return UNKNOWN_CELL
+    return Cell(
+        f"≥ {capacity.count}" if capacity.is_lower_bound else str(capacity.count), "" if capacity.count else "bad"
+    )
 
 
-def _autoscalers(answer: Headroom) -> list[Grid]:
+def nodes_grid(result: Headroom) -> Grid:
+    """Tabulate what is free on every node by requests, limits and usage."""
+    measures = ("requests", "limits", "usage")
     rows = tuple(
         row(
-            *(one["autoscaler"], one["workload"], str(one["replicas"]), str(one["max_replicas"])),
-            Cell(str(one["fit"]), "bad" if one["fit"] < one["max_replicas"] else ""),
-            one["limited_by"] or "–",
+            node["node"],
+            *(_free_cell(node[f"{measure}_cpu_milli"], node[f"{measure}_memory_bytes"]) for measure in measures),
+            disk_cell(node["disk_bytes"]),
+            str(node["pods"]),
+            violation_labels(result.violations[node["node"]]) or "–",
         )
-        for one in answer.autoscalers.rows()
+        for node in result.nodes.rows()
     )
-    short = sum(one["fit"] < one["max_replicas"] for one in answer.autoscalers.rows())
-    note = f"{short} of {len(rows)} cannot reach maxReplicas" if short else "Each can reach its maxReplicas"
+    columns = (
+        Heading("Node"),
+        *(Heading(f"By {measure}", numeric=True) for measure in measures),
+        *headings(FREE_ON_NODES, "disk_bytes", "pods", "binds"),
+    )
+    legend = "Negative amounts are overcommitted."
+    return Grid(name=FREE_ON_NODES.name, title="Free CPU and memory", legend=legend, columns=columns, rows=rows)
+
+
+def _free_cell(cpu_milli: int | None, memory_bytes: int | None) -> Cell:
+    if cpu_milli is None or memory_bytes is None:
+        return UNKNOWN_CELL
+    tone: Tone = "warn" if min(cpu_milli, memory_bytes) < 0 else ""
+    return Cell(f"{human_cpu(cpu_milli)}, {human_bytes(memory_bytes)}", tone)
+
+
+def hpa_grid(result: Headroom) -> Grid:
+    """Tabulate how far each HPA can scale when all scale up at once."""
+    rows = tuple(
+        row(
+            *(str(hpa[name]) for name in ("autoscaler", "workload", "replicas", "max_replicas")),
+            Cell(str(hpa["fit"]), "bad" if hpa["fit"] < hpa["max_replicas"] else ""),
+            hpa["limited_by"] or "–",
+        )
+        for hpa in result.autoscalers.rows()
+    )
     columns = headings(AUTOSCALERS, "autoscaler", "workload", "replicas", "max_replicas", "fit", "limited_by")
-    grid = Grid(
-        name=AUTOSCALERS.name,
-        title="HorizontalPodAutoscalers at peak",
-        note=f"{note} when all scale up at once.",
-        columns=columns,
-        rows=rows,
-    )
-    return [grid] if rows else []
+    return Grid(name=AUTOSCALERS.name, title="HPAs at peak", columns=columns, rows=rows)
 
 
-def _requests(answer: Headroom) -> list[Grid]:
-    advised = [one for one in answer.requests.rows() if one["cpu_advice"] or one["memory_advice"]]
+def requests_grid(result: Headroom) -> Grid:
+    """Tabulate the workloads whose requests are far from their usage."""
     rows = tuple(
         row(
-            *(one["workload"], str(one["pods"])),
-            f"{human_cpu(needed(one, 'cpu_milli'))} of {human_cpu(one['requests_cpu_milli'])}",
-            f"{human_bytes(needed(one, 'memory_bytes'))} of {human_bytes(one['requests_memory_bytes'])}",
-            Cell(_advice(one), "warn" if one["memory_advice"] == RAISE else ""),
+            workload["workload"],
+            str(workload["pods"]),
+            f"{human_cpu(needed(workload, 'cpu_milli'))} of {human_cpu(workload['requests_cpu_milli'])}",
+            f"{human_bytes(needed(workload, 'memory_bytes'))} of {human_bytes(workload['requests_memory_bytes'])}",
+            _advice_cell(workload),
+            workload["source"],
         )
-        for one in advised[:MOST_ADVISED]
+        for workload in result.requests.rows()
+        if workload["cpu_advice"] or workload["memory_advice"]
     )
-    note = f"What the pod of a workload that uses most takes of its requests, {_source(answer)}. "
-    if p95 := [one for one in advised if one["p95_cpu_milli"] is not None]:
-        others = "; where that is unknown, the most that one uses" * (len(p95) < len(advised))
-        note = f"What a pod takes of its requests at the 95th percentile{others}, {_source(answer)}. "
-    note += "Pods that use more memory than they request are evicted first. Look at a week before you lower a request."
-    note += f" These are {len(rows)} of {len(advised)}; -o json has all." if len(advised) > len(rows) else ""
     columns = (
         *headings(REQUESTS_AND_USAGE, "workload", "pods"),
-        *(Heading("CPU", True), Heading("Memory", True), Heading("Advice")),
+        Heading("CPU used", numeric=True),
+        Heading("Memory used", numeric=True),
+        Heading("Fix", stays=True),
+        Heading("Source", least_width=120),
     )
-    grid = Grid(name=REQUESTS_AND_USAGE.name, title="Requests to change", note=note, columns=columns, rows=rows)
-    return [grid] if rows else []
+    legend = "Usage is p95 where known, otherwise that of the busiest pod; measure a week before you lower a request."
+    return Grid(name=REQUESTS_AND_USAGE.name, title="Requests to change", legend=legend, columns=columns, rows=rows)
 
 
-def _advice(workload: dict[str, Any]) -> str:
-    """``raise memory, lower CPU``."""
-    memory, cpu = workload["memory_advice"], workload["cpu_advice"]
-    if memory == cpu:
-        return f"{memory} both"
-    return ", ".join(f"{advice} {name}" for advice, name in ((memory, "memory"), (cpu, "CPU")) if advice)
+def _advice_cell(workload: Row) -> Cell:
+    advice = {"memory": workload["memory_advice"], "CPU": workload["cpu_advice"]}
+    text = ", ".join(f"{verb} {resource}" for resource, verb in advice.items() if verb)
+    return Cell(text, "warn" if advice["memory"] == RAISE else "")
 
 
-def _other_count(fit: dict[str, Any]) -> Cell:
-    """Copies that fit after the losses that leave the control plane and the webhooks."""
-    return _count({"fits": fit["other_fits"], "limited": fit["other_binds"] == SEARCH_LIMIT})
-
-
-def _count(fit: dict[str, Any]) -> Cell:
-    if fit["fits"] is None:
-        return UNKNOWN_CELL
-    text = f"{'≥ ' if fit['limited'] else ''}{fit['fits']}"
-    return Cell(text, "bad" if fit["fits"] == 0 else "")
-
-
-def _nodes(answer: Headroom) -> Grid:
-    rows = []
-    for node in answer.nodes.rows():
-        amounts = []
-        for name in ("requests", "limits", "usage"):
-            cpu, memory = node[f"{name}_cpu_milli"], node[f"{name}_memory_bytes"]
-            if cpu is None:
-                amounts.append(UNKNOWN_CELL)
-                continue
-            tone: Any = "warn" if cpu < 0 or memory < 0 else ""
-            amounts.append(Cell(f"{human_cpu(cpu)}, {human_bytes(memory)}", tone))
-        disk = disk_cell(node["disk_bytes"])
-        rows.append(row(node["node"], *amounts, disk, str(node["pods"]), str(node["takes"]), node["binds"] or "–"))
-    columns = (
-        heading(FREE_ON_NODES["node"]),
-        *(Heading(f"By {name}", True, 100 if name == "limits" else 0) for name in ("requests", "limits", "usage")),
-        *headings(FREE_ON_NODES, "disk_bytes", "pods"),
-        heading(FREE_ON_NODES["takes"], meaning="how many of the copies go there now"),
-        heading(FREE_ON_NODES["binds"]),
-    )
-    note = "CPU and memory that are free by each count; below zero: the pods add up to more than the node has."
-    note += disk_note(answer.nodes.columns["disk_bytes"])
-    return Grid(name="nodes", title="Free on each node", note=note, columns=columns, rows=tuple(rows))
-
-
-def _domains(answer: Headroom) -> list[Grid]:
-    domains = list(answer.domains.rows())
-    if not domains:
-        return []
+def domains_grid(result: Headroom) -> Grid:
+    """Tabulate the free capacity of each topology domain."""
     rows = tuple(
         row(
-            domain["value"],
-            str(domain["nodes"]),
-            str(domain["pods"]),
+            *(str(domain[name]) for name in ("value", "nodes", "pods")),
             human_cpu(domain["requests_cpu_milli"]),
             human_bytes(domain["requests_memory_bytes"]),
         )
-        for domain in domains
+        for domain in result.domains.rows()
     )
-    columns = headings(DOMAINS, "value", "nodes", "pods", "requests_cpu_milli", "requests_memory_bytes")
-    return [Grid(name="domains", title=f"By {domains[0]['label']}", columns=columns, rows=rows)]
+    label = next(iter(result.domains.columns["label"]), "")
+    amounts = headings(DOMAINS, "nodes", "pods", "requests_cpu_milli", "requests_memory_bytes")
+    columns = (Heading(f"Domain ({label})"), *amounts)
+    return Grid(name=DOMAINS.name, title="Topology domains", columns=columns, rows=rows)
 
 
-def _shapes(answer: Headroom) -> list[Grid]:
-    others = any(answer.shapes.columns["extended"])
-    takes_several = any(count and count > 1 for count in answer.shapes.columns["nodes_for_one"])
-    is_priced = any(cost is not None for cost in answer.shapes.columns["cost_per_month"])
-    rows = tuple(
-        row(
-            shape["like"],
-            human_cpu(shape["cpu_milli"]),
-            human_bytes(shape["memory_bytes"]),
-            disk_cell(shape["disk_bytes"]),
-            *([shape["extended"].replace(",", " ") or "–"] if others else []),
-            Cell(f"+{shape['more']}" if shape["more"] > 0 else "none", "good" if shape["more"] > 0 else "warn"),
-            *[str(shape["nodes_for_one"] or "–")] * takes_several,
-            *[shape["machine_type"] or "–", money(shape["cost_per_month"], shape["currency"])] * is_priced,
-        )
-        for shape in answer.shapes.rows()
-        if shape["more"] or shape["like"] != SMALLEST  # where one node of its size is no help, it is not the smallest
-    )
-    columns = headings(SHAPES, "like", "cpu_milli", "memory_bytes", "disk_bytes", *["extended"] * others, "more")
-    columns += headings(SHAPES, "nodes_for_one") * takes_several
-    columns += headings(SHAPES, "machine_type", "cost_per_month") * is_priced
-    note = "How many more copies fit with one more node like these, next to its DaemonSet pods."
-    note += " Prices are list prices unless given." * is_priced
-    return [Grid(name="shapes", title="With one more node", note=note, columns=columns, rows=rows)] if rows else []
+def shapes_grid(result: Headroom) -> Grid:
+    """Tabulate the copies that one more node of each shape adds."""
+    shapes = [shape for shape in result.shapes.rows() if shape["more"] or shape["like"] != SMALLEST]
+    cells = [_shape_cells(shape) for shape in shapes]
+    names = ["like", "cpu_milli", "memory_bytes", "disk_bytes", "more"]
+    if any(shape["extended"] for shape in shapes):
+        names.append("extended")
+    if any((shape["nodes_for_one"] or 0) > 1 for shape in shapes):
+        names.append("nodes_for_one")
+    if any(shape["cost_per_month"] is not None for shape in shapes):
+        names += ["machine_type", "cost_per_month"]
+    rows = tuple(row(*(shape[name] for name in names)) for shape in cells)
+    columns = tuple(heading(SHAPES[name])._replace(stays=name == "more") for name in names)
+    return Grid(name=SHAPES.name, title=f"With {counted(1, 'more node')}", columns=columns, rows=rows)
+
+
+def _shape_cells(shape: Row) -> dict[str, str | Cell]:
+    return {
+        "like": shape["like"],
+        "cpu_milli": human_cpu(shape["cpu_milli"]),
+        "memory_bytes": human_bytes(shape["memory_bytes"]),
+        "disk_bytes": disk_cell(shape["disk_bytes"]),
+        "more": Cell(f"+{shape['more']}", "good") if shape["more"] > 0 else Cell("none", "warn"),
+        "extended": shape["extended"].replace(",", " ") or "–",
+        "nodes_for_one": str(shape["nodes_for_one"] or "–"),
+        "machine_type": shape["machine_type"] or "–",
+        "cost_per_month": money(shape["cost_per_month"], shape["currency"]),
+    }

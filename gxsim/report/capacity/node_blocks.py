@@ -1,4 +1,4 @@
-"""Pods as blocks in their nodes; where the nodes are too many for that, a heat map of what is requested."""
+"""Draw pods as blocks in their nodes, or a heat map of requests if there are too many nodes."""
 
 import math
 from bisect import bisect_right
@@ -25,31 +25,31 @@ from gxsim.report.charts.sheet import LINE, SMALL, TEXT, Box, Key, Paper, Sheet,
 from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
 RESOURCES = (("CPU", human_cpu), ("Mem", human_bytes))
-NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is left for what is lost
+NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is reserved for failures
 OTHERS = "down"
 MOST_NODES, FEW_NODES = 48, 12  # that are drawn one by one, and all of them beside those of another cluster
-GAP, LEAST_WIDTH, LEAST_HEIGHT, MOST_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
-MOST_HEIGHT_ON_SLIDE = 110
+GAP, MIN_WIDTH, MIN_HEIGHT, MAX_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
+MAX_HEIGHT_ON_SLIDE = 110
 NAME, LABEL, FREE = 14, 28, 62  # pixels for the name of a node, and left and right of its bars
-MOST_RATIO = 8  # of the largest node to the smallest, up to which all have one scale
+MAX_RATIO = 8  # of the largest node to the smallest, up to which all have one scale
 LIMITS_PERCENT = (25, 50, 75, 90)
 HEAT = (  # from light to dark
-    Key("under 25 %", "pale"),
-    Key("from 25 %", "whole"),
-    Key("from 50 %", "arrived"),
-    Key("from 75 %", "answering"),
-    Key("from 90 %", "ink"),
+    Key("under 25%", "pale"),
+    Key("from 25%", "whole"),
+    Key("from 50%", "arrived"),
+    Key("from 75%", "answering"),
+    Key("from 90%", "ink"),
 )
 MARKS = {
     LOST: Key(LOST, "bad", sign="×"),
     NOT_READY: Key(NOT_READY, "bad", sign="!"),
     CORDONED: Key(CORDONED, "warn", sign="c"),
-    BACK: Key(BACK, "warn", sign="b"),
+    BACK: Key(BACK, "warn", sign="r"),
     ADDED: Key(ADDED, "good", sign="+"),
     REMOVED: Key(REMOVED, "down", sign="–"),
     NOT_YET: Key(NOT_YET, "paper", sign="·"),
 }
-MOST_CELL, LEAST_CELL_WITH_NUMBER = 44, 23
+MAX_CELL, MIN_CELL_WITH_NUMBER = 44, 23
 
 
 class _Style(NamedTuple):
@@ -60,9 +60,9 @@ class _Style(NamedTuple):
 
 
 def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, arrived: str = "moved here") -> Picture:
-    """One cluster, or two with the same nodes side by side; *arrived* is the legend's word for marked pods.
+    """Draw one cluster, or two with the same nodes side by side. *arrived* labels the marked pods.
 
-    Of two with more than a few nodes, those that differ are drawn, if these are few enough.
+    Of two large clusters, only the nodes that differ are drawn if they fit.
     """
     total = len(sides[0].nodes)
     choices = [(sides, "")]
@@ -71,7 +71,7 @@ def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, a
         rows = [row for row, (old, new) in pairs if _summary(old) != _summary(new)]
         differing = [side._replace(nodes=[side.nodes[row] for row in rows]) for side in sides]
         if 0 < len(rows) < total:
-            choices.insert(total <= FEW_NODES, (differing, f"Drawn: the {len(rows)} of {total} nodes that change."))
+            choices.insert(total <= FEW_NODES, (differing, f"Showing the {len(rows)} of {total} nodes that change."))
     for shown, note in choices:
         sheet = Sheet(paper, title)
         if len(shown[0].nodes) <= MOST_NODES and _draw_blocks(sheet, shown, note, arrived):
@@ -89,22 +89,24 @@ def _summary(node: NodeContents) -> object:
 
 
 def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: str) -> bool:
-    """Draw each node with its pods; false where they have no room."""
+    """Draw each node with its pods. Return False if they do not fit."""
     nodes = [node for side in sides for node in side.nodes if node.condition not in ABSENT]
     blocks = [block for holder in (*(node.blocks for node in nodes), *(s.pending for s in sides)) for block in holder]
     blocks = [block for block in blocks if any(block.requests)]
     style = _Style(_namespace_keys(blocks), _full(nodes))
-    keys = [
-        *style.keys.values(),
-        *[Key("other namespaces", OTHERS)] * any(b.namespace not in style.keys for b in blocks),
-    ]
-    keys += [Key("free", "paper"), *[Key(arrived, "paper", hatched=True)] * any(b.has_arrived for b in blocks)]
+    keys = list(style.keys.values())
+    if any(block.namespace not in style.keys for block in blocks):
+        keys.append(Key("other namespaces", OTHERS))
+    keys.append(Key("free", "paper"))
+    if any(block.has_arrived for block in blocks):
+        keys.append(Key(arrived, "paper", hatched=True))
     sheet.legend(keys)
     last = [*(block for node in sides[-1].nodes for block in node.blocks), *sides[-1].pending]
-    notes = [note, "A block is a pod, as wide as its request; CPU in cores."]
-    notes += ["Each node has its own scale."] * (bool(nodes) and not any(style.full))
+    notes = [note, "Each block is a pod, sized by its request. CPU is in cores."]
+    if nodes and not any(style.full):
+        notes.append("Each node has its own scale.")
     if without := sum(not any(block.requests) for block in last):
-        notes.append(f"Not drawn: {counted(without, 'pod')} without requests.")
+        notes.append(f"Not shown: {counted(without, 'pod')} without requests.")
     sheet.write(" ".join(notes))
     room = sheet.free.below(6 + (LINE + 2) * (len(sides) > 1))
     boxes, count = room.columns(len(sides), 2 * GAP), len(sides[0].nodes)
@@ -113,9 +115,8 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     if not columns:
         return False
     rows = math.ceil(count / columns)
-    each = min(
-        height / max(rows, 1), MOST_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else MOST_HEIGHT if rows <= 6 else 50
-    )
+    max_height = MAX_HEIGHT if rows <= 6 else 50
+    each = min(height / max(rows, 1), MAX_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else max_height)
     for side, box in zip(sides, boxes, strict=True):
         sheet.text(box.left, box.top - 12, side.heading, size=TEXT + 2)
         places = box.columns(columns, GAP)
@@ -130,17 +131,17 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
 
 
 def _columns(count: int, width: float, height: float, usual_height: float) -> int:
-    """The fewest columns in which *count* nodes are at ease, else the most, if they fit at all; else 0.
+    """Return the fewest columns that fit *count* nodes comfortably, else the most that fit, else 0.
 
-    Each column lets the picture be higher by the *usual_height*.
+    Each column allows the figure another *usual_height*.
     """
-    most = int((width + GAP) // (LEAST_WIDTH + GAP))
+    most = int((width + GAP) // (MIN_WIDTH + GAP))
     at_ease = (n for n in range(1, most) if math.ceil(count / n) * 50 <= min(height, usual_height * n))
-    return next(at_ease, most if math.ceil(count / most) * LEAST_HEIGHT <= height else 0)
+    return next(at_ease, most if math.ceil(count / most) * MIN_HEIGHT <= height else 0)
 
 
 def _namespace_keys(blocks: Sequence[Block]) -> dict[str, Key]:
-    """The namespaces with the largest shares of all requests, by name, so that a change seldom swaps colours."""
+    """Colour the namespaces with the largest requests in name order, so that a change seldom swaps colours."""
     totals = [sum(block.requests[resource] for block in blocks) or 1 for resource in (0, 1)]
     shares: dict[str, float] = {}
     for namespace, (cpu, memory), _ in blocks:
@@ -152,7 +153,7 @@ def _namespace_keys(blocks: Sequence[Block]) -> dict[str, Key]:
 
 def _full(nodes: Sequence[NodeContents]) -> tuple[int, ...]:
     sizes = [[size for node in nodes if (size := max(node.offered[r], node.requested(r)))] or [1] for r in (0, 1)]
-    return tuple(map(max, sizes)) if all(max(of) <= MOST_RATIO * min(of) for of in sizes) else (0, 0)
+    return tuple(map(max, sizes)) if all(max(of) <= MAX_RATIO * min(of) for of in sizes) else (0, 0)
 
 
 def _state(node: NodeContents) -> str:
@@ -160,7 +161,7 @@ def _state(node: NodeContents) -> str:
 
 
 def _labels(nodes: Sequence[NodeContents], width: float, size: float) -> list[str]:
-    """The name of each node as it fits beside its state; all are alike in form where they can be."""
+    """Shorten each node name to fit beside its state, in the same way where possible."""
     names, by_room = [node.name for node in nodes], dict[float, list[str]]()
     usual = text_width("110 pods", SMALL)
     rooms = [width - 8 - max(usual, text_width(_state(node), SMALL) + 6) for node in nodes]
@@ -200,7 +201,7 @@ def _draw_node(sheet: Sheet, box: Box, node: NodeContents, style: _Style, *, lab
 
 
 def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *, resource: int, scale: float) -> None:
-    """The pods from the left in the order of the legend, those that arrived last; a namespace has its number."""
+    """Draw the pods in the order of the legend, moved pods last, and number each namespace."""
     x, order = bar.left, {name: place for place, name in enumerate(style.keys)}
     signed = ""
     for block in sorted(blocks, key=lambda b: (b.has_arrived, order.get(b.namespace, len(order)), -b.requests[0])):
@@ -214,12 +215,12 @@ def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *,
 
 
 def _draw_pending(sheet: Sheet, box: Box, blocks: Sequence[Block], style: _Style, node_width: float) -> None:
-    """Pods without a node, on the scale of the nodes where the width is enough for that."""
+    """Draw the Pending pods, on the scale of the nodes if they fit."""
     sums = [sum(block.requests[resource] for block in blocks) for resource in (0, 1)]
     room = box.width - LABEL - FREE
     scales = [node_width / full if full else math.inf for full in style.full]
     is_smaller = any(total and total * scale > room for total, scale in zip(sums, scales, strict=True))
-    heading = f"Pending: {counted(len(blocks), 'pod')}{', on another scale' * is_smaller}"
+    heading = f"Pending: {counted(len(blocks), 'pod')}{', on another scale' if is_smaller else ''}"
     sheet.text(box.left, box.top + 7, heading, colour="bad")
     for resource, (title, written) in enumerate(RESOURCES):
         bar = Box(box.left + LABEL, box.top + 17 + 13 * resource, room, 11)
@@ -234,20 +235,22 @@ def _draw_pending(sheet: Sheet, box: Box, blocks: Sequence[Block], style: _Style
 
 
 def _draw_heat_map(sheet: Sheet, sides: Sequence[Contents], arrived: str) -> None:
-    """A square for each node, once for CPU and once for memory."""
+    """Draw a square per node, once for CPU and once for memory."""
     nodes = [node for side in sides for node in side.nodes]
     conditions = {node.condition for node in nodes}
     has_arrivals = any(block.has_arrived for node in nodes for block in node.blocks)
     marks = [key for condition, key in MARKS.items() if condition in conditions]
-    sheet.legend([*HEAT, *marks, *[Key(f"has pods {arrived}", "starting", sign="◤")] * has_arrivals])
-    sheet.write("A square is a node, in the order of the table of nodes; its shade is the share that pods request.")
+    if has_arrivals:
+        marks.append(Key(f"has pods {arrived}", "starting", sign="◤"))
+    sheet.legend([*HEAT, *marks])
+    sheet.write("Each square is a node, in table order. Its shade is the share that pods request.")
     lines = _heat_lines(sides[-1])
     room = sheet.free.below(4)
     width = room.columns(2, 2 * GAP)[0].width  # and no map is higher than that
     room = room._replace(height=min(room.height - 1.4 * SMALL * len(lines) - 6, (width + LINE + 6) * len(sides)))
     count, each = len(sides[0].nodes), room.height / len(sides)
     cell, columns = max((min(width / n, (each - LINE - 6) / math.ceil(count / n)), n) for n in range(1, count + 1))
-    cell = min(cell, MOST_CELL)
+    cell = min(cell, MAX_CELL)
     columns = min(columns, int(width / cell + 1e-9))
     height = LINE + 6 + cell * math.ceil(count / columns)
     for index, side in enumerate(sides):
@@ -270,7 +273,8 @@ def _draw_square(sheet: Sheet, box: Box, node: NodeContents, resource: int) -> N
     percent = round(_percent(node, resource))
     key = MARKS.get(node.condition) or HEAT[bisect_right(LIMITS_PERCENT, percent)]
     sheet.fill(box, key.colour)
-    sheet.sign(box, key.sign or f"{percent:.0f}" * (box.width >= 0.93 * LEAST_CELL_WITH_NUMBER), key.colour)
+    number = str(percent) if box.width >= 0.93 * MIN_CELL_WITH_NUMBER else ""
+    sheet.sign(box, key.sign or number, key.colour)
     if any(block.has_arrived for block in node.blocks):
         for colour, share, layer in (("starting", 0.6, 1), ("ink", 0.38, 2)):
             side = share * min(box.width, 22)
@@ -281,24 +285,26 @@ def _draw_square(sheet: Sheet, box: Box, node: NodeContents, resource: int) -> N
 def _heat_heading(side: Contents, resource: int) -> str:
     usable = [node for node in side.nodes if node.condition not in UNUSABLE]
     offered, requested = sum(n.offered[resource] for n in usable), sum(n.requested(resource) for n in usable)
-    free = RESOURCES[resource][1](max(0, offered - requested)) + " cores" * (
-        not resource and offered - requested >= 1000
-    )
+    free = RESOURCES[resource][1](max(0, offered - requested))
+    if not resource and offered - requested >= 1000:
+        free += " cores"
     name = f"{side.heading}, {('CPU', 'memory')[resource]}" if side.heading else ("CPU", "Memory")[resource]
-    return f"{name}: {100 * requested / max(offered, 1):.0f} % requested, {free} free"
+    return f"{name}: {100 * requested / max(offered, 1):.0f}% requested, {free} free"
 
 
 def _heat_lines(side: Contents) -> list[tuple[str, str]]:
-    """What squares do not say, with its colour: Pending pods, and the names of marked nodes and of the fullest."""
+    """Return coloured lines on the Pending pods, the marked nodes and the fullest nodes."""
     lines = []
     if side.pending:
         cpu, memory = (written(sum(b.requests[r] for b in side.pending)) for r, (_, written) in enumerate(RESOURCES))
         namespaces = [name for name, _ in Counter(block.namespace for block in side.pending).most_common()]
         pods = counted(len(side.pending), "pod")
-        lines.append((f"Pending: {pods} with {cpu} CPU and {memory} of memory, of {listed(namespaces)}", "bad"))
+        lines.append((f"Pending: {pods} with {cpu} CPU and {memory} of memory, in {listed(namespaces)}", "bad"))
     for condition in MARKS:
         if names := [node.name for node in side.nodes if node.condition == condition]:
             lines.append((f"{condition[0].upper()}{condition[1:]}: {listed(names, 3)}", "ink"))
     shares = [(max(_percent(n, 0), _percent(n, 1)), n.name) for n in side.nodes if n.condition not in UNUSABLE]
-    fullest = [f"{name} ({share:.0f} %)" for share, name in sorted(shares, key=lambda one: -one[0])[:2]]
-    return lines + [(f"Fullest: {', '.join(fullest)}", "faint")] * bool(fullest)
+    fullest = [f"{name} ({share:.0f}%)" for share, name in sorted(shares, key=lambda entry: -entry[0])[:2]]
+    if fullest:
+        lines.append((f"Fullest: {', '.join(fullest)}", "faint"))
+    return lines

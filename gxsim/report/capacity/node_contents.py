@@ -1,4 +1,4 @@
-"""What the picture of nodes shows: each node with what it offers, and the pods on it."""
+"""The data behind the figure of nodes: each node's allocatable resources and its pods."""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
@@ -9,14 +9,14 @@ from gxsim.analysis.lose.result import LossAnswer
 from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of
 from gxsim.simulation.results.pods import key_of_pod
 
-LOST, NOT_READY, CORDONED, BACK, ADDED, REMOVED = "lost", "NotReady", "cordoned", "lost and back", "added", "removed"
-NOT_YET = "not there yet"
+LOST, NOT_READY, CORDONED, BACK, ADDED, REMOVED = "down", "NotReady", "cordoned", "recovered", "added", "removed"
+NOT_YET = "not added yet"
 ABSENT = (NOT_YET, REMOVED)
 UNUSABLE = (LOST, NOT_READY, *ABSENT)
 
 
 class Block(NamedTuple):
-    """A pod: its requests of CPU and memory, and whether it has come to its node by a loss or a change."""
+    """A pod with its CPU and memory requests. It ``has_arrived`` if a failure or a change moved it to its node."""
 
     namespace: str
     requests: tuple[int, int]
@@ -24,7 +24,7 @@ class Block(NamedTuple):
 
 
 class NodeContents(NamedTuple):
-    """A node: the CPU and memory that it offers, its pods, and a word for its ``condition``; empty: none."""
+    """A node with its allocatable CPU and memory, its pods, and its ``condition`` (empty if healthy)."""
 
     name: str
     offered: tuple[int, int]
@@ -36,7 +36,7 @@ class NodeContents(NamedTuple):
 
 
 class Contents(NamedTuple):
-    """A cluster at one moment, under a ``heading`` where it stands beside another."""
+    """A cluster at one moment. It has a ``heading`` if it is drawn beside another."""
 
     nodes: list[NodeContents]
     pending: list[Block]
@@ -50,7 +50,7 @@ def contents_of(
     conditions: Mapping[str, str] | None = None,
     left_out: Sequence[int] = (),
 ) -> Contents:
-    """The nodes of *state* without the pods *left_out*; those *arrived* are marked, and nodes have *conditions*."""
+    """Collect the nodes of *state* without the pods *left_out*, marking the *arrived* pods and node *conditions*."""
     requests = [(cpu, memory) for cpu, memory in state.template_requests[:, [CPU, MEMORY]].tolist()]
     has_node = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
     pods = np.setdiff1d(np.flatnonzero(has_node | state.pod_active), np.array(left_out, np.intp))
@@ -73,11 +73,13 @@ def _condition(state: ClusterState, node: int, conditions: Mapping[str, str]) ->
         return REMOVED
     if (given := conditions.get(state.nodes[node].name, "")) == LOST:
         return LOST
-    return NOT_READY if state.node_ready[node] != READY else CORDONED if state.unschedulable[node] else given
+    if state.node_ready[node] != READY:
+        return NOT_READY
+    return CORDONED if state.unschedulable[node] else given
 
 
 def contents_after(answer: LossAnswer) -> Contents:
-    """The nodes at the end of the time for which the loss was followed.
+    """Collect the nodes at the end of the simulated failure.
 
     An evicted pod stays Terminating on a node that is down. It is left out, unless a StatefulSet waits for it to go.
     """
@@ -93,7 +95,7 @@ def contents_after(answer: LossAnswer) -> Contents:
 
 
 def contents_of_change(before: ClusterState, after: ClusterState) -> tuple[Contents, Contents]:
-    """Both clusters with the same nodes in the same order; one that a side lacks offers nothing there."""
+    """Collect both clusters with the same nodes in the same order. A missing node has no capacity."""
 
     def bindings(state: ClusterState) -> set[tuple[str, str]]:
         pods = np.flatnonzero(state.pod_exists & (state.pod_node != PENDING)).tolist()

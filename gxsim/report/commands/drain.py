@@ -1,48 +1,228 @@
-"""What ``drain`` shows, of some nodes or of all in turn; without its advice, which needs the command."""
+"""Report a drain of some nodes, or an upgrade of all."""
 
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN
 from gxsim.analysis.drain.drain import DrainPlan
-from gxsim.analysis.drain.upgrade import UpgradePlan
+from gxsim.analysis.drain.outages import API_SERVER, BUDGET, PROBE, is_ever_away
+from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace
+from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.failures.drain import drain_details, drain_grids, drain_sentences
-from gxsim.report.failures.upgrade import upgrade_details, upgrade_grids, upgrade_lines, upgrade_sentences
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.failures.drain import detail_grids
+from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, time_range
+from gxsim.report.text.formatting import counted, duration, listed, plural
+from gxsim.simulation.reasons import Cause
+from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
-MOST_SENTENCES = 3  # of the answer; further ones follow it as lines
-OF_ALL_NAMESPACES = "what blocks a drain, side effects, times and quorums"
-WHOLE_TABLES = ("obstacles", "upgrade_quorums")
-OF_RUNS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
+RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
+BLOCKERS = {Cause.PDB: "a PDB", NODE_DOWN: "a node that is down", NO_API_SERVER: "an API server outage"}
+STOP_REASONS = {NOT_BACK: "it is not Ready after its reboot", NO_API: "the API server is down"}
+GUARD_NAMES = {BUDGET: "a PDB", PROBE: "a readiness probe"}
 
 
-def drain_answer(plan: DrainPlan, namespace: str = "") -> Answer:
-    """How long the drains take, and what blocks them."""
-    times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
-    sentences = drain_sentences(plan, namespace)
-    return Answer(
-        sentences=sentences[:MOST_SENTENCES],
-        lines=sentences[MOST_SENTENCES:],
-        grids=lambda: drain_grids(plan),
-        details=lambda: drain_details(plan),
-        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(plan.verdict), **times),
-        beginning=plan.beginning,
+def drain_answer(
+    plan: DrainPlan, namespace: str = "", *, command: Sequence[str] = (), with_fixes: bool = True
+) -> Answer:
+    """Report a drain. *command* is repeated to try each fix. Without *with_fixes*, no fixes are simulated."""
+    impacts = find_impacts(plan, namespace)
+    names = plan.nodes.columns["node"]
+    subjects = [f"Draining {listed(names, 2)}"] if len(names) <= 2 else []
+    subjects.append(plural(len(names), "The drain", f"Draining {len(names)} nodes"))
+    outcome = _outcome(plan, impacts, namespace)
+    fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
+    return _answer(
+        plan,
+        impacts,
+        namespace,
+        command=command,
+        with_fixes=with_fixes,
+        headline=first_that_fits(*(f"{subject} {outcome}." for subject in subjects)),
+        facts=list(_drain_facts(plan, impacts)),
+        document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
         about=ABOUT_OUTAGES,
-        of_all_namespaces=OF_ALL_NAMESPACES,
-        whole_tables=WHOLE_TABLES,
     )
 
 
-def upgrade_answer(plan: UpgradePlan, namespace: str = "") -> Answer:
-    """The same of all nodes in turn."""
-    sentences, names = upgrade_sentences(plan, namespace), (*OF_RUNS, "keeps_quorum", "surge", "away_s")
-    fields = {name: getattr(plan, name) for name in names} | {"summary": upgrade_lines(plan, namespace)}
-    return Answer(
-        sentences=sentences[:MOST_SENTENCES],
-        lines=sentences[MOST_SENTENCES:],
-        grids=lambda: upgrade_grids(plan),
-        details=lambda: upgrade_details(plan),
+def upgrade_answer(
+    plan: UpgradePlan, namespace: str = "", *, command: Sequence[str] = (), with_fixes: bool = True
+) -> Answer:
+    """Report an upgrade of all nodes. The options are those of ``drain_answer``."""
+    impacts = find_impacts(plan, namespace)
+    headline = f"The upgrade {_outcome(plan, impacts, namespace)}."
+    if set(plan.nodes.columns["outcome"]) == {NOT_READY}:
+        headline = "No node is Ready, so none can be upgraded."
+    course, quorum = list(_upgrade_course(plan)), _quorum_summary(plan)
+    fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "keeps_quorum", "surge", "away_s")}
+    fields["summary"] = [" ".join(course), headline, quorum]
+    return _answer(
+        plan,
+        impacts,
+        namespace,
+        command=command,
+        with_fixes=with_fixes,
+        headline=headline,
+        facts=course if plan.keeps_quorum is False else [*course, quorum],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(plan.verdict), **fields),
-        beginning=plan.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
-        of_all_namespaces=OF_ALL_NAMESPACES,
-        whole_tables=WHOLE_TABLES,
     )
+
+
+def _answer(
+    plan: Plan, impacts: Sequence[Impact], namespace: str, *, command: Sequence[str], with_fixes: bool, **fields: Any
+) -> Answer:
+    advice = plan.advice if with_fixes else {}
+    verdicts = [derive_verdict(is_blocked=plan.done_runs < plan.runs), *(impact.verdict for impact in impacts)]
+    urgent = [impact for impact in impacts if impact.verdict >= Verdict.BLOCKED]
+    others = [impact for impact in impacts if impact.verdict < Verdict.BLOCKED]
+    return Answer(
+        verdict=max(verdicts if namespace else [plan.verdict, *verdicts]),
+        table=impacts_grid(impacts),
+        fixes=[*_remedies(urgent), *_quorum_fixes(plan), *advice_fixes(advice, command), *_remedies(others)],
+        caveats=[*_caveats(plan), *advice_caveats(advice)],
+        details=lambda: [*detail_grids(plan), *advice_grids(advice)],
+        beginning=plan.beginning,
+        of_all_namespaces="blockers, side effects, times and quorums",
+        whole_tables=("impacts", "obstacles", "upgrade_quorums"),
+        **fields,
+    )
+
+
+def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:
+    """Return the predicate of the headline."""
+    harm = _worst_harm(impacts, f" in {namespace}" if namespace else "")
+    if plan.done_runs < plan.runs:
+        return f"{_blockage(plan)} and {harm}" if harm else _blockage(plan)
+    if harm:
+        return harm
+    services = f"no Service in {namespace}" if namespace else "no Service"
+    return f"takes {_total_time(plan)}; {services} goes down"
+
+
+def _blockage(plan: Plan) -> str:
+    if plan.done_runs:
+        return f"is blocked in {plan.runs - plan.done_runs} of {plan.runs} runs"
+    causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
+    if blockers := [text for cause, text in BLOCKERS.items() if cause in causes]:
+        return f"is blocked by {blockers[0]}"
+    return "does not finish" if isinstance(plan, UpgradePlan) else "times out"
+
+
+def _worst_harm(impacts: Sequence[Impact], where: str) -> str:
+    def names(kind: Kind, *verdicts: Verdict) -> list[str]:
+        matches = (impact for impact in impacts if impact.kind is kind and impact.verdict in verdicts)
+        return list(dict.fromkeys(impact.name for impact in matches))
+
+    outages = (Verdict.OUTAGE, Verdict.PERMANENT_OUTAGE)
+    if workloads := names(Kind.POD, Verdict.DATA_LOSS):
+        return f"loses the data of {join_names(workloads, 32)}"
+    down = ["the API server"] if names(Kind.CONTROL_PLANE, *outages) else []
+    if services := names(Kind.SERVICE, *outages):
+        down.append(f"{counted(len(services), 'Service')}{where}")
+    if permanent := len(names(Kind.SERVICE, Verdict.PERMANENT_OUTAGE)):
+        return f"takes down {listed(down)}; {permanent} {plural(permanent, 'stays', 'stay')} down"
+    if down:
+        times_s = [time_s for impact in impacts if impact.verdict is Verdict.OUTAGE for time_s in impact.downtimes_s]
+        is_temporary = not any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts)
+        return f"takes down {listed(down)}" + (f" for {time_range([0, max(times_s)])}" if is_temporary else "")
+    if groups := names(Kind.QUORUM, *outages):
+        return f"breaks the quorum of {join_names(groups, 32)}"
+    if traffic := names(Kind.TRAFFIC, *outages):
+        return f"takes down {join_names(traffic, 32)}"
+    if workloads := names(Kind.POD, Verdict.DEGRADED):
+        return f"leaves {counted(len(workloads), 'workload')} short of pods"
+    if services := names(Kind.SERVICE, Verdict.AT_RISK, Verdict.UNKNOWN):
+        return f"may take down {counted(len(services), 'Service')}{where}"
+    if groups := [*names(Kind.CONTROL_PLANE, Verdict.AT_RISK), *names(Kind.QUORUM, Verdict.AT_RISK)]:
+        return f"may take down {join_names(groups, 32)}"
+    if workloads := [*names(Kind.POD, Verdict.WARNING), *names(Kind.JOB, Verdict.WARNING)]:
+        return f"has side effects on {counted(len(set(workloads)), 'workload')}"
+    return ""
+
+
+def _total_time(plan: Plan) -> str:
+    return time_range([plan.fastest_duration_s, plan.slowest_duration_s])
+
+
+def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
+    names = plan.nodes.columns["node"]
+    if len(names) > 1:
+        yield f"Order: {join_names(names, 90)}."
+        if blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]:
+            yield f"Blocked: {join_names(blocked, 88)}."
+    if plan.helped_s is not None:
+        yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
+    elif plan.fastest_duration_s is not None:
+        yield f"It evicts {counted(len(plan.pods), 'pod')} in {_total_time(plan)}."
+    is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in impacts)
+    if is_safe and not plan.verdict.is_error and len(names) == 1:
+        yield f"Run: {plan.commands[0]}"
+
+
+def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
+    nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
+    stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
+    if stops:
+        first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "its drain is blocked")
+        yield f"It stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
+    if stops[1:]:
+        yield f"It would stop again at {join_names([node['node'] for node in stops[1:]], 70)}."
+    if not nodes or any(node["ends_s"] is None for node in nodes):
+        return
+    slowest_s = [node["slowest_ends_s"] for node in nodes]
+    times_s = [max(node["fastest_ends_s"] for node in nodes), None if None in slowest_s else max(slowest_s)]
+    pace = f"replacing {plan.surge} at a time" if plan.surge else "one at a time"
+    yield f"{'Once unblocked, upgrading' if stops else 'Upgrading'} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
+
+
+def _quorum_summary(plan: UpgradePlan) -> str:
+    groups = list(plan.quorums.rows())
+    if lost := [group["group"] for group in groups if is_ever_away(group)]:
+        return f"Unavailable at times: {listed(lost)}."
+    if not groups:
+        return "Quorum was not checked: the input shows no consensus group."
+    return f"Quorum holds for {join_names([group['group'] for group in groups], 80)}."
+
+
+def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
+    workloads = defaultdict(list)
+    for impact in impacts:
+        if impact.remedy and impact.remedy not in NO_ACTION and impact.verdict is not Verdict.OK:
+            workloads[impact.remedy].append(impact.name)
+    for remedy, names in workloads.items():
+        max_length = max(30, MAX_FIX_LENGTH - len(f"For , {remedy}."))
+        yield Fix(f"For {join_names(names, max_length, shared_namespace(names))}, {remedy}.")
+
+
+def _quorum_fixes(plan: Plan) -> Iterator[Fix]:
+    if isinstance(plan, DrainPlan):
+        return
+    for group in filter(is_ever_away, plan.quorums.rows()):
+        name = group["group"]
+        if name == API_SERVER or group["never_had_majority"]:
+            continue
+        if group["members"] < 3:
+            yield Fix(f"Run three members of {name} on separate nodes.")
+        elif guards := [GUARD_NAMES[guard] for guard in plan.unguarded.get(name, ())]:
+            yield Fix(f"Spread {name} across nodes, and add {listed(guards)} so that drains wait.")
+        else:
+            yield Fix(f"Spread {name} across nodes, and start with all members up.")
+
+
+def _caveats(plan: Plan) -> Iterator[str]:
+    if plan.beginning is not None and plan.beginning.lacks_pods:
+        yield "The snapshot has no pods, so their placement is simulated."
+    if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
+        yield "A drain times out if pods stop or start as slowly as they may."
+    if isinstance(plan, UpgradePlan):
+        if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
+            yield f"Not Ready, so not upgraded: {join_names(skipped, 60)}."
+        if plan.is_away_assumed:
+            yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
+    if plan.assumed:
+        yield f"Pod {plan.assumed} times are assumed."

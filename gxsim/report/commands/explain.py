@@ -1,33 +1,187 @@
-"""What ``explain`` shows."""
+"""Report why a pod is on its node or Pending, or why a Service is down."""
 
-from gxsim.analysis.explain.explain import Explained
-from gxsim.analysis.explain.explain_failure import ExplainedFailure
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.explain.explain import EXPLAIN, Explained
+from gxsim.analysis.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.model.base.notes import ABOUT_OUTAGES
-from gxsim.report.capacity.placement import explained_grid, explained_sentences
+from gxsim.report.capacity.names import first_that_fits, join_names
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.sections.causes import cause_grids, verdict
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted, time_of_day
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.simulation.reasons.causes import REMEDIES, Cause, text_of_cause
+from gxsim.simulation.results.health import HEALTH
+
+Row = Mapping[str, Any]
+STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "at risk", "fails": "down"}
+STATE_VERDICTS = {
+    "works": Verdict.OK,
+    "degraded": Verdict.DEGRADED,
+    "may fail": Verdict.AT_RISK,
+    "fails": Verdict.OUTAGE,
+}
 
 
-def explain_answer(explained: Explained | ExplainedFailure) -> Answer:
-    """The scheduler's score or refusal for each node, or the chain of causes."""
-    if isinstance(explained, ExplainedFailure):
-        facts = {"object": explained.object, "state": explained.state, "firstCause": explained.first_cause}
-        return Answer(
-            sentences=[verdict(explained)],
-            grids=lambda: cause_grids(explained),
-            document=lambda: tables_document(
-                "ExplainResult", explained.tables.values(), **facts, atSeconds=explained.at_s
-            ),
-            beginning=explained.beginning,
-            about=ABOUT_OUTAGES,
-            is_of_namespace=True,
-        )
-    choice = {"pod": explained.pod, "chosen": explained.chosen}
+def explain_answer(result: Explained | ExplainedFailure) -> Answer:
+    """Report the scheduler's decision on a pod, or the chain of causes behind an outage."""
+    return _failure_answer(result) if isinstance(result, ExplainedFailure) else _scheduling_answer(result)
+
+
+def _scheduling_answer(result: Explained) -> Answer:
+    nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
+    fitting = [node for node in nodes if node["fits"]]
+    plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
+    verdict = derive_verdict(is_degraded=not result.runs_on, is_at_risk=not result.chosen, has_warnings=not fitting)
     return Answer(
-        sentences=explained_sentences(explained),
-        grids=lambda: [explained_grid(explained)],
-        document=lambda: tables_document("ExplainResult", explained.tables.values(), **choice),
+        verdict=verdict,
+        status="" if result.runs_on else "PENDING",
+        headline=_scheduling_headline(result, nodes),
+        table=_decision_grid(nodes, plugins),
+        facts=list(_scheduling_facts(result, fitting, plugins)),
+        fixes=[] if result.chosen else [Fix("Resolve the reason on one node, or add a node that the pod fits.")],
+        details=lambda: [_scores_grid(nodes, plugins)],
+        document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_of_namespace=True,
-        beginning=explained.beginning,
+        reports_baseline=True,
+        beginning=result.beginning,
     )
+
+
+def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
+    if len(nodes) == 1 and result.chosen not in ("", nodes[0]["node"]):
+        return f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
+    if not result.runs_on:
+        return f"{result.pod} is Pending{', but would fit now' if result.chosen else ': no node fits'}."
+    verb = "is placed" if result.beginning.lacks_pods or not result.beginning.running else "runs"
+    return f"{result.pod} {verb} on {result.runs_on}{'' if result.chosen else ', but would not fit again'}."
+
+
+def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequence[str]) -> Iterator[str]:
+    yield f"The scheduler would choose {result.chosen} now." if result.chosen else result.message
+    if len(fitting) < 2:
+        return
+    best, runner_up = fitting[:2]
+    if (ties := sum(node["total"] == best["total"] for node in fitting)) > 1:
+        yield f"{ties} nodes have the top score. kube-scheduler picks one of them at random."
+        return
+    leads = {plugin: (best[plugin] or 0) - (runner_up[plugin] or 0) for plugin in plugins}
+    reasons = ", ".join(f"{plugin} {lead:+d}" for plugin, lead in leads.items() if lead)
+    yield f"It leads by {counted(best['total'] - runner_up['total'], 'point')}: {reasons}."
+
+
+def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
+    """Group nodes with the same outcome, and show only the scores that tell them apart."""
+    fitting = [node for node in nodes if node["fits"]]
+    deciding = [plugin for plugin in plugins if len({node[plugin] for node in fitting}) > 1]
+    groups = defaultdict(list)
+    for node in nodes:
+        if node["fits"]:
+            groups[str(node["total"]), Cell(_scores(node, deciding) or "fits")].append(node["node"])
+        else:
+            groups["–", Cell(node["reasons"], "bad")].append(node["node"])
+    rows = tuple(row(join_names(names, 32), score, reason) for (score, reason), names in groups.items())
+    columns = (Heading("Node"), Heading("Score", numeric=True), Heading("Reason"))
+    return Grid(name=EXPLAIN.name, title="Nodes", columns=columns, rows=rows)
+
+
+def _scores_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
+    rows = tuple(
+        row(node["node"], str(node["total"]), _scores(node, plugins))
+        if node["fits"]
+        else row(node["node"], "–", Cell(f"{node['plugin']}: {node['reasons']}", "bad"))
+        for node in nodes
+    )
+    columns = (Heading("Node"), Heading("Score", numeric=True, stays=True), Heading("Plugins", stays=True))
+    return Grid(name=EXPLAIN.name, title="Weighted scores and filters", columns=columns, rows=rows)
+
+
+def _scores(node: Row, plugins: Sequence[str]) -> str:
+    return ", ".join(f"{plugin} {node[plugin]}" for plugin in plugins if node[plugin] is not None)
+
+
+def _failure_answer(result: ExplainedFailure) -> Answer:
+    fields = {
+        "object": result.object,
+        "state": result.state,
+        "firstCause": result.first_cause,
+        "atSeconds": result.at_s,
+    }
+    is_uncertain = bool(result.unknown) and result.state in ("works", "degraded")
+    when = f"at {time_of_day(result.at_s, result.clock_s)}" if len(result.intervals) else "throughout the run"
+    state = f"{result.object[0].upper()}{result.object[1:]} is {STATE_WORDS[result.state]} {when}."
+    root_cause = list(_root_cause(result))
+    headline = first_that_fits(" ".join([state, *root_cause[:1]]), state)
+    return Answer(
+        verdict=max(STATE_VERDICTS[result.state], derive_verdict(is_uncertain=is_uncertain)),
+        headline=headline,
+        table=_causes_grid(result),
+        facts=root_cause if headline == state else root_cause[1:],
+        fixes=_pod_fixes(result),
+        caveats=[f"The dependencies of {join_names(result.unknown, 60)} are unknown."] if is_uncertain else [],
+        details=lambda: [_unready_pods_grid(result), _history_grid(result)],
+        document=lambda: tables_document("ExplainResult", result.tables.values(), **fields),
+        beginning=result.beginning,
+        about=ABOUT_OUTAGES,
+        is_of_namespace=True,
+    )
+
+
+def _root_cause(result: ExplainedFailure) -> Iterator[str]:
+    if not (causes := list(result.causes.rows())):
+        return
+    if (until_s := causes[-1]["until_s"]) is None:
+        yield f"Root cause: {result.first_cause}."
+        return
+    yield f"Root cause: {result.first_cause}, until {time_of_day(until_s, result.clock_s)}."
+    current = next(cause for cause in reversed(causes) if cause["until_s"] is None)
+    if current is not causes[0]:
+        yield f"It now waits for {current['object']}."
+
+
+def _pod_fixes(result: ExplainedFailure) -> list[Fix]:
+    workloads = defaultdict(list)
+    for pod in result.pods.rows():
+        if pod["remedy"] and pod["remedy"] != REMEDIES[Cause.NOT_DETECTED]:
+            workloads[pod["remedy"]].append(pod["workload"])
+    return [Fix(f"{join_names(names, 36)}: {remedy.rstrip('.')}.") for remedy, names in workloads.items()]
+
+
+def _causes_grid(result: ExplainedFailure) -> Grid:
+    rows = []
+    for cause in result.causes.rows():
+        state = _state_cell(cause["state"])
+        if cause["until_s"] is not None:
+            state = Cell(f"{state.text} until {time_of_day(cause['until_s'], result.clock_s)}", "quiet")
+        rows.append(row(cause["object"], state, time_of_day(cause["since_s"], result.clock_s), cause["why"]))
+    columns = (*headings(CAUSES, "object", "state", "since_s"), Heading("Cause"))
+    return Grid(name=CAUSES.name, title="Chain of causes", columns=columns, rows=tuple(rows))
+
+
+def _unready_pods_grid(result: ExplainedFailure) -> Grid:
+    rows = tuple(
+        row(pod["pod"] or pod["workload"], text_of_cause(pod["cause"]), pod["why"]) for pod in result.pods.rows()
+    )
+    columns = (Heading("Pod"), Heading("Cause"), Heading("Detail"))
+    return Grid(name="pods", title="Unavailable pods", columns=columns, rows=rows)
+
+
+def _history_grid(result: ExplainedFailure) -> Grid:
+    rows = tuple(
+        row(
+            time_of_day(interval["from_s"], result.clock_s),
+            time_of_day(interval["to_s"], result.clock_s),
+            _state_cell(interval["state"]),
+            interval["first_cause"],
+        )
+        for interval in result.intervals.rows()
+    )
+    columns = headings(HEALTH, "from_s", "to_s", "state", "first_cause")
+    return Grid(name=HEALTH.name, title="History", columns=columns, rows=rows)
+
+
+def _state_cell(state: str) -> Cell:
+    return Cell(STATE_WORDS[state], "bad" if state == "fails" else "warn")

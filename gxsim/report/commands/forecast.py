@@ -1,45 +1,298 @@
-"""What ``forecast`` shows."""
+"""Report when disks fill up, and when growing workloads run out of capacity."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import date
 
+import numpy as np
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.forecast.forecast import StorageForecast
+from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, NOW, ONE_LESS, Growth
 from gxsim.model.base.notes import ABOUT_ETCD
-from gxsim.report.capacity.forecast import forecast_document, main_grids, storage_grids
-from gxsim.report.capacity.forecast_growth import growth_grids, growth_lines, growth_sentences
-from gxsim.report.capacity.forecast_opening import forecast_lines, forecast_sentences
+from gxsim.report.capacity.forecast import (
+    SOON_DAYS,
+    YEAR_DAYS,
+    alike,
+    format_day,
+    group_name,
+    horizon,
+    storage_grids,
+    urgency_tone,
+)
+from gxsim.report.capacity.forecast_document import forecast_document
+from gxsim.report.capacity.names import first_that_fits, join_names, shorten
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
+from gxsim.report.common.scheduler_reasons import short_limits
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.simulation.storage.amounts import decimal
+from gxsim.simulation.storage.drivers import MONTH_DAYS
+from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
+from gxsim.simulation.storage.plan import Row as Disk
+
+NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
+P10, P50 = 0, 1
+FULL = 1  # in Forecast.dates, which has the day of the alert first
+# The calendar module's names follow the locale.
+MONTH_NAMES = "January February March April May June July August September October November December".split()
 
 
-def forecast_answer(answer: StorageForecast, first_day: date | None = None) -> Answer:
-    """What is full when: as dates from *first_day* on, else as times ahead."""
-    disks, growth = _disks_answer(answer, first_day), answer.pod_growth
+def forecast_answer(result: StorageForecast, first_day: date | None = None) -> Answer:
+    """Report what fills up when: as dates from *first_day* if it is given, otherwise as times from now."""
+    storage, growth = _storage_answer(result, first_day), result.pod_growth
     if growth is None:
-        return disks
-    apart = ["Data grows as the Model says, whatever the replicas do."] * bool(answer.levels.rows)
+        return storage
+    has_storage = bool(result.levels.rows)
+    answer = replace(
+        storage,
+        verdict=_growth_verdict(growth),
+        headline=_growth_headline(growth, first_day),
+        table=_shortages_grid(growth, first_day),
+        facts=[*_growth_facts(growth, first_day), *([storage.headline] if has_storage else [])],
+        fixes=storage.fixes if has_storage else (),
+        next_command=("size", "--growth", growth.rate.grow(_month_of_interest(growth)), "--survive", "node"),
+        caveats=[*_growth_caveats(growth), *storage.caveats],
+        details=lambda: [_hpa_caps_grid(growth, first_day), *storage.details()],
+        main_table=MONTHS.name,
+        about=storage.about if has_storage else (),
+        of_all_namespaces=f"pod capacity, {storage.of_all_namespaces}",
+    )
+    if not has_storage or (storage.verdict or Verdict.OK) <= max(_growth_verdict(growth), Verdict.UNKNOWN):
+        return answer
     return replace(
-        disks,
-        sentences=[*growth_sentences(growth, first_day), disks.sentences[0]],
-        lines=[*disks.sentences[1:], *growth_lines(growth, first_day), *apart, *disks.lines],
-        grids=lambda: [*growth_grids(growth, first_day), *disks.grids()],
-        main_table="months",
-        about=disks.about if answer.levels.rows else (),
-        of_all_namespaces=f"room for pods, {disks.of_all_namespaces}",
+        answer, verdict=storage.verdict, headline=storage.headline, facts=[answer.headline, *answer.facts[:-1]]
     )
 
 
-def _disks_answer(answer: StorageForecast, first_day: date | None) -> Answer:
-    main = main_grids(answer.levels)
+def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
+    levels = result.levels
+    filling = [index for index in levels.first_full() if has_hard_limit(levels.rows[index])]
+    is_known = any(_has_date(levels, index) for index, disk in enumerate(levels.rows) if has_hard_limit(disk))
+    first_days = levels.dates[FULL, filling[0]] if filling else np.full(3, np.inf)
+    verdict = derive_verdict(
+        is_at_risk=bool(first_days[P10] <= SOON_DAYS or first_days[P50] <= YEAR_DAYS),
+        is_uncertain=not is_known,
+        has_warnings=bool(len(levels.first_full())),
+    )
     return Answer(
-        sentences=forecast_sentences(answer, first_day),
-        lines=forecast_lines(answer, first_day),
-        grids=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name in main],
-        details=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name not in main],
+        verdict=verdict,
+        headline=_full_headline(levels, filling[0], start) if filling else _not_full_headline(levels, is_known),
+        table=_fill_grid(result, start),
+        facts=list(_storage_facts(result, start)),
+        fixes=[*_resize_fixes(result, start), *([] if is_known else _input_fixes(levels))],
+        caveats=list(_storage_caveats(result, filling)),
+        details=lambda: storage_grids(result, start),
         main_table="disks",
-        document=lambda: forecast_document(answer) | tables_document("ForecastResult", answer.tables.values()),
-        beginning=answer.beginning,
+        document=lambda: forecast_document(result) | tables_document("ForecastResult", result.tables.values()),
+        beginning=result.beginning,
         about=(ABOUT_ETCD,),
-        of_all_namespaces="the disks of nodes, etcd and documented figures",
+        of_all_namespaces="node disks, etcd and documented values",
         has_own_rows=True,
     )
+
+
+def _has_date(levels: Forecast, index: int) -> bool:
+    return levels.rows[index].kind in NOUNS and not np.isnan(levels.dates[FULL, index, P50])
+
+
+def _name(disk: Disk) -> str:
+    return f"{NOUNS[disk.kind]} {disk.name}"
+
+
+def _when(days: float, start: date | None, *, is_deadline: bool = False) -> str:
+    if start is not None:
+        return f"{'by' if is_deadline else 'on'} {format_day(days, start)}"
+    return f"{'within' if is_deadline else 'in'} {format_day(days, None)}" if round(days) else "today"
+
+
+def _full_headline(levels: Forecast, index: int, start: date | None) -> str:
+    early, median = (_when(levels.dates[FULL, index, quantile], start) for quantile in (P10, P50))
+    full = f"The {_name(levels.rows[index])} is full {median}"
+    return f"{full}." if early == median else first_that_fits(f"{full} (10% chance: {early}).", f"{full}.")
+
+
+def _not_full_headline(levels: Forecast, is_known: bool) -> str:
+    if not is_known:
+        has_data = any(disk.holds for disk in levels.rows)
+        return f"Cannot forecast disk usage: the input has no {'disk sizes' if has_data else 'data growth'}."
+    limits = [index for index, disk in enumerate(levels.rows) if has_hard_limit(disk)]
+    is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(_has_date(levels, i) for i in limits)
+    disks = "No disk with known growth" if is_partial else "No disk"
+    return f"{disks} {'is likely to fill' if np.nansum(levels.reached[FULL, limits]) else 'fills'} up within {horizon(levels)}."
+
+
+def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
+    """Tabulate what fills up, enforced limits first and then by date. If nothing does, list all limits."""
+    levels = result.levels
+    groups = [group for group in alike(levels) if _has_date(levels, group[0])]
+    groups = [group for group in groups if np.isfinite(levels.dates[FULL, group[0], P10])] or groups
+    groups.sort(key=lambda group: (not has_hard_limit(levels.rows[group[0]]), *levels.dates[FULL, group[0], 1::-1]))
+    rows = []
+    for group in groups:
+        disk, days = levels.rows[group[0]], levels.dates[FULL, group[0]]
+        tone = urgency_tone(days) if has_hard_limit(disk) else "quiet"
+        name = group_name(f"{NOUNS[disk.kind]} {shorten(disk.name, 32)}", group)
+        dates = (Cell(format_day(days[quantile], start), tone) for quantile in (P50, P10))
+        rows.append(row(name, decimal(disk.size_bytes), *dates, _impact(result, group[0])))
+    amounts = (Heading(title, numeric=True) for title in ("Size", "Full (p50)", "Full (p10)"))
+    return Grid(
+        name="disks", title="Storage", columns=(Heading("Storage"), *amounts, Heading("Then")), rows=tuple(rows)
+    )
+
+
+def _impact(result: StorageForecast, index: int) -> Cell:
+    disk = result.levels.rows[index]
+    if not has_hard_limit(disk):
+        return Cell("not enforced", "quiet")
+    if disk.kind == "etcd":
+        return Cell("API is read-only", "bad")
+    for outage in result.outages:
+        if index in outage.rows and outage.fails:
+            return Cell(f"{counted(len(outage.fails), 'Service')} down", "bad")
+        if index in outage.rows and outage.may_fail:
+            return Cell(f"{counted(len(outage.may_fail), 'Service')} at risk", "warn")
+    return Cell("–")
+
+
+def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
+    if limit := result.image_limit:
+        when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
+        yield f"Image garbage collection on {limit.node} {when} and can free {decimal(limit.unused.bytes)}."
+    days = [
+        (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
+        for standby in result.lost_standbys
+    ]
+    if filled := [(day, standby) for day, standby in days if np.isfinite(day)]:
+        day, standby = min(filled, key=lambda pair: pair[0])
+        yield f"If a standby of {standby.workload} fails today, WAL fills its {'disk' if standby.node else 'PVC'} {_when(day, start)}."
+    if wrong := sum(finding.verdict == "contradicted" for finding in result.statements):
+        yield f"The Model contradicts {wrong} of {counted(len(result.statements), 'documented value')}."
+
+
+def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
+    levels, purchases = result.levels, [purchase for purchase in result.purchases if has_hard_limit(purchase.row)]
+    if purchases and purchases[0].row.unused_images:  # reaching 85% only triggers image garbage collection
+        full = [levels.rows[index] for index in levels.first_full()]
+        purchases.sort(key=lambda purchase: full.index(purchase.row) if purchase.row in full else len(full))
+    for purchase in purchases:
+        disk, deadline = purchase.row, _when(purchase.by_days, start, is_deadline=True)
+        if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:
+            deadline = "before it is full"
+        size = f"{decimal(purchase.needed_bytes)} {deadline}"
+        if disk.kind == "etcd":
+            yield Fix(f"Compact and defragment etcd, or raise --quota-backend-bytes to {size}.")
+        else:
+            fix = f"Resize the {_name(disk)} to {size}"
+            yield Fix(first_that_fits(f"{fix} (lasts {horizon(levels)}).", f"{fix}.", max_length=95))
+
+
+def _input_fixes(levels: Forecast) -> list[Fix]:
+    if any(disk.holds for disk in levels.rows):
+        return [Fix("Set status.capacity.ephemeral-storage on the Nodes.")]
+    return [Fix("Add growth to a Model, or forecast pod capacity with --growth 3%/month.")]
+
+
+def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[str]:
+    disks = result.levels.rows
+    if not any(disk.holds for disk in disks):
+        return
+    if sizeless := [disk.name for disk in disks if disk.kind == "node" and np.isnan(disk.size_bytes)]:
+        yield f"The disk size of {join_names(sizeless, 50)} is unknown."
+    if volumes := [disk.name for disk in disks if disk.kind == "volume" and disk.is_growth_unknown]:
+        yield f"Not counted: {join_names(volumes, 50)} (no growth in the Model)."
+    if hosts := [disk.name for disk in disks if disk.kind == "node" and disk.has_unknown_host]:
+        yield f"Not counted: OS, images and logs on {counted(len(hosts), 'node')} (no hostGrowth in the Model)."
+    if filling and (assumptions := result.assumes.get(filling[0])):
+        yield f"The first date assumes {', '.join(assumptions)}."
+
+
+def _first_month(growth: Growth) -> int | None:
+    return min((shortage.month for shortage in growth.shortages.values() if shortage.month is not None), default=None)
+
+
+def _month_of_interest(growth: Growth) -> int:
+    month = growth.shortages[NOW].month
+    return growth.months if month is None else max(month, 1)
+
+
+def _growth_verdict(growth: Growth) -> Verdict:
+    month = _first_month(growth)
+    return derive_verdict(
+        is_degraded=growth.shortages[NOW].month == 0,
+        is_at_risk=month is not None and month * MONTH_DAYS <= SOON_DAYS + 2,
+        has_warnings=month is not None or bool(len(growth.caps)),
+    )
+
+
+def _growth_headline(growth: Growth, start: date | None) -> str:
+    rate, month = growth.rate, growth.shortages[NOW].month
+    subject = f"At {rate.percent:g}% a {rate.period}" + (f" in {rate.name}" if rate.name else "")
+    if month is None:
+        outcome = f"lasts beyond {_calendar_month(growth.months, start) if start else counted(growth.months, 'month')}"
+    else:
+        outcome = f"runs out {_month_text(month, start)}" if month else "has already run out"
+    n_minus_1 = growth.shortages.get(ONE_LESS)
+    if n_minus_1 is None or n_minus_1.month in (None, month):
+        return f"{subject}, capacity {outcome}."
+    earlier = f"runs out {_month_text(n_minus_1.month, start)}" if n_minus_1.month else "is already gone"
+    return f"{subject}, capacity {outcome}; N-1 capacity {earlier}."
+
+
+def _growth_facts(growth: Growth, start: date | None) -> Iterator[str]:
+    if ONE_LESS not in growth.shortages:
+        yield f"With one node down, {growth.losses.why if growth.losses else 'no node is left'}."
+    if capped := list(growth.caps.columns["workload"]):
+        first = _month_text(min(growth.caps.columns["month"]), start)
+        yield f"HPA maxReplicas caps {join_names(capped, 45)}, starting {first}."
+
+
+def _growth_caveats(growth: Growth) -> Iterator[str]:
+    if growth.node_autoscaler:
+        yield f"{growth.node_autoscaler} may add nodes; that is not simulated."
+    if growth.waiting:
+        yield f"Not counted: {counted(growth.waiting, 'pod')} already Pending or rejected for other reasons."
+    if (failures := growth.losses) and failures.scheduling:
+        if fatal := len(failures.stopping) + len(failures.refusing):
+            yield f"Not counted: {counted(fatal, 'node failure')} after which no pod can start."
+        if (checked := len(failures.scheduling) + fatal) < growth.nodes:
+            yield f"Only the {checked} largest of {growth.nodes} node failures were checked."
+    if growth.staying:
+        yield f"Not counted for N-1: {join_names(growth.staying, 50)} (cannot move)."
+
+
+def _shortages_grid(growth: Growth, start: date | None) -> Grid:
+    rows = tuple(
+        row(
+            "all up" if situation == NOW else f"{shorten(shortage.worst_loss, 22) or 'one'} down",
+            _month_text(shortage.month or 0, start),
+            shorten(lack.workload, 36),
+            str(lack.pods),
+            short_limits(lack.limited_by),
+        )
+        for situation, shortage in growth.shortages.items()
+        for lack in shortage.lacks
+    )
+    columns = (Heading("Nodes"), Heading("When"), *headings(MONTHS, "workload", "pods", "limited_by"))
+    return Grid(name=MONTHS.name, title="First pods that do not fit", columns=columns, rows=rows)
+
+
+def _hpa_caps_grid(growth: Growth, start: date | None) -> Grid:
+    rows = tuple(
+        row(cap["workload"], str(cap["replicas"]), str(cap["max_replicas"]), _month_text(cap["month"], start))
+        for cap in growth.caps.rows()
+    )
+    columns = (*headings(AUTOSCALER_CAPS, "workload", "replicas", "max_replicas"), Heading("Capped"))
+    return Grid(name=AUTOSCALER_CAPS.name, title="HPAs that cap growth", columns=columns, rows=rows)
+
+
+def _month_text(month: int | None, start: date | None) -> str:
+    if not month:
+        return "today"
+    return f"in {_calendar_month(month, start) if start else counted(month, 'month')}"
+
+
+def _calendar_month(month: int, start: date) -> str:
+    years, index = divmod(start.month - 1 + month, 12)
+    return f"{MONTH_NAMES[index]} {start.year + years}"

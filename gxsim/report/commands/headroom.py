@@ -1,24 +1,257 @@
-"""What ``headroom`` shows."""
+"""Report how many more pods fit, now and with a node down."""
 
-from gxsim.analysis.headroom.headroom import Headroom
-from gxsim.model.base.notes import ABOUT_USAGE
-from gxsim.report.capacity.headroom import headroom_closing, headroom_details, headroom_grids
-from gxsim.report.capacity.headroom_sentences import headroom_lines, headroom_sentences, purchase_lines
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.edits.percentile_requests import P95
+from gxsim.analysis.headroom.headroom import PREEMPTION, QUOTA, Headroom
+from gxsim.analysis.headroom.request_advice import LOWER, RAISE
+from gxsim.analysis.headroom.shapes import MOST_FURTHER, SMALLEST
+from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
+from gxsim.loader.nodes.machine_types import machine_types
+from gxsim.loader.nodes.prices import money
+from gxsim.model.base.notes import ABOUT_USAGE, UNKNOWN
+from gxsim.model.k8s.metrics import LEAST_MOMENTS
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.report.capacity.headroom import (
+    Capacity,
+    capacity_of,
+    domains_grid,
+    free_capacity_grid,
+    hpa_grid,
+    nodes_grid,
+    requests_grid,
+    shapes_grid,
+    situations_grid,
+)
+from gxsim.report.capacity.names import first_that_fits, join_names
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
+from gxsim.report.common.scheduler_reasons import resource_label, short_limits
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted, plural
+from gxsim.report.text.grid import Grid
+from gxsim.simulation.reasons import brief_text
+
+FULL_SHARE = 0.9  # of a resource that is requested; chosen
 
 
-def headroom_answer(answer: Headroom, namespace: str = "", *, by_domain: bool = False, buys: bool = False) -> Answer:
-    """The domains stand among the main tables where the user asks *by_domain*, further nodes where he *buys* one."""
-    purchase = purchase_lines(answer)
+class Fits(NamedTuple):
+    """The headroom by one measure: with all nodes, and after the worst node failure that leaves a scheduler."""
+
+    now: Capacity
+    n_minus_1: Capacity | None
+    pending: int  # displaced pods that no other node fits
+    fatal_failure: Mapping[str, Any] | None  # the N-1 row, if a node failure stops scheduling or admission
+
+
+def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = False, buys: bool = False) -> Answer:
+    """Report *result*. The main table lists topology domains with *by_domain*, and node shapes with *buys*."""
+    by_requests = _fits(result, "requests")
+    assert by_requests is not None
+    by_usage = _fits(result, USAGE)
+    is_by_usage = result.p95 is not None
+    fits = by_usage if is_by_usage and by_usage else by_requests
+    verdict = _verdict(result, fits, namespace)
+    status, headline = _status(result, fits), _headline(result, fits)
+    facts = list(_facts(result, fits, namespace))
+    fixes = list(_node_fixes(result)) if buys or not _has_spare_capacity(by_requests) else []
+    if is_by_usage and by_usage is None:
+        verdict, status, headline = Verdict.UNKNOWN, "", "Headroom by usage is unknown: no pod usage was measured."
+        facts = [f"By requests, {_summary(by_requests)}."]
+        fixes = [_usage_fix(result)]
+    elif is_by_usage:
+        fixes += _request_fixes(result, namespace)
+    table = _main_table(result, by_domain=by_domain, buys=buys)
+    builders = (situations_grid, nodes_grid, hpa_grid, domains_grid, shapes_grid, requests_grid)
     return Answer(
-        sentences=[*headroom_sentences(answer, namespace), *purchase * buys],
-        lines=[*headroom_lines(answer, namespace), *purchase * (not buys)],
-        grids=lambda: headroom_grids(answer, by_domain=by_domain, buys=buys),
-        details=lambda: headroom_details(answer, by_domain=by_domain, buys=buys),
-        document=lambda: tables_document("HeadroomResult", answer.tables.values(), increment=answer.name),
-        beginning=answer.beginning,
+        verdict=verdict,
+        status=status,
+        headline=headline,
+        table=table,
+        facts=facts,
+        fixes=fixes,
+        next_command=("size", "--survive", "node") if by_requests.pending else (),
+        caveats=list(_caveats(result)),
+        details=lambda: [grid for build in builders if (grid := build(result)) != table],
+        document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=result.name),
+        beginning=result.beginning,
         about=(ABOUT_USAGE,),
-        closing=headroom_closing(answer),
-        of_all_namespaces="nodes, their loss and the peak",
+        of_all_namespaces="nodes, node failures and the peak",
     )
+
+
+def _fits(result: Headroom, measure: str) -> Fits | None:
+    rows = {row["situation"]: row for row in result.fits.typed_rows() if row["counting"] == measure}
+    now = capacity_of(rows["now"]) if rows else None
+    if now is None:
+        return None
+    if (row := rows.get("n-1")) is None:
+        return Fits(now, None, 0, None)
+    is_fatal = row["losses_of_control_plane"] or row["losses_of_webhooks"]
+    return Fits(now, capacity_of(row), row["pending"], row if is_fatal else None)
+
+
+def _has_spare_capacity(fits: Fits) -> bool:
+    return bool(fits.n_minus_1 and fits.n_minus_1.count and not fits.pending) or fits.now.is_quota
+
+
+def _verdict(result: Headroom, fits: Fits, namespace: str) -> Verdict:
+    measures = [fits, _fits(result, USAGE), _fits(result, VOLUMES)]
+    is_exhausted = any(measure.now.count == 0 for measure in measures if measure)
+    return derive_verdict(
+        is_at_risk=bool(fits.pending or fits.fatal_failure or not fits.now.count or fits.n_minus_1 is None),
+        has_warnings=is_exhausted or bool(_capped_hpas(result, namespace)) or not _has_spare_capacity(fits),
+    )
+
+
+def _is_full(result: Headroom, fits: Fits) -> bool:
+    """Return True if the cluster is so full that this matters more than the number of pods that fit."""
+    is_asked_in_general = result.is_default_pod and result.p95 is None
+    return is_asked_in_general and result.requested.share >= FULL_SHARE and fits.pending > 0
+
+
+def _status(result: Headroom, fits: Fits) -> str:
+    return "FULL" if _is_full(result, fits) or not fits.now.count else ""
+
+
+def _headline(result: Headroom, fits: Fits) -> str:
+    if _is_full(result, fits):
+        requested = result.requested
+        resource = f"{requested.nodes} {resource_label(requested.resource)}".strip()
+        return f"{requested.share:.0%} of {resource} is requested. No capacity for a node failure."
+    now = _count_phrase(result, fits.now)
+    if not fits.now.count:
+        return f"{now}{_limit_phrase(fits.now)}."
+    if fits.pending:
+        return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
+    if fits.fatal_failure:
+        return f"{now}, but none if {fits.fatal_failure['worst_loss']} fails."
+    if fits.n_minus_1 is None:
+        return f"{now}, but the cluster has only one node."
+    return f"{now}; {fits.n_minus_1} with one node down."
+
+
+def _count_phrase(result: Headroom, capacity: Capacity) -> str:
+    singular, several = result.nouns
+    count = str(capacity).capitalize() if capacity.count else "No"
+    measure = " by usage" if result.p95 is not None else ""
+    return f"{count} more {plural(capacity.count, f'{singular} fits', f'{several} fit')}{measure}"
+
+
+def _limit_phrase(capacity: Capacity) -> str:
+    return f", limited by {capacity.limit.rstrip('.')}" if capacity.limit else ""
+
+
+def _summary(fits: Fits) -> str:
+    now = f"{fits.now} {'fits' if fits.now.count < 2 else 'fit'}"
+    return now if fits.n_minus_1 is None else f"{now}; {fits.n_minus_1} with one node down"
+
+
+def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
+    if _is_full(result, fits):
+        yield f"{_count_phrase(result, fits.now)}; {fits.n_minus_1} with one node down."
+    if fits.pending and (_is_full(result, fits) or not fits.now.count):
+        yield f"A node failure leaves up to {counted(fits.pending, 'pod')} Pending."
+    if failure := fits.fatal_failure:
+        cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
+        others = f" With any other node down: {fits.n_minus_1}." if fits.n_minus_1 else ""
+        yield f"Losing {failure['worst_loss']} takes down {cause}.{others}"
+    if fits.now.is_lower_bound:
+        yield "The search stopped at its limit. Raise --max-limit to count further."
+    elif fits.now.is_quota and fits.now.count:
+        yield f"Limited by {fits.now.limit}."
+    yield from _other_measures(result, fits)
+    if hpas := _capped_hpas(result, namespace):
+        yield f"At peak, {counted(len(hpas), 'HPA')} cannot reach maxReplicas: {join_names(hpas, 50)}."
+
+
+def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
+    """Yield the measures that contradict the headline."""
+    for measure, label in ((USAGE, "actual usage"), (VOLUMES, "disk space")):
+        if (other := _fits(result, measure)) and other.now.count < fits.now.count:
+            yield f"By {label}, {_summary(other)}."
+    preempting = _fits(result, PREEMPTION)
+    if preempting and result.p95 is None and _summary(preempting) != _summary(fits):
+        yield f"By preempting lower-priority pods, {_summary(preempting)}."
+    if (at_p95 := _fits(result, P95)) and at_p95.pending:
+        yield f"With requests at p95, up to {counted(at_p95.pending, 'pod')} would be Pending with one node down."
+
+
+def _capped_hpas(result: Headroom, namespace: str) -> list[str]:
+    hpas = (hpa for hpa in result.autoscalers.rows() if is_in_namespace(hpa["autoscaler"], namespace))
+    return [hpa["autoscaler"] for hpa in hpas if hpa["fit"] < hpa["max_replicas"]]
+
+
+def _main_table(result: Headroom, *, by_domain: bool, buys: bool) -> Grid:
+    if buys:
+        return shapes_grid(result)
+    if by_domain:
+        return domains_grid(result)
+    if result.p95 is not None and not result.usage.is_unknown:
+        return situations_grid(result)
+    return free_capacity_grid(result)
+
+
+def _node_fixes(result: Headroom) -> Iterator[Fix]:
+    """Suggest the shape with the lowest price per copy, or the most copies if prices cannot be compared."""
+    shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
+    useful = [shape for shape in shapes if shape["nodes_for_one"]]
+    priced = [shape for shape in useful if shape["cost_per_month"] is not None]
+    if len({shape["currency"] for shape in priced}) == 1 and len({shape["cost_per_month"] for shape in priced}) > 1:
+        yield _add_nodes_fix(min(priced, key=_price_per_copy))
+    elif useful:
+        yield _add_nodes_fix(max(useful, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced)))
+    elif result.is_of_tenant and shapes:
+        yield Fix(f"Try another shape with --buy. Even {MOST_FURTHER} nodes of these shapes do not fit one copy.")
+    if shapes and (last := shapes[-1])["blocked"]:
+        yield Fix(f"Avoid {last['like']}: {last['blocked']} does not fit it ({short_limits(last['blocked_by'])}).")
+
+
+def _price_per_copy(shape: Mapping[str, Any]) -> float:
+    return float(shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
+
+
+def _add_nodes_fix(shape: Mapping[str, Any]) -> Fix:
+    count = shape["nodes_for_one"]
+    effects = [f"{max(shape['more'], 1)} more {plural(max(shape['more'], 1), 'fits', 'fit')}"]
+    if shape["cost_per_month"] is not None:
+        effects.append(f"{money(count * shape['cost_per_month'], shape['currency'])} a month")
+    machine_type = machine_types().get(shape["machine_type"].lower())
+    if machine_type and machine_type.arch == "arm64":
+        effects.append("needs arm64 images")
+    models = [shape["like"], shape["machine_type"] or shape["like"]]
+    sentences = (f"Add {counted(count, 'node')} like {model} ({'; '.join(effects)})." for model in models)
+    return Fix(first_that_fits(*sentences, max_length=95))
+
+
+def _usage_fix(result: Headroom) -> Fix:
+    for note in result.notes:
+        if (note.category, note.subject) == (UNKNOWN, "usage"):
+            return Fix(f"Complete the measurement: {brief_text(note.reason)}.")
+    return Fix("Run kubectl top pods -A > top.txt and add -f top.txt, or use --prometheus URL.")
+
+
+def _request_fixes(result: Headroom, namespace: str) -> Iterator[Fix]:
+    workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], namespace)]
+    for advice, relation in ((RAISE, "above"), (LOWER, "far below")):
+        if names := [row["workload"] for row in workloads if advice in (row["cpu_advice"], row["memory_advice"])]:
+            yield Fix(f"{advice.capitalize()} the requests of {join_names(names, 44)} (usage is {relation} them).")
+
+
+def _caveats(result: Headroom) -> Iterator[str]:
+    usage = result.usage
+    if usage.is_unknown and result.pods_without_requests:
+        yield f"{result.pods_without_requests} of {usage.pods} pods have no requests, so actual usage may be higher."
+    if result.p95 is not None and not usage.is_unknown:
+        if usage.is_partial:
+            yield f"Usage is known for {usage.known} of {usage.pods} pods; the others count by requests."
+        if QUOTA in result.fits.columns["counting"]:
+            yield "Headroom by usage ignores quotas."
+        if result.p95.is_unknown:
+            yield f"p95 needs at least {LEAST_MOMENTS} samples, such as from Prometheus."
+        elif result.p95.is_partial:
+            yield f"p95 is known for {result.p95.known} of {result.p95.pods} pods."
+    for row in result.fits.rows():
+        if (row["counting"], row["situation"]) == ("requests", "n-1") and row["losses_asked"] < row["losses"]:
+            yield f"Only the {row['losses_asked']} largest of {row['losses']} node failures were checked."

@@ -1,19 +1,103 @@
-"""What ``place`` shows."""
+"""Report where pods run, and why some have no node."""
 
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from operator import itemgetter
+from typing import Any
+
+from gxsim.analysis.core.verdict import derive_verdict
 from gxsim.analysis.placement.place import Placed
-from gxsim.report.capacity.placement import placed_grids, placed_sentences
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
+from gxsim.report.capacity.placement import node_requests_grid, pods_grid, rejected_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
+from gxsim.report.common.scheduler_reasons import short_refusal
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted, listed, percent, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+
+Rows = Sequence[Mapping[str, Any]]
 
 
 def place_answer(placed: Placed, namespace: str = "") -> Answer:
-    """Whether all pods have a node, and which."""
-    beginning = placed.beginning
+    """Report the placement. With a *namespace*, only its pods count."""
+    pods = [pod for pod in placed.pods().typed_rows() if is_in_namespace(pod["pod"], namespace)]
+    rejected = [workload for workload in placed.refused().rows() if is_in_namespace(workload["workload"], namespace)]
+    pending = [pod["pod"] for pod in pods if not pod["node"]]
+    problems = list(_problems(placed, pods, rejected, namespace))
+    jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
     return Answer(
-        sentences=placed_sentences(placed, beginning.notes, namespace),
-        grids=lambda: placed_grids(placed),
+        verdict=derive_verdict(is_degraded=bool(problems)),
+        headline=f"{'; '.join(problems)}." if problems else _all_placed(pods, namespace),
+        table=_workloads_grid(pods, rejected),
+        facts=list(_fullest_node(placed)),
+        fixes=list(_fixes(placed, rejected, namespace)),
+        next_command=("explain", pending[0]) if pending else (),
+        caveats=[f"Not placed: the future pods of {listed(jobs)}."] if jobs else [],
+        details=lambda: [pods_grid(placed), rejected_grid(placed), node_requests_grid(placed)],
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
         main_table="placement",
-        of_all_namespaces="the figures of nodes",
-        beginning=beginning,
+        of_all_namespaces="node totals",
+        reports_baseline=True,
+        beginning=placed.beginning,
     )
+
+
+def _all_placed(pods: Rows, namespace: str) -> str:
+    where = f" in {namespace}" if namespace else ""
+    if not pods:
+        return f"There are no pods{where}."
+    nodes = counted(len({pod["node"] for pod in pods}), "node")
+    return f"{counted(len(pods), 'pod')}{where} {plural(len(pods), 'is', 'are')} placed on {nodes}; none is Pending."
+
+
+def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Iterator[str]:
+    where = f" in {namespace}" if namespace else ""
+    if pending := sum(not pod["node"] for pod in pods):
+        yield f"{pending} of {counted(len(pods), 'pod')}{where} {plural(pending, 'is', 'are')} Pending"
+    if missing := sum(workload["missing"] for workload in rejected):
+        yield f"{counted(missing, 'pod')} {plural(missing, 'is', 'are')} rejected by admission"
+    if unattached := placed.unattached_in(namespace):
+        yield f"{counted(unattached, 'pod')} cannot attach a volume that another node holds"
+    if overfull := list(placed.overfull):
+        yield f"{counted(len(overfull), 'node')} cannot fit the pods that the Placement assigns"
+
+
+def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
+    pending: Counter[tuple[str, str]] = Counter()
+    nodes = defaultdict(list)
+    for pod in pods:
+        if pod["node"]:
+            nodes[pod["workload"]].append(pod["node"])
+        else:
+            pending[pod["workload"], short_refusal(pod["why"])] += 1
+    entries = [
+        *((name, count, Cell(f"Pending: {why}", "bad")) for (name, why), count in pending.most_common()),
+        *((entry["workload"], entry["missing"], Cell(f"Rejected: {entry['why']}", "bad")) for entry in rejected),
+        *((name, len(names), Cell(join_names(sorted(names), 48))) for name, names in nodes.items()),
+    ]
+    namespace = shared_namespace(name for name, _, _ in entries)
+    rows = tuple(row(join_names([name], 42, namespace), str(count), where) for name, count, where in entries)
+    columns = (Heading(title_with_namespace("Workload", namespace)), Heading("Pods", numeric=True), Heading("Nodes"))
+    return Grid(name="placement", title="Workloads", columns=columns, rows=rows)
+
+
+def _fullest_node(placed: Placed) -> Iterator[str]:
+    shares = [
+        (node[f"requests_{amount}"] / node[f"allocatable_{amount}"], node["node"], resource)
+        for node in placed.nodes().rows()
+        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes"))
+        if node[f"allocatable_{amount}"] and node[f"requests_{amount}"]
+    ]
+    if shares:
+        share, node, resource = max(shares, key=itemgetter(0))
+        yield f"Fullest node: {node} ({percent(100 * share)} of {resource} requested)."
+
+
+def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[Fix]:
+    if rejected:
+        yield Fix("Change the rejected pod templates, or the quota or policy that rejects them.")
+    if placed.unattached_in(namespace):
+        yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
+    if overfull := list(placed.overfull):
+        yield Fix(f"Move pods off {join_names(overfull, 50)}; the kubelet would reject them.")

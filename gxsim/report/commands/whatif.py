@@ -1,55 +1,191 @@
-"""What ``whatif`` shows."""
+"""Report whether a change of replicas, fields or nodes is safe."""
 
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.edits.placement_diff import Difference
+from gxsim.analysis.headroom.quality import FIGURES
 from gxsim.analysis.review.diff import Review
-from gxsim.analysis.review.findings import ERROR, FINDINGS
+from gxsim.analysis.review.findings import ERROR, FINDINGS, WARNING
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.report.capacity.whatif import capacity_lines, in_other_namespaces, whatif_details, whatif_grids, whatif_lines
-from gxsim.report.ci.diff import format_unjudged, verdict
+from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace, title_with_namespace
+from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
+from gxsim.report.capacity.whatif import (
+    effects_grid,
+    emptying_grid,
+    in_other_namespaces,
+    metrics_grid,
+    moves_phrase,
+    steps_grid,
+    unready_grid,
+)
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import approximate_range, counted, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 
-MAX_SENTENCES = 3
-MAX_FINDINGS = 5
+SEVERITY_TONES: dict[str, Tone] = {ERROR: "bad", WARNING: "warn"}
 
 
-def whatif_answer(answer: WhatIf, namespace: str = "") -> Answer:
-    """The changes, what they move, and the figures before and after."""
-    review = answer.review.in_namespace(namespace)
-    headline, *effects = whatif_lines(answer, namespace)
-    sentences = [verdict(review, namespace) if review.verdict.is_error else headline, *effects]
-    if unjudged := format_unjudged(review):
-        sentences.append(f"{unjudged}.")
-    elsewhere = in_other_namespaces(answer.difference, namespace) if namespace else ()
-    costs = cost_lines(answer.difference.cost, unknown=False)
-    beginning = answer.beginning
+def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
+    """Report the change with the verdict that ``diff`` gives it. With a *namespace*, only its objects count."""
+    review, difference = result.review.in_namespace(namespace), result.difference.in_namespace(namespace)
+    beginning = result.beginning
     doubts = [note for note in review.notes if note.category == UNKNOWN and note not in beginning.notes]
-    return Answer(
-        sentences=sentences[:MAX_SENTENCES],
-        lines=[*sentences[MAX_SENTENCES:], *elsewhere, *capacity_lines(answer), *costs],
-        grids=lambda: [*_findings_grids(review), *whatif_grids(answer)],
-        details=lambda: whatif_details(answer),
-        document=lambda: tables_document("WhatIfResult", answer.tables.values(), verdict=str(review.verdict)),
-        new_namespaces=answer.review.namespaces,
-        of_all_namespaces="room, sums and nodes",
+    answer = Answer(
+        document=lambda: tables_document("WhatIfResult", result.tables.values(), verdict=str(review.verdict)),
+        new_namespaces=result.review.namespaces,
+        of_all_namespaces="headroom, totals and nodes",
         beginning=beginning.with_notes(doubts),
     )
-
-
-def _findings_grids(review: Review) -> list[Grid]:
-    findings = list(review.findings.rows())
-    if len(findings) == 1 and review.verdict.is_error:
-        return []  # the verdict line states it
-    rows = tuple(
-        row(
-            Cell(finding["severity"], "bad" if finding["severity"] == ERROR else "warn"),
-            finding["rule"],
-            finding["summary"],
+    if not len(result.steps):
+        emptiable = sum(result.emptying.columns["together"])
+        return replace(
+            answer,
+            headline=f"No change was given. {counted(emptiable, 'node').capitalize()} can be emptied.",
+            table=emptying_grid(result),
+            facts=["Describe a change with --scale, --set, --apply, --add-node or --remove-node."],
         )
-        for finding in findings[:MAX_FINDINGS]
+    has_findings = len(review.findings) > 0
+    return replace(
+        answer,
+        verdict=review.verdict,
+        status="UNSAFE" if review.verdict.is_error else "",
+        headline=_headline(result, review, difference, namespace),
+        table=_findings_grid(review) if has_findings else next(iter(moves_grids(difference)), None),
+        facts=[*_outage_facts(difference), *_capacity_facts(result), *cost_lines(difference.cost, unknown=False)],
+        fixes=list(_fixes(difference)),
+        next_command=_next_command(review, difference),
+        caveats=[
+            *_caveats(review, difference),
+            *(in_other_namespaces(result.difference, namespace) if namespace else ()),
+        ],
+        details=lambda: _details(result, review),
     )
-    note = f"The worst {len(rows)} of {len(findings)}; -o json has all." if len(rows) < len(findings) else ""
-    columns = (*headings(FINDINGS, "severity", "rule"), Heading("Finding"))
-    return [Grid(name=FINDINGS.name, title="Findings", note=note, columns=columns, rows=rows)] if rows else []
+
+
+def _headline(result: WhatIf, review: Review, difference: Difference, namespace: str) -> str:
+    subject = f"In {namespace}, the change" if namespace else "The change"
+    harms = list(_harms(difference, result.more_waiting(namespace)))
+    severities = review.findings.columns["severity"]
+    if errors := severities.count(ERROR):
+        harms = harms or [f"adds {counted(errors, 'risk')}"]
+    if harms:
+        return first_that_fits(*(f"{subject} {listed(harms[:count])}." for count in (3, 2, 1)))
+    if review.verdict is Verdict.UNKNOWN:
+        return f"{subject} cannot be fully checked; {moves_phrase(difference)}."
+    warnings = f" with {counted(len(severities), 'warning')}" if severities else ""
+    return f"{subject} can be applied{warnings}; {moves_phrase(difference)}."
+
+
+def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
+    """Yield what applying the change breaks, worst first."""
+    if difference.loses_control_plane:
+        yield "takes down the control plane"
+    outages = difference.interrupted_services.columns["for_good"]
+    if permanent := sum(outages):
+        yield f"leaves {counted(permanent, 'Service')} down"
+    elif interrupted := len(
+        {*difference.interrupted_services.columns["service"], *difference.drain_gaps.columns["service"]}
+    ):
+        yield f"interrupts {counted(interrupted, 'Service')}"
+    if rejected := len(difference.refused_updates):
+        yield f"is rejected for {counted(rejected, 'object')}"
+    if any(difference.drain_obstacles.columns["blocks"]):
+        yield "needs a drain that is blocked"
+    if difference.newly_pending:
+        yield f"leaves {counted(difference.newly_pending, 'pod')} Pending"
+    elif unready := len(difference.unready_rollouts):
+        yield f"leaves {counted(unready, 'workload')} unready"
+    elif more_waiting > 0:
+        yield f"keeps {counted(more_waiting, 'pod')} from starting"
+
+
+def _findings_grid(review: Review) -> Grid:
+    """Tabulate the findings, with one row for those that differ only in their object."""
+    groups = defaultdict(list)
+    for finding in review.findings.rows():
+        groups[finding["severity"], finding["rule"], finding["summary"].replace(finding["object"], "")].append(finding)
+    namespace = shared_namespace(review.findings.columns["object"])
+    rows = []
+    for (severity, rule, _), findings in groups.items():
+        first = findings[0]
+        length = max(24, 72 - len(first["summary"]) + len(first["object"]))
+        names = join_names([finding["object"] for finding in findings], length, namespace)
+        rows.append(
+            row(
+                Cell(severity.upper(), SEVERITY_TONES.get(severity, "")),
+                rule,
+                first["summary"].replace(first["object"], names, 1),
+            )
+        )
+    columns = (Heading("Severity"), Heading("Rule"), Heading(title_with_namespace("Finding", namespace)))
+    return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
+
+
+def _outage_facts(difference: Difference) -> Iterator[str]:
+    outages = [*difference.drain_gaps.rows(), *difference.interrupted_services.rows()]
+    if temporary := sorted((outage for outage in outages if outage["none_s"]), key=lambda outage: -outage["none_s"]):
+        names = join_names([outage["service"] for outage in temporary], 58)
+        yield f"Down during the change: {names} ({approximate_range([outage['none_s'] for outage in temporary])})."
+
+
+def _capacity_facts(result: WhatIf) -> Iterator[str]:
+    survival = result.difference.survival.columns
+    old, new = (max(filter(None, survival[f"{side}_pending"]), default=0) for side in ("old", "new"))
+    if old != new:
+        yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (was {old})."
+    metrics = {metric["figure"]: metric for metric in result.figures.rows()}
+    now, n_minus_1 = (metrics[FIGURES[name][1]] for name in ("headroom", "headroom_n1"))
+    before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
+    if before != after and None not in (*before, *after):
+        yield (
+            f"Headroom: {before[0]:.0f} → {after[0]:.0f} median pods; "
+            f"{before[1]:.0f} → {after[1]:.0f} with one node down."
+        )
+
+
+def _fixes(difference: Difference) -> Iterator[Fix]:
+    if difference.loses_control_plane:
+        yield Fix("Keep a majority of the control-plane nodes.")
+    if rejected := difference.refused_updates.columns["object"]:
+        yield Fix(f"Correct {join_names(rejected, 50)}; -v has the API server's message.")
+    obstacles = difference.drain_obstacles.columns["node"]
+    removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
+    if removed and (obstacles or len(difference.drain_gaps) or len(difference.interrupted_services)):
+        nodes = list(dict.fromkeys(obstacles)) or removed
+        yield Fix(f"Run gxsim drain {nodes[0]} for the fixes to make first.")
+    if difference.newly_pending:
+        yield Fix("Add a node that the Pending pods fit (try --add-node), or reduce their requests.")
+
+
+def _next_command(review: Review, difference: Difference) -> Sequence[str]:
+    """Suggest a command that takes the same change flags."""
+    if difference.newly_pending or len(difference.unready_rollouts):
+        return ("place",)
+    return ("survive",) if review.verdict is Verdict.AT_RISK else ()
+
+
+def _caveats(review: Review, difference: Difference) -> Iterator[str]:
+    if review.unjudged:
+        yield f"Not simulated: {join_names(review.unjudged, 80)}."
+    if review.lacking:
+        yield f"Not in the input: {join_names(review.lacking, 80)}."
+    if held := difference.held_rollouts.columns["workload"]:
+        yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
+
+
+def _details(result: WhatIf, review: Review) -> Iterator[Grid]:
+    if len(review.findings):
+        rows = tuple(row(finding["object"], finding["rule"], finding["message"]) for finding in review.findings.rows())
+        columns = (Heading("Object"), Heading("Rule"), Heading("Detail", stays=True))
+        yield Grid(name=FINDINGS.name, title="All findings", columns=columns, rows=rows)
+        yield from moves_grids(result.difference)
+    if len(result.steps) > 1:
+        yield steps_grid(result)
+    yield from (effects_grid(result.difference), unready_grid(result.difference), metrics_grid(result))
+    yield from (changed_nodes_grid(result.difference), emptying_grid(result))

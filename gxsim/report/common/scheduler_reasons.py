@@ -1,13 +1,14 @@
-"""The scheduler's reasons against a pod in a few words: ``CPU`` for ``4 Insufficient cpu``."""
+"""Abbreviate the scheduler's reasons: ``CPU`` for ``4 Insufficient cpu``."""
 
 from collections.abc import Iterable
 
+from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.kube.state.usage import Overuse
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, FitError, Violation
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.util.units import listed
 
-RESOURCE_LABELS = {"cpu": "CPU", "ephemeral-storage": "disk"}
+RESOURCE_LABELS = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pods per node"}
 CONSTRAINT_LABELS = {
     Constraint.POD_COUNT: "pods per node",
     Constraint.POD_ANTI_AFFINITY: "anti-affinity",
@@ -18,35 +19,42 @@ CONSTRAINT_LABELS = {
     Constraint.HOST_PORT: "host ports",
     Constraint.VOLUME_COUNT: "volumes per node",
     Constraint.STORAGE_CAPACITY: "storage",
-    Constraint.NO_MATCHING_PV: "PersistentVolumes",
-    Constraint.PVC_UNBOUND: "claims that get no volume",
-    Constraint.VOLUME_NODE_AFFINITY: "the node or zone of a volume",
-    Constraint.VOLUME_ZONE: "the zone of a volume",
+    Constraint.NO_MATCHING_PV: "no matching PV",
+    Constraint.PVC_UNBOUND: "unbound PVCs",
+    Constraint.VOLUME_NODE_AFFINITY: "volume node affinity",
+    Constraint.VOLUME_ZONE: "volume zone",
     Constraint.READ_WRITE_ONCE_POD: "a ReadWriteOncePod volume",
     Constraint.MULTI_ATTACH: "a ReadWriteOnce volume",
     Constraint.TAINT: "taints",
     Constraint.CORDON: "cordons",
     **dict.fromkeys(NODE_AFFINITY_CONSTRAINTS, "node affinity"),
 }
-INELIGIBLE_NODES = {Constraint.TAINT, Constraint.CORDON, *NODE_AFFINITY_CONSTRAINTS}  # never candidates for the pod
 
 
-def overuse_sentences(found: Overuse | None) -> list[str]:
-    """That a plan by requests does not hold by usage."""
-    if found is None:
+def overuse_sentences(overuse: Overuse | None) -> list[str]:
+    """Warn if a plan that fits by requests overloads a node by actual usage."""
+    if overuse is None:
         return []
-    what, outcome = ("CPU", "are slowed down") if found.resource == "cpu" else ("memory", "are killed or evicted")
-    more = f" (and too much on {found.nodes - 1} more)" * (found.nodes > 1)
-    return [
-        f"That holds by requests only: pods use {found.share:.0%} of the {what} of {found.node}{more}, and {outcome}."
-    ]
+    effect = "throttled" if overuse.resource == "cpu" else "killed or evicted"
+    nodes = overuse.node if overuse.nodes == 1 else f"{overuse.node} (worst of {overuse.nodes})"
+    return [f"Pods would use {overuse.share:.0%} of the {resource_label(overuse.resource)} of {nodes} and be {effect}."]
+
+
+def resource_label(resource: str) -> str:
+    """Name a resource as operators do, such as ``CPU`` for ``cpu``."""
+    return RESOURCE_LABELS.get(resource, resource)
 
 
 def constraint_label(violation: Violation) -> str:
     """Name a violated constraint in a word or two."""
     if violation.constraint is Constraint.RESOURCE:
-        return RESOURCE_LABELS.get(violation.names[0], violation.names[0])
+        return resource_label(violation.names[0])
     return CONSTRAINT_LABELS.get(violation.constraint, str(violation))
+
+
+def violation_labels(violations: Iterable[Violation]) -> str:
+    """Name the constraints that one node violates, as in ``CPU, memory``."""
+    return ", ".join(dict.fromkeys(map(constraint_label, violations)))
 
 
 def short_limits(*limits: Reason | str, all_nodes: bool = False) -> str:

@@ -1,154 +1,286 @@
-"""What a drain or an upgrade costs, in sentences: Services, quorums and Jobs, each time with its range."""
+"""Rank what a drain or an upgrade breaks, and tabulate it by cause."""
 
-from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
 from typing import Any
 
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.drain.blockers import (
+    LOCAL_DATA,
+    LOST_MAJORITY,
+    LOST_VOTER,
+    LOST_WEBHOOK,
+    NO_API_SERVER,
+    NO_ROOM,
+    NODE_DOWN,
+    OUT_OF_MEMORY,
+    PREEMPTED,
+)
 from gxsim.analysis.drain.drain import DrainPlan
+from gxsim.analysis.drain.evictions import LONGER, NEVER, NEW_NODE, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, is_ever_away
-from gxsim.analysis.drain.upgrade import UpgradePlan
+from gxsim.analysis.drain.upgrade import LOST_VOLUME, UpgradePlan
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.report.common.ranges import grid_of_ranges, only_in_other_runs
-from gxsim.report.text.formatting import counted, duration, listed
-from gxsim.report.text.grid import Grid
-from gxsim.simulation.dependencies.graph import service_vertex
+from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
+from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
+from gxsim.report.common.view import verdict_tone
+from gxsim.report.text.formatting import approximate_duration, approximate_range
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, service_vertex
 from gxsim.simulation.dependencies.states import FAILS, STATES
-from gxsim.simulation.results.ranges import UNAVAILABLE
+from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.reasons.causes import text_of_cause
 
+Plan = DrainPlan | UpgradePlan
 Row = Mapping[str, Any]
-MOST_NAMED = 3  # Services, groups or Jobs in one sentence
-FOR_GOOD = "for good"
-LEAST_BESIDE_S = 60.0  # a shorter time in which a Service may fail is not named beside its outage; chosen
-SOMETIMES = "in some cases"
+
+UNTIL = {UNCORDON: "until uncordon", LONGER: "even after uncordon", NEVER: "permanently"}
+CAUSE_LABELS = {
+    Cause.PDB: "PDB allows no eviction",
+    Cause.VOLUME: "volume is on this node",
+    Cause.VOLUME_ZONE: "no other node in the volume's zone",
+    Cause.NODE_NAME: "pinned by nodeName",
+    Cause.BARE_POD: "bare pod, not recreated",
+    Cause.FAILED_JOB: "eviction exceeds backoffLimit",
+    "one-off pod": "one-off pod, not recreated",
+    "still stopping": "still Terminating at the timeout",
+    "hostPath": "hostPath stays on the node",
+    LOCAL_DATA: "emptyDir is deleted",
+    LOST_MAJORITY: "too few members remain",
+    LOST_VOTER: "Raft log is not persistent",
+    LOST_WEBHOOK: "webhook has no other endpoint",
+    NEW_NODE: "waits for a new node",
+    NODE_DOWN: "node is down",
+    NO_API_SERVER: "API server is down",
+    OUT_OF_MEMORY: "node runs out of memory",
+    PREEMPTED: "preempted by an evicted pod",
+}
+# Obstacles with any other cause leave a pod without a running replacement.
+SIDE_EFFECTS = {
+    "hostPath": (Verdict.WARNING, "leaves files behind"),
+    LOCAL_DATA: (Verdict.WARNING, "starts empty"),
+    Cause.BARE_POD: (Verdict.WARNING, "deleted"),
+    "one-off pod": (Verdict.WARNING, "deleted"),
+    Cause.FAILED_JOB: (Verdict.WARNING, "fails"),
+    LOST_VOTER: (Verdict.WARNING, "cannot vote"),
+    LOST_MAJORITY: (Verdict.WARNING, "breaks quorum"),
+    LOST_WEBHOOK: (Verdict.WARNING, "may reject new pods"),
+    NEW_NODE: (Verdict.OK, "Pending briefly"),
+    Cause.PDB: (Verdict.OK, "eviction is delayed"),
+    OUT_OF_MEMORY: (Verdict.DEGRADED, "killed or evicted"),
+}
 
 
-def duration_range(fastest_s: float | None, slowest_s: float | None) -> str:
-    """``8s to 1m10s``; one time where both read the same, ``8s or more`` where the slowest has no end."""
+class Kind(Enum):
+    """What an impact is about. Among impacts with the same verdict, earlier kinds are listed first."""
+
+    CONTROL_PLANE = auto()
+    QUORUM = auto()
+    TRAFFIC = auto()
+    SERVICE = auto()
+    POD = auto()
+    JOB = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Impact:
+    """One effect of a plan. ``downtimes_s`` has the fastest and the slowest time of an outage that ends."""
+
+    verdict: Verdict
+    kind: Kind
+    name: str
+    effect: str
+    cause: str
+    downtimes_s: tuple[float, ...] = ()
+    dependency: str = ""
+    remedy: str = ""
+
+
+def service_outages(plan: Plan) -> Table:
+    """Return the Services that are down or at risk at some time."""
+    return plan.away if isinstance(plan, DrainPlan) else plan.services
+
+
+def find_impacts(plan: Plan, namespace: str = "") -> list[Impact]:
+    """List the effects of *plan*, worst first. Services and Jobs are limited to *namespace*."""
+    services = [outage for outage in service_outages(plan).rows() if is_in_namespace(outage["service"], namespace)]
+    impacts = [
+        *_quorum_impacts(plan),
+        *_traffic_impacts(plan),
+        *_service_impacts(plan, services),
+        *_pod_impacts(plan),
+        *_job_impacts(plan, namespace),
+    ]
+    return sorted(impacts, key=_rank)
+
+
+def _rank(impact: Impact) -> tuple[bool, bool, int, int, bool, float]:
+    """Put data loss first. Blockers follow, as nothing else matters until they are resolved."""
+    is_loss, is_blocker = impact.verdict is Verdict.DATA_LOSS, impact.verdict is Verdict.BLOCKED
+    longest_s = max(impact.downtimes_s, default=math.inf)
+    return not is_loss, not is_blocker, -impact.verdict, impact.kind.value, bool(impact.dependency), -longest_s
+
+
+def _outage(outage: Row, kind: Kind, name: str, *, effect: str, cause: str, until: str, dependency: str = "") -> Impact:
+    """Build the impact of a row with the columns ``OUTAGES``."""
+    fastest_s, slowest_s = outage["fastest_away_s"], outage["slowest_away_s"]
+    verdict, downtimes_s = Verdict.OUTAGE, tuple[float, ...]()
     if slowest_s is None:
-        return f"{duration(fastest_s)} or more"
-    return " to ".join(dict.fromkeys(map(duration, (fastest_s, slowest_s))))
+        verdict = Verdict.PERMANENT_OUTAGE
+        effect = f"{effect} {until}" if fastest_s is None else f"{effect} {until} in some runs"
+    else:
+        downtimes_s = (fastest_s, slowest_s)
+    if outage["blocked_nodes"]:
+        effect = f"{effect} while blocked +"
+    if outage.get("state", STATES[FAILS]) != STATES[FAILS]:
+        verdict = Verdict.UNKNOWN
+    elif not outage["outages"]:  # only with another seed, or with slower pods
+        verdict = Verdict.AT_RISK
+    return Impact(verdict, kind, name, effect, cause, downtimes_s, dependency)
 
 
-def chance(plan: DrainPlan | UpgradePlan) -> str:
-    """What was played of all that chance can bring."""
-    runs = f"{plan.runs} runs" if plan.runs > 1 else "one draw" if plan.is_drawn else "one run"
-    return f"{runs} and both ends of the ranges in podTimings" if plan.is_drawn else runs
+def _until(plan: Plan, service: str = "") -> str:
+    """Say how long an outage lasts that has not ended with the simulation."""
+    if isinstance(plan, UpgradePlan):
+        return "until repair"
+    if service and service_vertex(service) in plan.still_refused:
+        return UNTIL[LONGER]
+    ends = dict(zip(plan.services.columns["service"], plan.services.columns["until"], strict=True))
+    loses_voters = LOST_VOTER in plan.obstacles.columns["cause"]
+    needs_voters = ends.get(service) == UNCORDON and loses_voters and any(plan.quorums.columns["lasts"])
+    if ends.get(service) and not needs_voters:
+        return UNTIL[ends[service]]
+    may_last = loses_voters or not {LONGER, NEVER}.isdisjoint(ends.values())
+    return "until uncordon or longer" if may_last else UNTIL[UNCORDON]
 
 
-def how_often(count: int, runs: int) -> str:
-    """``in 5 of 24 runs`` for what does not always happen; other times of pods are no runs of their own."""
-    return f"in {count} of {runs} runs" if 0 < count < runs else SOMETIMES
+def _quorum_impacts(plan: Plan) -> Iterator[Impact]:
+    for group in filter(is_ever_away, plan.quorums.rows()):
+        name, until = group["group"], _until(plan)
+        if name == API_SERVER:
+            yield _outage(group, Kind.CONTROL_PLANE, name, effect="down", cause="no control plane", until=until)
+        elif group["never_had_majority"]:
+            yield Impact(Verdict.WARNING, Kind.QUORUM, name, "no quorum", "lost before the drain")
+        else:
+            cause = f"{group['lowest_up']} of {group['members']} members up"
+            yield _outage(group, Kind.QUORUM, name, effect="no quorum", cause=cause, until=until)
 
 
-def how_long(outages: Row, runs: int, before_time: str = "", lasting: str = FOR_GOOD) -> str:
-    """``5m to 6m``, ``up to 3m in some cases``, ``for good``, ``5m plus the blocked time``."""
-    fastest_s, slowest_s = outages["fastest_away_s"], outages["slowest_away_s"]
-    if fastest_s is None:
-        return lasting
-    blocked = " plus the blocked time" if outages["blocked_nodes"] else ""
-    if slowest_s is None:
-        otherwise = f"{before_time}{duration(fastest_s)} or more{blocked}, " if fastest_s else ""
-        return f"{otherwise}{lasting} {SOMETIMES}"
-    if slowest_s and not fastest_s:
-        often = how_often(outages["runs_away"], runs)
-        often = often if often == SOMETIMES else f"(away {often})"
-        return f"{before_time}up to {duration(slowest_s)}{blocked} {often}"
-    return f"{before_time}{duration_range(fastest_s, slowest_s)}{blocked}"
+def _traffic_impacts(plan: Plan) -> Iterator[Impact]:
+    """Yield the request paths, channels and name lookups that fail."""
+    if isinstance(plan, UpgradePlan):
+        return
+    denied = {(vertex.kind, vertex.key) for vertex in plan.still_refused}
+    for entry in plan.failing.rows():
+        if entry["state"] != STATES[FAILS] or entry["kind"] not in (PATH, CHANNEL, DNS.kind):
+            continue
+        name = "cluster DNS" if entry["kind"] == DNS.kind else f"{entry['kind']} {entry['object']}"
+        dependency = entry["first_cause"]
+        if entry["to_s"] is not None:
+            yield Impact(Verdict.OUTAGE, Kind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency)
+        else:
+            until = UNTIL[LONGER] if (entry["kind"], entry["object"]) in denied else _until(plan)
+            yield Impact(Verdict.PERMANENT_OUTAGE, Kind.TRAFFIC, name, f"down {until}", "", (), dependency)
 
 
-def is_certain(outages: Row) -> bool:
-    """Whether there is an outage with all times and seeds that are played."""
-    return bool(outages["fastest_away_s"] != 0)
+def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[Impact]:
+    obstacles = {obstacle["pod"]: obstacle for obstacle in plan.obstacles.typed_rows() if _stops_pod(obstacle)}
+    for outage in outages:
+        name, dependency = outage["service"], outage["needs"]
+        cause = "" if dependency else _endpoint_cause(plan.affected_pods.endpoints.get(name, ()), obstacles)
+        effect, until = "down" if outage["state"] == STATES[FAILS] else "at risk", _until(plan, name)
+        yield _outage(outage, Kind.SERVICE, name, effect=effect, cause=cause, until=until, dependency=dependency)
+        if outage["may_fail_s"] is None and outage["fastest_away_s"] is not None:
+            yield Impact(Verdict.UNKNOWN, Kind.SERVICE, name, f"at risk {until}", "a likely dependency stays down")
 
 
-def services_sentence(
-    services: Table, runs: int, lasting: Callable[[str], str] = lambda service: FOR_GOOD, *, namespace: str = ""
-) -> str:
-    """Which Services are away for how long, first those that others lack; *lasting* words an outage without end."""
-    services, where = of_namespace(services, "service", namespace), f" in {namespace}" * bool(namespace)
-    failing = [one for one in services.rows() if one["state"] == STATES[FAILS]]
-    may = len(services) - len(failing)
-    if not failing:
-        return f"No Service{where} is away{f'; {may} may fail' if may else ''}."
-    needed = Counter(one["needs"] for one in failing)
-    shown, others = _named(sorted(failing, key=lambda one: -needed[service_vertex(one["service"]).written]))
-    named = [_away(one, runs, lasting(one["service"])) for one in shown]
-    certain = sum(map(is_certain, failing))
-    verb = "can be" if not certain else "is" if len(failing) == 1 else "are"
-    count = f"{f'{certain} to ' if 0 < certain < len(failing) else ''}{counted(len(failing), 'Service')}"
-    return f"{count}{where} {verb} away: {'; '.join(named)}{others}{f'; {may} more may fail' if may else ''}."
+def _stops_pod(obstacle: Row) -> bool:
+    is_deleted = obstacle["cause"] in (Cause.BARE_POD, OUT_OF_MEMORY)
+    return is_deleted or not (obstacle["blocks"] or obstacle["cause"] in SIDE_EFFECTS)
 
 
-def of_namespace(table: Table, column: str, namespace: str) -> Table:
-    """The rows of *table* whose *column* names an object of *namespace*, or of none."""
-    return table.where(lambda one: "/" not in one[column] or is_in_namespace(one[column], namespace))
+def _endpoint_cause(endpoints: Sequence[str], obstacles: Mapping[str, Row]) -> str:
+    for pod in endpoints:
+        if pod in obstacles:
+            return obstacle_cause(obstacles[pod])
+    if not endpoints:
+        return "no ready endpoint"
+    return "single replica" if len(endpoints) == 1 else "all replicas are down at once"
 
 
-def _named(rows: Sequence[Row]) -> tuple[Sequence[Row], str]:
-    """The *rows* that a sentence names, and its words for the others; a single one is named rather than counted."""
-    if len(rows) <= MOST_NAMED + 1:
-        return rows, ""
-    return rows[:MOST_NAMED], f"; and {len(rows) - MOST_NAMED} more"
+def obstacle_cause(obstacle: Row) -> str:
+    """Name the cause of a typed row of ``obstacles`` in a few words."""
+    why = obstacle["why"]
+    if why == LOST_VOLUME:
+        return "local volume is deleted with the node"
+    if isinstance(why, Reason) and why.code is ReasonCode.SELECTOR_MATCHES_NO_NODE:
+        return "pinned to this node"
+    if obstacle["cause"] == NO_ROOM and filter_error(why):
+        return short_refusal(why, all_nodes=False)
+    return CAUSE_LABELS.get(obstacle["cause"]) or text_of_cause(obstacle["cause"])
 
 
-def _away(service: Row, runs: int, lasting: str) -> str:
-    return f"{service['service']} {how_long(service, runs, 'for ', lasting)}{may_fail_beside(service, lasting)}"
+def _pod_impacts(plan: Plan) -> Iterator[Impact]:
+    ends = {pod["pod"]: pod["until"] for pod in plan.pods.rows()}
+    for obstacle in plan.obstacles.typed_rows():
+        pod, cause = obstacle["pod"], obstacle["cause"]
+        if obstacle["blocks"]:
+            verdict, effect = Verdict.BLOCKED, "blocks the drain"
+        elif obstacle["why"] == LOST_VOLUME or (cause == "hostPath" and pod in plan.affected_pods.with_data_loss):
+            verdict, effect = Verdict.DATA_LOSS, "loses its data"
+        elif cause in SIDE_EFFECTS:
+            verdict, effect = SIDE_EFFECTS[cause]
+        elif isinstance(plan, UpgradePlan) and ends.get(pod) != LONGER:
+            verdict, effect = Verdict.OK, "Pending during a reboot"
+        else:
+            state = "Pending" if cause in (NO_ROOM, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE) else "not running"
+            verdict, effect = Verdict.DEGRADED, f"{state} {UNTIL[ends.get(pod) or UNCORDON]}"
+        name = plan.affected_pods.workloads.get(pod) or pod or obstacle["node"]
+        yield Impact(verdict, Kind.POD, name, effect, obstacle_cause(obstacle), remedy=obstacle["remedy"])
 
 
-def may_fail_beside(service: Row, lasting: str = FOR_GOOD) -> str:
-    """``, may fail for good`` after the time for which a Service fails; empty where that adds little to it."""
-    may_s, away_s = service["may_fail_s"], service["slowest_away_s"]
-    if may_s is None:
-        return "" if service["fastest_away_s"] is None else f", may fail {lasting}"
-    return f", may fail for up to {duration(may_s)} more" if away_s is not None and may_s >= LEAST_BESIDE_S else ""
+def _job_impacts(plan: Plan, namespace: str) -> Iterator[Impact]:
+    for job in plan.jobs.rows():
+        if is_in_namespace(job["object"], namespace):
+            effect = "fails" if job["fewest_failed"] else "may fail"
+            cause = f"{job['kind']} is interrupted" if job["kind"] == "Job" else "a Job of this CronJob is interrupted"
+            yield Impact(Verdict.WARNING, Kind.JOB, job["object"], effect, cause)
 
 
-def lost_quorum_sentences(quorums: Table, when: Callable[[Row], str]) -> list[str]:
-    """Which groups have no majority, and *when*; none where all keep it."""
-    away = [one for one in quorums.rows() if one["group"] != API_SERVER and is_ever_away(one)]
-    lost = [one for one in away if not one["never_had_majority"]]
-    before = [one["group"] for one in away if one["never_had_majority"]]
-    shown, others = _named(lost)
-    named = "; ".join(f"{one['group']} {when(one)}" for one in shown)
-    sentences = [f"Quorum {'is' if any(map(is_certain, lost)) else 'can be'} lost: {named}{others}."] if lost else []
-    return sentences + ([f"Without a majority from the start: {listed(before, MOST_NAMED)}."] if before else [])
+def impacts_grid(impacts: Sequence[Impact]) -> Grid:
+    """Tabulate the harmful *impacts*, with one row per effect and cause."""
+    groups = defaultdict(list)
+    for impact in impacts:
+        if impact.verdict is not Verdict.OK:
+            groups[impact.verdict, impact.kind is Kind.TRAFFIC, impact.effect, impact.cause].append(impact)
+    namespace = shared_namespace(impact.name for group in groups.values() for impact in group)
+    rows = []
+    for (verdict, _, effect, cause), group in groups.items():
+        if downtimes_s := [downtime_s for impact in group for downtime_s in impact.downtimes_s]:
+            effect = f"{effect} {time_range(downtimes_s)}"
+        if not cause:
+            cause = f"depends on {join_names([_last_name(impact.dependency) for impact in group], 23)}"
+        names = join_names([impact.name for impact in group], 36, namespace)
+        rows.append(row(names, Cell(effect, verdict_tone(verdict)), cause))
+    columns = (Heading(title_with_namespace("Affected", namespace)), Heading("Impact"), Heading("Cause"))
+    return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
 
 
-def jobs_sentence(jobs: Table, runs: int, namespace: str = "") -> str:
-    """Which Jobs fail for good; empty where none does."""
-    jobs = of_namespace(jobs, "object", namespace)
-    rows = sorted(jobs.rows(), key=lambda one: (not one["fewest_failed"], one["kind"] != "Job", one["object"]))
-    shown, others = _named(rows)
-    named = [_jobs(one, runs) for one in shown]
-    assumed = [one["object"] for one in shown if one["assumed_run_s"] is not None]
-    basis = f" (assumed: run time of {listed(assumed)})" if assumed else ""
-    return f"Failing for good: {'; '.join(named)}{others}{basis}." if rows else ""
+def _last_name(dependency: str) -> str:
+    return dependency.rpartition("/")[2]
 
 
-def _jobs(one: Row, runs: int) -> str:
-    fewest, most = one["fewest_failed"], one["most_failed"]
-    often = "" if fewest else f" {how_often(one['runs_failed'], runs)}"
-    if one["kind"] == "Job":
-        return f"Job {one['object']}{often}"
-    least = "" if max(fewest, 1) == most else f"{fewest} to " if fewest else "up to "
-    return f"{least}{counted(most, 'Job')} of CronJob {one['object']}{often}"
-
-
-def runs_grids(plan: DrainPlan | UpgradePlan) -> list[Grid]:
-    """What differs between the runs; nothing for a single one."""
-    if plan.ranges is None:
-        return []
-    note = (
-        f"Seeds {plan.seed} to {plan.seed + plan.runs - 1}, without the fastest and slowest times of pods, which the "
-        "other ranges take in. Seed: the one with the largest value, for --seed."
-    )
-    grid = grid_of_ranges(plan.ranges, plan.seed, plan.runs)
-    return [replace(grid, note=note)] if grid.rows else []
-
-
-def other_runs_sentence(plan: DrainPlan | UpgradePlan, namespace: str = "") -> str:
-    """The harm that only other runs have; outages with an end are left out, as the grid of the runs has their seeds."""
-    ranges = None if plan.ranges is None else of_namespace(plan.ranges, "object", namespace)
-    return only_in_other_runs(ranges, said=(UNAVAILABLE,))
+def time_range(times_s: Sequence[float | None]) -> str:
+    """Summarise the fastest and slowest *times_s*, where None means that something does not finish."""
+    finite_s = [time_s for time_s in times_s if time_s is not None]
+    if not finite_s:
+        return "never"
+    if len(finite_s) < len(times_s):
+        return f"{approximate_duration(max(min(finite_s), 0.5))} or more"
+    if min(finite_s) < 1 <= max(finite_s):
+        return f"up to {approximate_duration(max(finite_s))}"
+    return approximate_range([max(time_s, 0.5) for time_s in finite_s])

@@ -1,4 +1,4 @@
-"""The pictures of headroom, survive and drain: a bar for each situation, loss or node."""
+"""Bar charts for headroom, survive and drain, with a bar per situation, failure or node."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -8,79 +8,73 @@ from typing import Any
 from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.upgrade import REPLACED, UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
 from gxsim.analysis.headroom.headroom import Headroom
 from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, Method, worst_first
 from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.report.capacity.headroom_sentences import binds_of
+from gxsim.report.capacity.headroom import SITUATIONS, Capacity, capacity_of, stops_scheduling
 from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows, rows_that_fit, time_scale
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import LINE, Key, Paper, Sheet
 from gxsim.report.charts.short_labels import short_labels
-from gxsim.report.common.scheduler_reasons import short_limits
-from gxsim.util.units import counted, human_duration, listed
+from gxsim.util.units import counted, human_duration
 
-SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "one node less", "n-2": "two nodes less"}
 MEASURES = {
     "requests": Key("by requests", "answering"),
     "usage": Key("by usage", "arrived", hatched=True),
     P95: Key("requests at p95", "warn"),
 }
-LASTING, PASSING = Key("down until the nodes are back", "bad"), Key("down for a while", "warn", hatched=True)
+NO_OUTAGE = "no outage"
+PERMANENT, TEMPORARY = Key("down until repair", "bad"), Key("down temporarily", "warn", hatched=True)
 DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", hatched=True)
-REST = Key("rest of its turn", "whole")
-NAME_LETTERS = 44  # of the nodes of one loss
+REST = Key("reboot or new node", "whole")
+NAME_LETTERS = 44  # for the nodes of one failure
 
 
 def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
-    """The copies that fit in each situation, by requests, by usage, and if requests followed its 95th percentile."""
+    """Draw the copies that fit in each situation: by requests, by usage, and with requests at p95."""
     fits = {(fit["situation"], fit["counting"]): fit for fit in answer.fits.typed_rows()}
-    counts = [
-        counting for counting in MEASURES if any(f["fits"] is not None for k, f in fits.items() if k[1] == counting)
-    ]
+    known = {measure for (_, measure), fit in fits.items() if fit["fits"] is not None}
+    measures = [measure for measure in MEASURES if measure in known]
     rows = []
-    for situation, words in SITUATIONS.items():
-        group = [row for one in counts if (fit := fits.get((situation, one))) for row in _fit_rows(fit, words, counts)]
+    for situation, label in SITUATIONS.items():
+        present = (fits[situation, measure] for measure in measures if (situation, measure) in fits)
+        group = [row for fit in present for row in _fit_rows(fit, label, measures)]
         rows += [row._replace(begins_group=not index) for index, row in enumerate(group)]
-    unknown = [one for one in MEASURES if one not in counts and (one != P95 or answer.p95 is not None)]
-    rows += [Row(MEASURES[one].label, (), UNKNOWN, begins_group=True) for one in unknown]
+    unknown = [measure for measure in MEASURES if measure not in known and (measure != P95 or answer.p95 is not None)]
+    rows += [Row(MEASURES[measure].label, (), UNKNOWN, begins_group=True) for measure in unknown]
     sheet = Sheet(paper, title)
-    if answer.p95 is not None and P95 in counts:
-        some = f" It is known for {answer.p95.known} of {counted(answer.p95.pods, 'pod')}." * answer.p95.is_partial
-        sheet.write(f"At p95: if pods requested the 95th percentile of their workload's usage.{some}")
+    if (p95 := answer.p95) is not None and P95 in known:
+        coverage = f" It is known for {p95.known} of {counted(p95.pods, 'pod')}." if p95.is_partial else ""
+        sheet.write(f"At p95: pods request the 95th percentile of their workload's usage.{coverage}")
     draw_rows(sheet, rows, partial(count_scale, title=f"more {answer.nouns[1]} that fit"))
     return sheet.picture()
 
 
 def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[Row]:
-    """A row of the table; a loss that stops all scheduling has its own, so that it does not hide the capacity."""
+    """Yield a bar for *fit*. A failure that stops all scheduling gets its own row, so as not to hide the capacity."""
     key = MEASURES[fit["counting"]]
     label = f"{situation}, {key.label}" if len(measures) > 1 else situation
-
-    def row(count: int, lost: str, binds: str, other: str = "") -> Row:
-        some = f" of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
-        which = f"any{other}{some}" if lost == "any" else f"worst{other}{some}: {_short(lost)}"
-        is_limited = binds == SEARCH_LIMIT or (fit["limited"] and not other)
-        text = f"{'at least ' * is_limited}{count}{f' ({which})' * bool(lost)}"
-        return Row(
-            label, [Bar(0, count, key)], text + f", limited by {binds.rstrip('.')}" * bool(binds and not is_limited)
-        )
-
-    if fit["fits"] is None:
-        yield Row(label, (), UNKNOWN)
-    elif not (fit["losses_of_control_plane"] or fit["losses_of_webhooks"]):
-        yield row(fit["fits"], fit["worst_loss"], binds_of(fit))
-    else:
-        if has_others := fit["other_fits"] is not None:
-            yield row(fit["other_fits"], fit["other_worst_loss"], short_limits(fit["other_binds"]), " other")
-        if fit["counting"] == measures[-1] or not has_others:
-            text = f"none without {_short(fit['worst_loss'])}: {_stopped_by(fit)}"
-            yield Row("" if has_others else label, (), text)
+    if capacity := capacity_of(fit):
+        yield Row(label, [Bar(0, capacity.count, key)], _capacity_text(capacity, fit))
+    if not stops_scheduling(fit):
+        if capacity is None:
+            yield Row(label, (), UNKNOWN)
+    elif capacity is None or fit["counting"] == measures[-1]:
+        cause = "the control plane" if fit["losses_of_control_plane"] else "a webhook"
+        yield Row("" if capacity else label, (), f"none without {_short(fit['worst_loss'])}: {cause} is down")
 
 
-def _stopped_by(fit: Mapping[str, Any]) -> str:
-    return "no control plane, nothing is scheduled" if fit["losses_of_control_plane"] else "a webhook refuses them"
+def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:
+    text = f"at least {capacity.count}" if capacity.is_lower_bound else str(capacity.count)
+    if nodes := capacity.failed_nodes:
+        scope = " other" if stops_scheduling(fit) else ""
+        if fit["losses_asked"] < fit["losses"]:
+            scope += f" of the {fit['losses_asked']} largest"
+        text += f" (any{scope})" if nodes == "any" else f" (worst{scope}: {_short(nodes)})"
+    if capacity.limit and not capacity.is_lower_bound:
+        text += f", limited by {capacity.limit.rstrip('.')}"
+    return text
 
 
 def _short(names: str) -> str:
@@ -88,44 +82,47 @@ def _short(names: str) -> str:
 
 
 def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
-    """What each loss stops, the worst first; of two nodes only those that stop more than each of them alone."""
+    """Draw the outages of each failure, worst first. Node pairs appear only if they cause additional outages."""
     singles = {damage.nodes[0]: damage for damage in answer.damages if damage.kind == ONE_NODE}
-    shown = [one for one in answer.damages if one.kind != TWO_NODES or not singles or one.beyond(singles)]
-    kinds = [*dict.fromkeys(damage.kind for damage in shown)]
-    ranked = [one for kind in kinds for one in enumerate(_damage_rows([d for d in shown if d.kind == kind]))]
+    shown = [damage for damage in answer.damages if damage.kind != TWO_NODES or not singles or damage.beyond(singles)]
+    kinds = list(dict.fromkeys(damage.kind for damage in shown))
+    by_kind = ([damage for damage in shown if damage.kind == kind] for kind in kinds)
+    ranked = [ranked_row for damages in by_kind for ranked_row in enumerate(_damage_rows(damages))]
     sheet = Sheet(paper, title)
     if pairs := len(answer.damages) - len(shown):
-        sheet.write(f"Not drawn: {counted(pairs, 'pair')} of nodes that stop no more than each of the two alone.")
-    most = rows_that_fit(sheet, len(ranked), reserved=LINE + 2 + 6 * len(kinds))
-    if most < len(ranked):
-        sheet.write(f"Drawn: the worst losses of each kind, of {len(shown)} in all.")
-    chosen = sorted(sorted(range(len(ranked)), key=lambda index: ranked[index][0])[:most])
+        sheet.write(f"Not shown: {counted(pairs, 'node pair')} without additional outages.")
+    max_rows = rows_that_fit(sheet, len(ranked), reserved=LINE + 2 + 6 * len(kinds))
+    if max_rows < len(ranked):
+        sheet.write(f"Showing the worst of {len(shown)} failures.")
+    chosen = sorted(sorted(range(len(ranked)), key=lambda index: ranked[index][0])[:max_rows])
     rows = [ranked[index][1]._replace(begins_group=not ranked[index][0]) for index in chosen]
-    draw_rows(sheet, rows, partial(count_scale, title="Services, workloads and quorums that stop"))
+    draw_rows(sheet, rows, partial(count_scale, title="Services, workloads and quorums down"))
     return sheet.picture()
 
 
 def _damage_rows(damages: list[Damage]) -> list[Row]:
-    """Losses of one kind, the worst first; those that stop nothing share a row, if they are several."""
+    """Return a row per failure of one kind, worst first. Harmless failures share a row."""
     harmful = [damage for damage in damages if damage.outages or damage.may_fail]
     if (harmless := len(damages) - len(harmful)) < 2:
         return [*map(_damage_row, worst_first(damages))]
     noun = {ONE_NODE: "node", TWO_NODES: "pair"}.get(damages[0].kind, damages[0].kind)
-    label = f"any of {counted(harmless, 'other ' * bool(harmful) + noun)}"
-    return [*map(_damage_row, worst_first(harmful)), Row(label, (), "nothing stops")]
+    label = f"any of {counted(harmless, f'other {noun}' if harmful else noun)}"
+    return [*map(_damage_row, worst_first(harmful)), Row(label, (), NO_OUTAGE)]
 
 
 def _damage_row(damage: Damage) -> Row:
-    lasting, total = sum(outage.is_permanent for outage in damage.outages), len(damage.outages)
+    permanent, total = sum(outage.is_permanent for outage in damage.outages), len(damage.outages)
     label = damage.lost if damage.kind in (ONE_NODE, TWO_NODES) else f"{damage.kind} {damage.lost}"
-    label += "" if damage.method == Method.SIMULATED else " (screened)"
-    worst = listed([outage.name for outage in damage.outages[:1]] + ["others"] * (total > 1))
-    text = f"{total}: {worst}" if total else f"{len(damage.may_fail)} may fail" if damage.may_fail else "nothing stops"
-    return Row(label, [Bar(0, lasting, LASTING), Bar(lasting, total, PASSING)], text)
+    if damage.method != Method.SIMULATED:
+        label += " (screened)"
+    text = f"{len(damage.may_fail)} at risk" if damage.may_fail else NO_OUTAGE
+    if total:
+        text = f"{total}: {damage.outages[0].name}{' and others' if total > 1 else ''}"
+    return Row(label, [Bar(0, permanent, PERMANENT), Bar(permanent, total, TEMPORARY)], text)
 
 
 def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> Picture:
-    """When each node is drained, in the order of the plan."""
+    """Draw when each node is drained, in the order of the plan."""
     nodes = [*plan.nodes.rows()]
     last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
     rows = [
@@ -133,7 +130,7 @@ def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> P
     ]
     sheet = Sheet(paper, title)
     if plan.assumed or plan.is_drawn:
-        sheet.write("One run: the times of pods are assumed or drawn; the table of nodes has the range of each drain.")
+        sheet.write("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
     each = math.ceil(len(rows) / rows_that_fit(sheet, len(rows), reserved=LINE + 2)) if rows else 1
     groups = [_joined(rows[first : first + each]) for first in range(0, len(rows), each)]
     draw_rows(sheet, groups, partial(time_scale, since="the start"))
@@ -141,7 +138,7 @@ def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> P
 
 
 def _joined(rows: list[Row]) -> Row:
-    """The turns of nodes that follow each other, in one row."""
+    """Merge the rows of consecutive nodes."""
     if len(rows) == 1:
         return rows[0]
     bars = [bar for row in rows for bar in row.bars]
@@ -153,9 +150,9 @@ def _joined(rows: list[Row]) -> Row:
 def _drain_row(node: Mapping[str, Any], open_end_s: float) -> Row:
     start_s, end_s = node["starts_s"], node["ends_s"]
     if start_s is None:
-        return Row(node["node"], (), "does not begin")
+        return Row(node["node"], (), "not started")
     if end_s is None:
-        return Row(node["node"], [Bar(start_s, open_end_s, BLOCKED)], "blocked: does not end")
+        return Row(node["node"], [Bar(start_s, open_end_s, BLOCKED)], "blocked")
     text = f"{human_duration(end_s - start_s)}, {counted(node['evicted'], 'pod')} evicted"
     return Row(node["node"], [Bar(start_s, end_s, DRAIN)], text)
 
@@ -165,7 +162,7 @@ def _turn_row(node: Mapping[str, Any]) -> Row:
     if start_s is None or end_s is None:
         return Row(node["node"], (), node["outcome"] or "not upgraded")
     if node["blocked"] or drain_s is None:
-        return Row(node["node"], [Bar(start_s, end_s, BLOCKED)], "blocked; drawn without the wait")
+        return Row(node["node"], [Bar(start_s, end_s, BLOCKED)], "blocked (wait not shown)")
     text = f"drain {human_duration(drain_s)}"
     if node["outcome"] == REPLACED:  # the new node starts first
         return Row(node["node"], [Bar(start_s, end_s - drain_s, REST), Bar(end_s - drain_s, end_s, DRAIN)], text)
