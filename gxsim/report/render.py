@@ -10,13 +10,16 @@ from gxsim.util.units import counted
 # Keyed by class name, so that a command imports only its own analysis and report.
 REPORTERS = {
     "Access": "commands.can_i:can_i_answer",
+    "Agreement": "commands.validate:agreement_answer",
     "Alerting": "commands.alerts:alerts_answer",
     "Audit": "commands.audit:audit_answer",
     "Availability": "commands.availability:availability_answer",
     "Checked": "commands.check:check_answer",
+    "Comparison": "commands.validate:comparison_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",
     "ExplainedFailure": "commands.explain:explain_answer",
+    "Fleet": "failures.fleet:fleet_answer",
     "GraphAnswer": "commands.graph:graph_answer",
     "Headroom": "commands.headroom:headroom_answer",
     "ImmediateImpact": "commands.lose:immediate_impact_answer",

@@ -35,6 +35,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
 from gxsim.loader.nodes.machine_types import MachineType, machine_type_of, machine_types
 from gxsim.loader.nodes.prices import money
+from gxsim.model.base.table import Joined
 from gxsim.model.k8s.node import Node
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.progress import SIMULATE, step
@@ -179,8 +180,7 @@ def _with_shape(
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
         yield no_advice(HARMS, f"no number of these nodes is enough{why}")
         return
-    words = f"{counted(sum(row['nodes'] for row in rows), 'node')} {rows[0]['shape']}"
-    words += f" in place of {counted(len(workers), 'worker')}"
+    words = f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
     steps = [
         *edits({"add_node": [row["option"].partition(" ")[2] for row in rows]}),
         Edit(name="taints", apply=partial(pool.with_taints, old=nodes)),
@@ -242,7 +242,7 @@ def _trial(
         change=words,
         **saved,
         cost_per_month=cost_of(swap.new)["cost_per_month"] if swap.new else None,
-        caveat="; ".join([*([swap.why_no_saving()] if amount is None else ()), *swap.caveats(), *caveats]),
+        caveat=Joined((*([swap.why_no_saving()] if amount is None else ()), *swap.caveats(), *caveats), "; "),
         command=shown[0],
         options=shlex.join(shown[1:]),
     )

@@ -28,7 +28,7 @@ from gxsim.analysis.placement.increments import OnePod
 from gxsim.analysis.remediation.patches import template_spec
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.errors import ScenarioError
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import Joined, Table
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import human_bytes, human_cpu, listed
@@ -101,14 +101,14 @@ def _lowered(workload: Workload, row: Mapping[str, Any]) -> Requests:
 
 
 def _words(workload: Workload, requests: Requests) -> str:
-    """``requests of 250m CPU in place of 2``, for all containers together."""
+    """``lower requests to 250m CPU (from 2)``, for all containers together."""
     parts = []
     for name, own in requests.items():
         old = sum(one.requests.get(name, 0) for one in workload.template.containers)
         new = sum(own.get(one.name, one.requests.get(name, 0)) for one in workload.template.containers)
         human, noun = (human_cpu, " CPU") if name == "cpu" else (human_bytes, "")
-        parts.append(f"{human(new)}{noun} in place of {human(old)}")
-    return f"requests of {' and '.join(parts)}"
+        parts.append(f"{human(new)}{noun} (from {human(old)})")
+    return f"lower requests to {' and '.join(parts)}"
 
 
 def _assignments(workload: Workload, requests: Requests) -> list[str]:
@@ -190,7 +190,7 @@ def _trial(
         room_with_change=now,
         room_n1=room[1],
         room_n1_with_change=less,
-        caveat="; ".join(caveats),
+        caveat=Joined(tuple(caveats), "; "),
         command="whatif",
         options=shlex.join(word for text in assignments for word in ("--set", text)),
     )

@@ -390,7 +390,7 @@ def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[
             up = int(at(votes.times_s, votes.up, outage.start_s))
             yield outage.name, f"no quorum: {up} of {votes.members} up" if up < votes.needed else "no leader"
         elif outage.kind == OutageKind.CONTROL_PLANE:
-            yield "control plane", "down"
+            yield "control plane", "not available"
 
 
 def _explain_down_services(

@@ -1,4 +1,4 @@
-"""``gxsim advise``: which small changes gain most."""
+"""``gxsim advise``: rank small changes by their benefit."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -17,12 +17,13 @@ from gxsim.cli.common.output import (
     Strict,
     Usage,
     Variables,
+    variables_of,
     with_usage,
 )
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.shell_command import command_words
 
-WITHOUT_SERVER = "The commands read no usage from the server; give them its saved answers with -f."
+WITHOUT_SERVER = "The suggested commands do not query Prometheus; pass its saved responses with -f."
 
 
 @with_view()
@@ -30,14 +31,16 @@ def advise(
     filename: Files,
     shape: Annotated[
         list[str] | None,
-        typer.Option(help="Nodes to try in place of the workers: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38."),
+        typer.Option(help="A node type to try instead of the workers: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38."),
     ] = None,
     usage: Usage = False,
     prometheus: Prometheus = "",
     prometheus_selector: PrometheusSelector = "",
     since: Since = "",
-    most: Annotated[int, typer.Option(min=0, help="Most losses of a node, and of a zone; 0: by the pods.")] = 0,
-    tries: Annotated[int, typer.Option(min=0, help="Most changes to try for each goal; 0: by the pods.")] = 0,
+    most: Annotated[
+        int, typer.Option(min=0, help="Maximum node failures, and zone failures, to simulate (0: automatic).")
+    ] = 0,
+    tries: Annotated[int, typer.Option(min=0, help="Maximum changes to try per goal (0: automatic).")] = 0,
     out: PatchFolder = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -46,32 +49,39 @@ def advise(
     *,
     view: View,
 ) -> None:
-    """Which small changes gain most?
+    """Rank small changes by their benefit.
 
-    Finds the losses of one node or zone that stop Services, and tries replicas, spreads and the like against them;
-    also fewer nodes, another shape, and with --usage lower requests. A change that leaves pods Pending or makes another
-    outage longer is no advice. Each stands with the command that shows its gain.
+    Tries replicas, spreading and similar fixes against every node and zone failure. Also tries fewer nodes, other
+    node types and, with --usage, lower requests. Changes that leave pods Pending or prolong an outage are rejected.
+
+    Never exits with 1.
     """
-    from gxsim.analysis.advise.advise import advise as ask
+    from gxsim.analysis.advise.advise import advise as rank_changes
     from gxsim.analysis.core.case import case_of
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.advise import advise_answer
     from gxsim.report.common.advice import in_documents
 
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
     case = case_of(inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    answer = ask(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
-    options: dict[str, Sequence[object] | None] = {
-        "-f": filename,
-        "--node-shape": node_shape,
-        "--scheduler-config": [scheduler_config],
-        "--set-var": set_var,
-    }
-    words = command_words([], options)[1:]
-    shown = advise_answer(
-        answer, in_documents(words, case) if view.output == Format.markdown else words, full=view.verbose
-    )
-    show_answer(replace(shown, closing=[*shown.closing, *[WITHOUT_SERVER] * bool(prometheus)]), view)
+    result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
+    input_options = in_documents(view.input_options, case) if view.output == Format.markdown else view.input_options
+    answer = advise_answer(result, input_options=input_options)
+    if prometheus:
+        answer = replace(answer, caveats=[*answer.caveats, WITHOUT_SERVER])
     if out is not None:
-        write_patches(answer.patches, out, case)
+        answer = replace(answer, next_command=())
+    elif answer.next_command:
+        options: dict[str, Sequence[object] | None] = {
+            "--prometheus": [prometheus],
+            "--prometheus-selector": [prometheus_selector],
+            "--since": [since],
+            "--most": [most or None],
+            "--tries": [tries or None],
+            "-n": [view.namespace],
+        }
+        words = command_words([*answer.next_command, "--usage" if usage else ""], options)
+        answer = replace(answer, next_command=words[1:])
+    show_answer(answer, view)
+    if out is not None:
+        write_patches(result.patches, out, case)

@@ -1,4 +1,4 @@
-"""``gxsim survive``: every loss of one or two nodes, of a zone and of a region; several clusters side by side."""
+"""``gxsim survive``: find the nodes and zones that are single points of failure, in one cluster or several."""
 
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import Changes, PatchFolder, write_patches
-from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.advice import Changes, check_out_folder
+from gxsim.cli.common.edits import Edits, with_edits
+from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.atomic_write import check_folder, write_file
@@ -20,86 +21,79 @@ if TYPE_CHECKING:
     from gxsim.analysis.survive.survive import Survival
     from gxsim.loader.case import Case
 
-MANY_LOSSES = 100  # still to play, from which on the answer for single nodes is printed ahead
+MIN_FAILURES_FOR_PREVIEW = 100  # with this many still to simulate, the result for single nodes is printed early
+CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
+SCORE_HELP = "Compute the score (default: unless the cluster is large)."
+ADVISE_HELP = "Search for the three fixes that raise the score most (default: in small clusters)."
+OUT_HELP = "Write a map of the cluster as report.html, the tables, and the fixes as patches."
 
 
 @with_view()
+@with_edits
 def survive(
-    clusters: Annotated[
-        list[Path] | None,
-        typer.Argument(
-            help="One file or folder for each cluster; several get one row each. What -f names is added to each.",
-            show_default=False,
-        ),
-    ] = None,
+    clusters: Annotated[list[Path] | None, typer.Argument(help=CLUSTERS_HELP, show_default=False)] = None,
     filename: MoreFiles = None,
-    region: Annotated[str, typer.Option(help="Node label whose values are lost as a whole, beside the zones.")] = "",
-    duration: Annotated[str, typer.Option(help="How long nodes are gone, such as 6h; for ever unless given.")] = "",
-    horizon: Annotated[str, typer.Option(help="When to look at what is left.")] = "1h",
-    max_losses: Annotated[
-        int, typer.Option(min=0, help="Failures of each size to simulate, the riskiest first; 0: automatic.")
-    ] = 0,
-    jobs: Annotated[int, typer.Option(min=0, help="Worker processes; 0: as many as pay.")] = 0,
-    owner_label: Annotated[
-        str, typer.Option(help="Label of Services, workloads or namespaces that names their owner, such as team.")
+    region: Annotated[str, typer.Option(metavar="LABEL", help="Also fail each group of nodes with this label.")] = "",
+    duration: Annotated[
+        str,
+        typer.Option(
+            "--for", "--duration", metavar="DURATION", help="How long nodes are down (default: until repair)."
+        ),
     ] = "",
-    score: Annotated[
-        bool | None,
-        typer.Option(
-            help="Play the standard failures for the score; absent: unless the cluster is large.", show_default=False
-        ),
-    ] = None,
-    advise: Annotated[
-        bool | None,
-        typer.Option(
-            help="Find the three changes that raise the score most; absent: in small clusters.", show_default=False
-        ),
-    ] = None,
+    horizon: Annotated[str, typer.Option(metavar="DURATION", help="How long to simulate each failure.")] = "1h",
+    max_losses: Annotated[
+        int, typer.Option(min=0, help="Failures of each size to simulate, riskiest first (0: automatic).")
+    ] = 0,
+    jobs: Annotated[int, typer.Option(min=0, help="Worker processes (0: automatic).")] = 0,
+    owner_label: Annotated[
+        str, typer.Option(metavar="LABEL", help="Show who owns the affected workloads by this label, such as team.")
+    ] = "",
+    score: Annotated[bool | None, typer.Option(help=SCORE_HELP, show_default=False)] = None,
+    advise: Annotated[bool | None, typer.Option(help=ADVISE_HELP, show_default=False)] = None,
     changes: Changes = None,
-    badge: Annotated[Path | None, typer.Option(help="Write the score as a badge to this SVG file.")] = None,
-    out: PatchFolder = None,
+    badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
+    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
-    """Which nodes, pairs of nodes and zones must not fail? Which of my clusters needs me first?
+    """Find the nodes and zones that are single points of failure.
 
-    The score is the share of the standard failures (each node, zone, workload and part of the control plane, for an
-    hour) in which a Service keeps answering.
+    Simulates the failure of each node, pair of nodes and zone. The score is the share of one-hour failures of each
+    node, zone, workload and control-plane component that a Service survives.
 
-    Exits with 1 if the loss of a single node stops a Service, a workload without one, a quorum or the control plane,
-    for however long, or if one of them fails even before; with 2 if one of several clusters has no answer.
+    Exits with 1 if a single node failure takes down a Service, a workload without one, a quorum or the control plane,
+    or if one of them is already down. Exits with 2 if one of several clusters cannot be analysed.
     """
     from gxsim.analysis.core.case import case_of
-    from gxsim.analysis.survive.survive import survive as lose_all
-    from gxsim.cli.common.output import variables_of
+    from gxsim.analysis.survive.survive import survive as simulate_failures
 
     if not clusters and not filename:
-        raise typer.BadParameter("name the cluster with -f FILE, or several clusters as in: survive a.json b.json")
+        raise typer.BadParameter("give a cluster with -f FILE or --live, or several as in: survive a.json b.json")
     names = list(dict.fromkeys(map(str, clusters or ())))
     for option, value in {"--advise": advise, "--with": changes, "--badge": badge, "--out": out}.items():
-        if value and names[1:]:
-            raise ScenarioError(option, "is for one cluster; name only one")
+        if value and len(names) > 1:
+            raise ScenarioError(option, "works with one cluster only")
     if badge:
         _check_badge(badge, has_score=score is not False)
-    if out and False in (advise, score):
-        raise ScenarioError("--out", "writes the fixes that raise the score; leave out --no-advise and --no-score")
     if out:
-        advise = True
+        advise = False not in (advise, score)
     elif (view.table or view.output == Format.csv) and view.table != "score_gains":
-        advise = False  # they would not be printed
-    if view.output == Format.csv and "score" not in view.table and not names[1:] and not out:
+        advise = False  # the fixes would not be printed
+    if view.output == Format.csv and "score" not in view.table and len(names) <= 1 and not out:
         score = False
 
     def load(*names: str) -> "Case":
-        files = [*map(Path, names), *(filename or ())]
-        return case_of(files, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+        variables, files = variables_of(set_var), [*map(Path, names), *(filename or ())]
+        case = case_of(files, node_shape or (), variables, scheduler_config, strict=strict)
+        return edits.made_to(case, view, variables, strict=strict)
 
-    play = partial(
-        lose_all,
+    simulate = partial(
+        simulate_failures,
         label=region,
         horizon_s=horizon,
         duration_s=duration or None,
@@ -112,88 +106,83 @@ def survive(
         changes=changes or (),
     )
     if len(names) > 1:
-        is_safe = _show_several(names, load, play, view, most=max_losses)
-    else:
-        inputs = {
-            "-f": [*names, *(filename or ())],
-            "--node-shape": node_shape,
-            "--scheduler-config": [scheduler_config],
-        }
-        words = command_words(["survive"], {**inputs, "--set-var": set_var, "-n": [view.namespace], "--with": changes})
-        is_safe = _show_one(
-            load(*names), play, view, words=(*words, *["--score"] * bool(score or advise)), badge=badge, out=out
-        )
-    raise typer.Exit(0 if is_safe else 1)
+        is_safe = _show_fleet(names, load, simulate, view, max_failures=max_losses)
+        raise typer.Exit(0 if is_safe else 1)
+
+    case = load(*names)
+    with step(SIMULATE, "failures") as progress:
+        result = simulate(case, progress=progress.advance, after_singles=_preview)
+    namespace = "" if "-n" in view.input_options else view.namespace
+    options = command_words([], {"--for": [duration], "-n": [namespace], "--with": changes})[1:]
+    command = command_words(["survive", *options, "--score" if score or advise else "", *view.input_options], {})
+    if badge:
+        from gxsim.report.failures.score import badge_svg
+
+        write_file(badge, [badge_svg(result.score).encode()])
+    _show_cluster(result, case, view, options=options, command=command)
+    if out:
+        _write_report(result, out, case)
+    raise typer.Exit(0 if result.is_safe else 1)
 
 
 def _check_badge(badge: Path, *, has_score: bool) -> None:
-    """Raise ScenarioError where *badge* cannot be written, before the work that takes long."""
+    """Reject a *badge* that cannot be written before the simulation starts. Raises ScenarioError."""
     if not has_score:
-        raise ScenarioError("--badge", "shows the score; leave out --no-score")
+        raise ScenarioError("--badge", "needs the score; remove --no-score")
     if badge.suffix.lower() != ".svg":
-        raise ScenarioError("--badge", f"expected a file that ends with .svg, got {badge}")
+        raise ScenarioError("--badge", f"expected a file name that ends with .svg, got {badge}")
     check_folder(badge.parent, badge)
 
 
-def _show_one(
-    case: "Case",
-    play: Callable[..., "Survival"],
-    view: View,
-    *,
-    words: Sequence[str],
-    badge: Path | None,
-    out: Path | None,
-) -> bool:
-    """Print the answer for one cluster, which the command of *words* asks again; returns whether it is safe."""
+def _preview(singles: "Survival") -> None:
     from gxsim.analysis.outage.damage import ONE_NODE
+    from gxsim.report.commands.survive import survive_headline
+
+    if (remaining := sum(singles.asked.values()) - singles.asked[ONE_NODE]) >= MIN_FAILURES_FOR_PREVIEW:
+        echo(f"So far: {survive_headline(singles)} Simulating {remaining} larger failures.", err=True)
+
+
+def _show_cluster(
+    result: "Survival", case: "Case", view: View, *, options: Sequence[str], command: Sequence[str]
+) -> None:
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.survive import survive_answer
     from gxsim.report.common.advice import in_documents
-    from gxsim.report.failures import survive as report
-    from gxsim.report.failures.badge import badge_svg
 
-    def show_singles(so_far: "Survival") -> None:
-        if (left := sum(so_far.asked.values()) - so_far.asked[ONE_NODE]) >= MANY_LOSSES:
-            echo(f"so far: {' '.join(report.single_node_sentences(so_far))} {left} larger losses follow.", err=True)
-
-    with step(SIMULATE, "losses") as losses:
-        answer = play(case, progress=losses.advance, after_singles=show_singles)
-    words = in_documents(words, case) if view.output == Format.markdown else words
-    if badge:
-        write_file(badge, [badge_svg(answer.score).encode()])
-    show_answer(survive_answer(answer, None if view.quiet else words), view)
-    if out:
-        write_patches(answer.gains.patches, out, case)
-    for warning in answer.warnings:
-        echo(f"warning: {warning}", err=True)
-    return answer.is_safe
+    if view.output == Format.markdown:
+        command = in_documents(command, case)
+    show_answer(survive_answer(result, options=options, command=command, with_fixes=not view.quiet), view)
+    if view.is_data or view.quiet:  # otherwise the report has them
+        for warning in result.warnings:
+            echo(f"warning: {warning}", err=True)
 
 
-def _show_several(
-    names: list[str], load: Callable[[str], "Case"], play: Callable[..., "Survival"], view: View, *, most: int
+def _write_report(result: "Survival", folder: Path, case: "Case") -> None:
+    from gxsim.report.common.patch_files import patch_files
+    from gxsim.report.page import files
+    from gxsim.report.page.cluster_map import cluster_map_files
+
+    written = files.write_texts(cluster_map_files(result) | patch_files(result.gains.patches), folder, case)
+    echo(f"Written: {files.summary(written, folder)}", err=True)
+
+
+def _show_fleet(
+    names: Sequence[str],
+    load: Callable[[str], "Case"],
+    simulate: Callable[..., "Survival"],
+    view: View,
+    *,
+    max_failures: int,
 ) -> bool:
-    """Print one row for each of the clusters *names*; returns whether all are safe.
-
-    Raises ScenarioError afterwards if there is no answer for one of them.
-    """
+    """Print one row per cluster, and return True if all are safe. Raises ScenarioError if any cannot be analysed."""
     from gxsim.analysis.survive.fleet import fleet
-    from gxsim.cli.common.answers import of_namespace_only, show_answer
-    from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
-    from gxsim.report.common.document import tables_document
-    from gxsim.report.common.view import Answer
-    from gxsim.report.failures.fleet import fleet_grids, fleet_notes, fleet_sentences
+    from gxsim.cli.common.answers import show_answer
+    from gxsim.report.failures.fleet import fleet_answer
 
-    answer = fleet(names, load, partial(play, sizes=1, zones=True), now_unix_s=datetime.now(UTC).timestamp(), most=most)
-    notes = fleet_notes(answer, (*ABOUT_OUTAGES, ABOUT_SERVERS), full=view.verbose)
-    shown = Answer(
-        sentences=fleet_sentences(answer),
-        lines=[of_namespace_only(view.namespace, "the control plane, room and drains")] if view.namespace else [],
-        grids=lambda: fleet_grids(answer),
-        closing=notes,
-        document=lambda: tables_document("SurviveClustersResult", answer.tables.values(), warnings=notes),
-    )
-    show_answer(shown, view)
-    if answer.errors:
-        reasons = (why if why.startswith(name) else f"{name}: {why}" for name, why in answer.errors.items())
+    now_unix_s = datetime.now(UTC).timestamp()
+    result = fleet(names, load, partial(simulate, sizes=1, zones=True), now_unix_s=now_unix_s, most=max_failures)
+    show_answer(fleet_answer(result), view)
+    if result.errors:
+        reasons = (why if why.startswith(name) else f"{name}: {why}" for name, why in result.errors.items())
         raise ScenarioError("", "\n".join(reasons))
-    return all(answer.clusters.columns["safe"])
+    return all(result.clusters.columns["safe"])

@@ -1,207 +1,176 @@
-"""What ``advise`` shows."""
+"""The report of ``gxsim advise``."""
 
+import math
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.advise.advise import Improvements
-from gxsim.analysis.advise.gains import (
-    GAINS,
-    HARMS,
-    HEADROOM,
-    NO_ADVICE,
-    NONE_APPLIES,
-    NOT_TRIED,
-    OUTAGE,
-    PRICE,
-    UNKNOWN,
-)
-from gxsim.analysis.advise.price_gains import FEWER
-from gxsim.analysis.advise.resilience import lasts
+from gxsim.analysis.advise.gains import GAINS, HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
+from gxsim.analysis.core.verdict import derive_verdict
 from gxsim.loader.nodes.prices import money
+from gxsim.model.k8s.names import name_in
+from gxsim.report.common.advice import as_sentence, instruction, short_instruction
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.failures.lose import ABOUT_LOSSES
-from gxsim.report.text.advice_text import AdviceList
-from gxsim.report.text.grid import Grid, Heading, headings, row
-from gxsim.util.units import counted, listed
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.failures.lose import ABOUT_LOSSES, shorten
+from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
 Row = Mapping[str, Any]
-MOST_SHOWN, MOST_NAMED = 5, 3
-TITLES = {OUTAGE: "Outages", HEADROOM: "Headroom", PRICE: "Price"}
-VERBS = {OUTAGE: "shorten{} outages", HEADROOM: "give{} room", PRICE: "lower{} the price"}
+TABLE_WIDTH = 96  # 100 columns less the gaps
+MAX_TARGET_WIDTH = 34
+EFFECTS = {
+    OUTAGE: ("reduces downtime", "reduce downtime"),
+    HEADROOM: ("adds headroom", "add headroom"),
+    PRICE: ("cuts cost", "cut cost"),
+}
 
 
-def advise_answer(answer: Improvements, words: Sequence[str] | None = None, *, full: bool = False) -> Answer:
-    """The best change for each goal, then all with their commands; *words* are the options that name the input."""
-    counts = Counter(answer.gains.columns["goal"])
-    best = [_best(one, counts[one["goal"]]) for one in answer.gains.rows() if one["rank"] == 1]
+def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) -> Answer:
+    """Report the changes that help, by benefit. With *input_options*, each has a command that simulates it."""
+    gains = list(result.gains.typed_rows())
+    verdict = derive_verdict(
+        is_at_risk=OUTAGE in (*result.gains.columns["goal"], *result.no_advice.columns["goal"]),
+        is_uncertain=result.played_nodes < result.nodes,
+    )
     return Answer(
-        sentences=best or [_nothing(answer)],
-        advice=gain_lists(answer, words, full=full),
-        details=lambda: [_no_advice(answer)],
-        closing=[*_left(answer), *_of_requests(answer), *_of_prices(answer), _of_method(answer)],
+        verdict=verdict,
+        headline=_headline(result),
+        table=_main_grid(gains),
+        facts=list(_facts(result)),
+        fixes=[_fix(gain, input_options) for gain in gains],
+        next_command=["advise", "--out", "fixes"] if result.patches else (),
+        caveats=list(_caveats(result)),
+        details=lambda: [_outage_grid(gains), _rejected_grid(result)],
         document=lambda: tables_document(
             "AdviseResult",
-            answer.tables.values(),
-            nodes=answer.nodes,
-            playedNodes=answer.played_nodes,
-            zones=answer.zones,
-            playedZones=answer.played_zones,
+            result.tables.values(),
+            nodes=result.nodes,
+            playedNodes=result.played_nodes,
+            zones=result.zones,
+            playedZones=result.played_zones,
         ),
         main_table=GAINS.name,
-        beginning=answer.beginning,
+        beginning=result.beginning,
         about=ABOUT_LOSSES,
-        of_all_namespaces="room, nodes and the harm of a change",
+        of_all_namespaces="headroom, nodes and side effects",
         has_own_rows=True,
     )
 
 
-def gain_lists(answer: Improvements, words: Sequence[str] | None, *, full: bool = True) -> list[AdviceList]:
-    """The changes of each goal by rank; without *words* for the input there are no commands."""
-    lists = []
-    for goal, title in TITLES.items():
-        rows = [one for one in answer.gains.rows() if one["goal"] == goal]
-        shown = rows if full else rows[:MOST_SHOWN]
-        more = f" ({len(shown)} of {len(rows)}; -v has all)" * (len(shown) < len(rows))
-        items = [(_item(one), [] if words is None else [command_of(one, words)]) for one in shown]
-        lists += [AdviceList(f"{title}, by gain{more}:", items)] * bool(rows)
-    return lists
+def _headline(result: Improvements) -> str:
+    counts, parts = Counter(result.gains.columns["goal"]), []
+    for goal, verbs in EFFECTS.items():
+        if count := counts[goal]:
+            parts.append(f"{count if parts else counted(count, 'change')} {plural(count, *verbs)}")
+    fixed = (gain for gain in result.gains.rows() if gain["goal"] == OUTAGE)
+    down = {name for gain in fixed for name in (gain["object"], *gain["also_helps"])}.union(
+        _outages_without_fix(result)
+    )
+    if parts and down:
+        return f"Single failures cause {counted(len(down), 'outage')}; {listed(parts)}."
+    if parts:
+        return f"No single failure causes an outage; {listed(parts)}."
+    if unfixed := _outages_without_fix(result):
+        return f"No known change prevents the outage of {listed(unfixed, 2)}."
+    return "No simulated failure causes an outage, and no change helps."
 
 
-def command_of(gain: Row, words: Sequence[str]) -> str:
-    """The command that shows a row of ``gains`` on the input that *words* name."""
-    return " ".join(filter(None, ["gxsim", gain["command"], shlex.join(words), gain["options"]]))
+def _outages_without_fix(result: Improvements) -> list[str]:
+    return list(dict.fromkeys(item["object"] for item in result.no_advice.rows() if item["goal"] == OUTAGE))
 
 
-def _best(one: Row, count: int) -> str:
-    """The sentence on the best of *count* changes for a goal."""
-    verb = VERBS[one["goal"]]
-    opening = f"1 change {verb.format('s')}:" if count == 1 else f"{count} changes {verb.format('')}, most of all"
-    change = " for ".join(filter(None, [one["change"], one["workload"]]))
-    if one["goal"] == HEADROOM:
-        more, with_less = one["room_with_change"] - one["room"], one["room_n1_with_change"] - one["room_n1"]
-        return f"{opening} {change} (pods that fit: {more:+d}, with one node less {with_less:+d})."
-    return f"{opening} {change}; {_gain(one)}." if one["goal"] == PRICE else f"{opening} {change} ({_gain(one)})."
-
-
-def _gain(one: Row) -> str:
-    if one["goal"] == PRICE:
-        saved = one["saved_per_month"]
-        return "what it saves is unknown" if saved is None else f"it saves {_monthly(saved, one)}"
-    if one["goal"] == HEADROOM:
-        return (
-            f"room for pods of the median size {one['room']} → {one['room_with_change']}, "
-            f"with one node less {one['room_n1']} → {one['room_n1_with_change']}"
-        )
-    return f"{lasts(one['none_s'])} → {lasts(one['none_with_change_s'])} if {one['lost']} is lost"
-
-
-def _monthly(amount: float, one: Row) -> str:
-    return f"{money(amount, one['currency'])} a month"
-
-
-def _item(one: Row) -> str:
-    of = f" ({one['workload']})" * (one["workload"] not in ("", one["object"]))
-    parts, saved = [": ".join(filter(None, [one["object"], one["change"] + of, _gain(one)]))], one["saved_per_month"]
-    if one["also_helps"]:
-        parts.append(f"it also helps {listed(one['also_helps'], MOST_NAMED)}")
-    if one["callers"]:
-        parts.append(f"{counted(one['callers'], 'other Service')} need{'s' * (one['callers'] == 1)} it")
-    if one["cost_per_month"] is not None:
-        parts.append(f"they cost {_monthly(one['cost_per_month'], one)}")
-    if one["goal"] != PRICE and saved != 0:
-        parts.append("the price of the node is unknown" if saved is None else f"it costs {_monthly(-saved, one)}")
-    return f"{'; '.join(filter(None, [*parts, one['caveat']]))}."
-
-
-def _nothing(answer: Improvements) -> str:
-    stopped = {one["object"] for one in answer.no_advice.rows() if one["goal"] == OUTAGE}
-    if stopped:
-        return f"No change that was tried gains; outages remain for {listed(sorted(stopped), MOST_NAMED)}."
-    return "No change that was tried gains, and no loss that was played stops a Service."
-
-
-def _subject(one: Row) -> str:
-    """What a row of ``no_advice`` is about."""
-    return " for ".join(filter(None, [one["change"], one["object"]]))
-
-
-def _left(answer: Improvements) -> Iterator[str]:
-    """What is no advice, and what was not tried."""
-    rows = [*answer.no_advice.rows()]
-    harmful = [one for one in rows if one["verdict"] == HARMS]
-    for one in harmful[:MOST_NAMED]:
-        yield f"No advice: {_subject(one)}: {one['why']}."
-    if harmful[MOST_NAMED:]:
-        yield f"{counted(len(harmful) - MOST_NAMED, 'more change')} would do harm."
-    outages = (one for one in rows if one["goal"] == OUTAGE and one["verdict"] != NOT_TRIED)
-    if (names := [*dict.fromkeys(one["object"] for one in outages)]) and len(answer.gains):
-        yield f"Outages without advice: {listed(names, MOST_NAMED)}."
-    nouns = {OUTAGE: "outage", HEADROOM: "lower request", PRICE: "shape"}
-    if untried := Counter(one["goal"] for one in rows if one["verdict"] == NOT_TRIED):
-        what = listed([counted(count, nouns[goal]) for goal, count in untried.items()])
-        yield f"Not tried: {what}, as the tries for each goal end at {answer.tries}; --tries sets that."
-
-
-def _of_requests(answer: Improvements) -> Iterator[str]:
-    if not answer.usage.known:
-        yield (
-            "What requests closer to usage gain is unknown, as no usage is given. Save it with "
-            "kubectl top pods -A > top.txt and add -f top.txt --usage, or give --prometheus URL --usage."
-        )
-    elif not answer.is_by_usage:
-        yield f"--usage tries requests closer to usage, which is known for {answer.usage.known} of {_pods(answer)}."
-    else:
-        if answer.usage.is_partial:
-            yield f"Usage is known for {answer.usage.known} of {_pods(answer)}; the others keep their requests."
-        if HEADROOM not in answer.gains.columns["goal"]:
-            verdicts = {one["verdict"] for one in answer.no_advice.rows() if one["goal"] == HEADROOM}
-            tried, harm = " that was tried" * (NOT_TRIED in verdicts), " without harm" * (HARMS in verdicts)
-            yield f"No lower request{tried} gives more room{harm}."
-        if answer.too_low:
-            names = listed(answer.too_low, MOST_NAMED)
-            yield f"Usage is above the requests of {names}, which takes room; gxsim headroom --usage has the figures."
-
-
-def _pods(answer: Improvements) -> str:
-    return counted(answer.usage.pods, "pod")
-
-
-def _of_prices(answer: Improvements) -> Iterator[str]:
-    if not answer.shapes:
-        yield "What another node shape saves is unknown, as gxsim knows no type near the workers'; --shape offers one."
-    for one in (one for one in answer.no_advice.rows() if one["verdict"] == UNKNOWN):
-        yield f"{one['change']} would hold the pods; {one['why']}."
-    shapes = (one for one in answer.no_advice.rows() if one["goal"] == PRICE and one["change"] != FEWER)
-    for why in dict.fromkeys(one["why"] for one in shapes if one["verdict"] == NONE_APPLIES):
-        yield f"Other shapes are not tried: {why}."
-    if answer.unready:
-        yield f"Not Ready, and not among the nodes that can go: {listed(answer.unready, MOST_NAMED)}; repair or remove."
-    if answer.price_dates:
-        yield f"List prices on demand of {listed(answer.price_dates)}, unless given; without disks and traffic."
-
-
-def _of_method(answer: Improvements) -> str:
-    kinds = {"node": (answer.played_nodes, answer.nodes), "zone": (answer.played_zones, answer.zones)}
-    lost = [f"{some} of {every} {kind}s" if some < every else f"each {kind}" for kind, (some, every) in kinds.items()]
-    more = " (--most sets how many)" * any(some < every for some, every in kinds.values())
-    losses = " and of ".join(lost if answer.zones else lost[:1])
-    return f"Each change is tried alone, with one seed, against the loss of {losses}{more}; gains do not add up."
-
-
-def _no_advice(answer: Improvements) -> Grid:
-    alike: dict[tuple[str, ...], list[str]] = {}
-    for one in answer.no_advice.rows():
-        alike.setdefault((one["goal"], one["verdict"], one["why"]), []).append(_subject(one))
+def _main_grid(gains: Sequence[Row]) -> Grid:
+    targets = [shorten(name_in(gain["workload"] or gain["object"]) or "nodes", MAX_TARGET_WIDTH) for gain in gains]
+    benefits = [_benefit(gain) for gain in gains]
+    width = TABLE_WIDTH - max(map(len, targets), default=0) - max(map(len, benefits), default=0)
+    changes = (short_instruction(gain["change"]) if gain["goal"] == OUTAGE else gain["change"] for gain in gains)
     rows = tuple(
-        row(goal, ", ".join(dict.fromkeys(what)), verdict, why) for (goal, verdict, why), what in alike.items()
+        row(target, shorten(change, width), Cell(benefit, "good"))
+        for target, change, benefit in zip(targets, changes, benefits, strict=True)
     )
-    goal, verdict, why = headings(NO_ADVICE, "goal", "verdict", "why")
-    return Grid(
-        name=NO_ADVICE.name,
-        title="What is no advice, and why",
-        columns=(goal, Heading("What"), verdict, why),
-        rows=rows,
+    columns = (Heading("Target"), Heading("Change"), Heading("Benefit"))
+    return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=rows)
+
+
+def _benefit(gain: Row) -> str:
+    if gain["goal"] == PRICE:
+        return (
+            "saving unknown" if gain["saved_per_month"] is None else f"saves {_monthly(gain['saved_per_month'], gain)}"
+        )
+    if gain["goal"] == HEADROOM:
+        more, with_node_down = gain["room_with_change"] - gain["room"], gain["room_n1_with_change"] - gain["room_n1"]
+        return f"{more:+d} pods ({with_node_down:+d} at N-1)"
+    downtimes_s = (math.inf if gain[name] is None else gain[name] for name in ("none_s", "none_with_change_s"))
+    return " → ".join(map(approximate_duration, downtimes_s))
+
+
+def _monthly(amount: float, gain: Row) -> str:
+    return f"{money(amount, gain['currency'])}/month"
+
+
+def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
+    step = gain["change"]
+    if gain["goal"] == OUTAGE:
+        step = instruction(gain["change"], name_in(gain["workload"]))
+    elif gain["workload"]:
+        step = f"for {name_in(gain['workload'])}, {step}"
+    clauses = [step, *gain["caveat"].items]
+    if gain["goal"] != PRICE and gain["saved_per_month"]:
+        clauses.append(f"it costs {_monthly(-gain['saved_per_month'], gain)}")
+    command = f"gxsim {gain['command']} {shlex.join(input_options)} {gain['options']}"
+    return Fix(" ".join(map(as_sentence, clauses)), [command] if input_options else [])
+
+
+def _facts(result: Improvements) -> Iterator[str]:
+    if (unfixed := _outages_without_fix(result)) and len(result.gains):
+        yield f"No fix yet for {counted(len(unfixed), 'outage')}: {listed([*map(name_in, unfixed)], 2)}."
+    if result.is_by_usage and result.too_low:
+        yield f"Usage exceeds the requests of {listed(result.too_low, 2)}; see gxsim headroom --usage."
+    if result.unready:
+        yield f"Repair or remove {listed(result.unready, 2)} (NotReady)."
+
+
+def _caveats(result: Improvements) -> Iterator[str]:
+    if len(result.gains) > 1:
+        yield "Each change was simulated alone; benefits do not add up."
+    if untried := result.no_advice.columns["verdict"].count(NOT_TRIED):
+        yield f"{counted(untried, 'change')} not tried; raise --tries above {result.tries}."
+    if result.played_nodes < result.nodes or result.played_zones < result.zones:
+        zones = f" and {result.played_zones} of {result.zones} zones" if result.zones else ""
+        yield f"Simulated the failure of {result.played_nodes} of {result.nodes} nodes{zones} (--most)."
+    if not result.usage.known:
+        yield "To right-size requests, add kubectl top pods -A output with -f, and --usage."
+    elif not result.is_by_usage:
+        yield "Use --usage to right-size requests."
+    elif result.usage.is_partial:
+        yield f"Usage is known for {result.usage.known} of {counted(result.usage.pods, 'pod')}."
+    if not result.shapes:
+        yield "Use --shape to compare other node types."
+    if UNKNOWN in result.no_advice.columns["verdict"]:
+        yield "Other node types would fit, but their saving is unknown."
+    if result.price_dates:
+        yield f"Prices are on-demand list prices of {listed(result.price_dates)}, without disks and traffic."
+
+
+def _outage_grid(gains: Sequence[Row]) -> Grid:
+    rows = tuple(
+        row(gain["object"], gain["lost"], ", ".join(gain["also_helps"]), str(gain["callers"] or ""))
+        for gain in gains
+        if gain["goal"] == OUTAGE
     )
+    titles = ("Down", "Worst failure", "The fix also helps", "Dependants")
+    columns = tuple(Heading(title, stays=True) for title in titles)
+    return Grid(name=GAINS.name, title="Outages with a fix", columns=columns, rows=rows)
+
+
+def _rejected_grid(result: Improvements) -> Grid:
+    groups: dict[tuple[str, ...], dict[str, None]] = {}
+    for item in result.no_advice.rows():
+        subject = ": ".join(filter(None, [item["object"], item["change"]]))
+        groups.setdefault((item["goal"], item["verdict"], item["why"]), {})[subject] = None
+    rows = tuple(row(goal, ", ".join(subjects), verdict, why) for (goal, verdict, why), subjects in groups.items())
+    columns = (Heading("Goal"), Heading("Subject"), *headings(NO_ADVICE, "verdict", "why"))
+    return Grid(name=NO_ADVICE.name, title="Rejected or not tried", columns=columns, rows=rows)

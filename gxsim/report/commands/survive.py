@@ -1,57 +1,204 @@
-"""What ``survive`` shows of one cluster."""
+"""The report of ``gxsim survive`` for one cluster."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Any
 
-from gxsim.analysis.survive.survive import Survival
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, Method
+from gxsim.analysis.survive.score import score_text
+from gxsim.analysis.survive.score_gains import ScoreGains
+from gxsim.analysis.survive.survive import SELECTS_NO_POD, Survival
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.unknown import groups_note
 from gxsim.report.common.view import Answer
-from gxsim.report.failures import survive as report
-from gxsim.report.failures.score import (
-    gain_lists,
-    score_closing,
-    score_details,
-    score_grids,
-    score_lines,
-    score_sentences,
+from gxsim.report.failures.score import score_fixes, score_grids, score_notes, search_notes
+from gxsim.report.failures.survive import (
+    area_noun,
+    coverage_caveats,
+    detail_grids,
+    harmful_failures,
+    harmful_pairs,
+    main_grid,
 )
+from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.grid import Grid, Heading, row
+
+ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_SERVERS)
+MAX_FACTS = 3
 
 
-def survive_answer(answer: Survival, words: Sequence[str] | None = None) -> Answer:
-    """Show resilience, unsafe nodes and the score. Given the *words* of the command, also show fixes."""
-    score = answer.score
+def survive_answer(
+    result: Survival, *, options: Sequence[str] = (), command: Sequence[str] = (), with_fixes: bool = True
+) -> Answer:
+    """Report the single points of failure.
+
+    *options* are added to the suggested ``gxsim lose``, and *command* repeats the question. Searching for fixes takes
+    further runs, which *with_fixes* can turn off.
+    """
+    gains, facts = result.gains if with_fixes else ScoreGains(), list(_facts(result))
     return Answer(
-        sentences=[*report.resilience_sentences(answer), *report.survival_sentences(answer), *score_sentences(score)],
-        lines=[*report.survival_lines(answer), *score_lines(score)],
-        advice=gain_lists(answer.gains, words) if words else (),
-        grids=lambda: (*score_grids(score), *report.damage_grids(answer)),
-        details=lambda: (*report.survival_grids(answer), *score_details(score)),
-        closing=[*report.survival_closing(answer), *score_closing(score)],
-        document=lambda: _document(answer),
-        main_table=answer.matrix.name,
-        beginning=answer.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
-        of_all_namespaces="the control plane and the figures of nodes",
+        verdict=shown_verdict(result),
+        headline=survive_headline(result),
+        table=main_grid(result),
+        facts=facts[:MAX_FACTS],
+        fixes=list(score_fixes(gains, command)),
+        next_command=_next_command(result, options),
+        caveats=[*_caveats(result), *facts[MAX_FACTS:], *search_notes(gains)],
+        details=lambda: [*detail_grids(result), *score_grids(result.score, gains), _notes_grid(result)],
+        document=lambda: _document(result),
+        main_table=result.matrix.name,
+        beginning=result.beginning,
+        about=ABOUT_SURVIVAL,
+        reports_baseline=bool(len(result.failing_before)),
+        of_all_namespaces="the control plane and node loads",
     )
 
 
-def _document(answer: Survival) -> dict[str, Any]:
-    score, gains = answer.score, answer.gains
+def shown_verdict(result: Survival) -> Verdict:
+    """Return the verdict on single nodes, raised by an ongoing outage or by damage short of an outage."""
+    if _already_down(result):
+        return Verdict.PERMANENT_OUTAGE
+    has_warnings = harmful_failures(result, ONE_NODE) or _unsafe_areas(result) or result.never_replaced
+    return max(result.verdict, Verdict.WARNING) if has_warnings else result.verdict
+
+
+def survive_headline(result: Survival) -> str:
+    """Say how many nodes are single points of failure, or else what the worst finding is."""
+    unsafe, nodes = result.unsafe(), len(result.nodes)
+    if result.runs_nothing:
+        return "No pod is running even before a failure."
+    risk = ""
+    if nodes == 1:
+        risk = "the only node is a single point of failure"
+    elif unsafe:
+        risk = f"{len(unsafe)} of {nodes} nodes {_single_points(len(unsafe))}"
+    if down := list(_already_down(result)):
+        ongoing = f"{down[0]} is down now" if len(down) == 1 else f"{down[0]} and {len(down) - 1} more are down now"
+        return f"{ongoing}; {risk}." if risk else f"{ongoing}."
+    if risk:
+        return f"{risk[0].upper()}{risk[1:]}."
+    if ONE_NODE not in result.possible:
+        return "Single node failures were not simulated."
+    if inconclusive := result.count(ONE_NODE, Method.INCONCLUSIVE):
+        return f"No single point of failure found, but {inconclusive} of {nodes} nodes are inconclusive."
+    scope = f" for {result.namespace}" if result.namespace else ""
+    reservation = _reservation(result)
+    return f"No node is a single point of failure{scope}{f', but {reservation}' if reservation else ''}."
+
+
+def _single_points(count: int) -> str:
+    return plural(count, "is a single point of failure", "are single points of failure")
+
+
+def _already_down(result: Survival) -> dict[str, str]:
+    """Map what is down before any failure to its cause. A Service that selects no pod is a leftover, not an outage."""
+    services = {service["service"]: service["why"] for service in result.failing_before.rows()}
+    return {**result.down_before, **{name: why for name, why in services.items() if why != SELECTS_NO_POD}}
+
+
+def _unsafe_areas(result: Survival) -> list[str]:
+    counts = {kind: len(result.unsafe(kind)) for kind in (ZONES, REGIONS)}
+    return [
+        f"{count} of {counted(result.asked[kind], area_noun(result, kind))}" for kind, count in counts.items() if count
+    ]
+
+
+def _reservation(result: Survival) -> str:
+    """Name the worst finding in a cluster that survives every single node failure."""
+    if count := len(result.failing_before):
+        return f"{counted(count, 'Service')} {plural(count, 'selects', 'select')} no pods"
+    for kind in (ZONES, REGIONS):
+        if count := len(result.unsafe(kind)):
+            return f"{_unsafe_areas(result)[0]} {plural(count, 'is', 'are')}"
+    damages = harmful_failures(result, ONE_NODE)
+    if at_risk := {name for damage in damages for name in damage.may_fail}:
+        return f"{counted(len(at_risk), 'Service')} may lose a dependency"
+    if damages:
+        return "some failures leave pods missing"
+    return "some pods cannot restart" if result.never_replaced else ""
+
+
+def _facts(result: Survival) -> Iterator[str]:
+    for name, cause in islice(_already_down(result).items(), 1):
+        yield f"{name}: {cause}."
+    if result.runs_nothing:
+        return
+    if summary := [*_resilience(result), *_score(result)]:
+        yield " ".join(summary)
+    if larger := [*_unsafe_areas(result), *_unsafe_pairs(result)]:
+        yield f"Larger failures that cause outages: {listed(larger)}."
+    if not _already_down(result) and len(result.failing_before):
+        yield f"Services that select no pods: {listed(result.failing_before.columns['service'], 2)}."
+    if result.never_replaced:
+        yield f"Pods of {listed(list(result.never_replaced), 2)} cannot restart; see gxsim check."
+    if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
+        yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
+    if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
+        yield f"A failover to another pod would restore {listed(services, 2)} sooner."
+
+
+def _resilience(result: Survival) -> Iterator[str]:
+    if result.resilient_percent is not None:
+        count = len(result.resilient_services)
+        bound = "At most " if count and result.count(ONE_NODE, Method.INCONCLUSIVE) else ""
+        verb = "survives" if 1 in (count, len(result.services)) else "survive"
+        yield f"{bound}{count} of {counted(len(result.services), 'Service')} {verb} every single node failure."
+
+
+def _score(result: Survival) -> Iterator[str]:
+    if (percent := result.score.percent) is not None:
+        yield f"Score: {score_text(percent)}."
+
+
+def _unsafe_pairs(result: Survival) -> Iterator[str]:
+    if pairs := [pair for pair in harmful_pairs(result) if pair.outages]:
+        possible = result.possible[TWO_NODES]
+        is_complete = result.count(TWO_NODES, Method.SIMULATED, Method.SCREENED) == possible
+        yield f"{'' if is_complete else 'at least '}{len(pairs)} of {counted(possible, 'node pair')}"
+
+
+def _caveats(result: Survival) -> Iterator[str]:
+    if result.beginning is not None and result.beginning.lacks_pods:
+        yield "The snapshot has no pods, so gxsim placed them."
+    if not result.has_services:
+        yield f"{result.namespace or 'The input'} has no Services."
+    yield from coverage_caveats(result)
+    if result.anyway:
+        yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
+    if result.score.closed or result.score.is_too_large:
+        yield score_notes(result.score)[0]
+    if result.region_label or ZONES in result.asked or REGIONS in result.asked:
+        yield from map(as_sentence, result.warnings)
+    if result.domains:
+        yield "Not simulated: the Model's failure domains; use gxsim lose domain/NAME."
+
+
+def _next_command(result: Survival, options: Sequence[str]) -> list[str]:
+    for kind in (ONE_NODE, ZONES):
+        for worst in (result.unsafe(kind) or harmful_failures(result, kind))[:1]:
+            return ["lose", worst.lost if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]
+    return ["lose", result.nodes[0], *options] if len(result.nodes) == 1 else []
+
+
+def _notes_grid(result: Survival) -> Grid:
+    notes = [*map(as_sentence, result.warnings), *score_notes(result.score), groups_note(result.groups)]
+    return Grid(name="notes", title="Coverage", columns=(Heading("Note"),), rows=tuple(map(row, notes)))
+
+
+def _document(result: Survival) -> dict[str, Any]:
     return tables_document(
         "SurviveResult",
-        answer.tables.values(),
-        warnings=answer.warnings,
-        groups=answer.groups,
-        safe=answer.is_safe,
-        down_before=tuple(answer.down_before),
-        anyway=answer.anyway,
-        verdict=str(answer.verdict),
-        resilient_percent=answer.resilient_percent,
-        score_percent=score.percent,
-        score_notes=[
-            *score_lines(score),
-            *score_closing(score),
-            *(one.title.removesuffix(":") for one in gain_lists(gains, None) if gains.untried or not one.items),
-        ],
+        result.tables.values(),
+        warnings=result.warnings,
+        groups=result.groups,
+        safe=result.is_safe,
+        down_before=tuple(result.down_before),
+        anyway=result.anyway,
+        verdict=str(result.verdict),
+        resilient_percent=result.resilient_percent,
+        score_percent=result.score.percent,
+        score_notes=[*score_notes(result.score), *search_notes(result.gains)],
     )

@@ -10,6 +10,7 @@ from pathlib import PurePath
 from typing import Any
 
 from gxsim.analysis.outage.outages import MAJORITY
+from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.describe import Change
 from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind
@@ -33,9 +34,9 @@ INPUT_OPTIONS = (
 )
 # The first form names the workloads. The second follows a step that has named them.
 INSTRUCTIONS = {
-    FixKind.REPLICA: ("scale {names} to 2 replicas", "add a second replica"),
-    FixKind.SPREAD: ("spread {names} across nodes", "spread the pods across nodes"),
-    FixKind.ZONE_SPREAD: ("spread {names} across zones", "spread the pods across zones"),
+    FixKind.REPLICA: ("scale {names} to 2 replicas", "add a replica"),
+    FixKind.SPREAD: ("spread {names} across nodes", "spread across nodes"),
+    FixKind.ZONE_SPREAD: ("spread {names} across zones", "spread across zones"),
     FixKind.STANDBY: ("add a standby for {names}", "add a standby"),
     FixKind.ANY_NODE: ("let {names} run on other nodes", "allow other nodes"),
     FixKind.TOLERATE_TAINT: ("let {names} tolerate {argument}", "tolerate {argument}"),
@@ -144,9 +145,21 @@ def instruction(change: Change, names: str) -> str:
             template, is_named = INSTRUCTIONS[fix.kind][is_named], True
         else:
             template = CLUSTER_INSTRUCTIONS[fix.kind]
-        values = {"name": fix.target.name, "argument": fix.argument, "label": label, "seconds": TOLERATION_S}
-        steps.append(template.format(names=names, **values))
+        steps.append(_fill(template, fix, label, names))
     return listed(steps, len(steps))
+
+
+def short_instruction(change: Change) -> str:
+    """Word *change* for a table row that already names the workload."""
+    steps = []
+    for fix, label in zip(change.fixes, change.labels, strict=True):
+        template = INSTRUCTIONS[fix.kind][1] if fix.kind in INSTRUCTIONS else CLUSTER_INSTRUCTIONS[fix.kind]
+        steps.append("add a node" if fix.kind == FixKind.ADD_NODE else _fill(template, fix, label))
+    return ", ".join(steps)
+
+
+def _fill(template: str, fix: fixes.Fix, label: str, names: str = "") -> str:
+    return template.format(names=names, name=fix.target.name, argument=fix.argument, label=label, seconds=TOLERATION_S)
 
 
 def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:

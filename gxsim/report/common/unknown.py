@@ -1,4 +1,4 @@
-"""What an answer says where usage, disk sizes or consensus groups are not known, or only in part."""
+"""Cells and notes for values that the input does not give: usage, disk sizes, consensus groups and volumes."""
 
 from collections.abc import Iterable
 
@@ -11,14 +11,14 @@ from gxsim.simulation.results.nodes import GIVE_DISK_SIZE
 from gxsim.util.units import counted, human_bytes, listed
 
 UNKNOWN_CELL = Cell(UNKNOWN, "quiet")
-LACKS_VOLUMES = "the input lacks claims or volumes"
+LACKS_VOLUMES = "the input lacks PVCs or PVs"
 AT_LEAST = "≥ "
-MOST_GROUPS = 6  # named in one sentence
+MAX_GROUPS = 6  # named in one sentence
 
 
 def usage_note(coverage: UsageCoverage, others: str) -> str:
-    """Of how many pods the usage is known, and how the *others* count; empty where it is known of all."""
-    remedy = f"{TAKE_USAGE}, or a Model states it under usage"
+    """Say for how many pods usage is known, and how the *others* count. Empty if it is known for all."""
+    remedy = f"{TAKE_USAGE}, or set usage in a Model"
     if coverage.is_unknown:
         return f"Usage is unknown: {remedy}."
     if coverage.is_partial:
@@ -27,37 +27,36 @@ def usage_note(coverage: UsageCoverage, others: str) -> str:
 
 
 def disk_cell(size_bytes: int | None) -> Cell:
-    """An amount of disk, with a warning below zero; ``unknown`` for None."""
-    return UNKNOWN_CELL if size_bytes is None else Cell(human_bytes(size_bytes), "warn" if size_bytes < 0 else "")
+    """Format a disk size, with a warning if it is negative."""
+    if size_bytes is None:
+        return UNKNOWN_CELL
+    return Cell(human_bytes(size_bytes), "warn" if size_bytes < 0 else "")
 
 
 def disk_note(sizes_bytes: Iterable[int | None]) -> str:
-    """What makes the size of a disk known, as a sentence to append; empty where all *sizes_bytes* are."""
+    """Return a sentence to append that says how to supply disk sizes, if any of *sizes_bytes* is unknown."""
     return f" Disk size is unknown: {GIVE_DISK_SIZE}." if None in sizes_bytes else ""
 
 
 def groups_note(groups: Iterable[str]) -> str:
-    """Which consensus *groups* were judged, and what makes others known."""
+    """Say which consensus *groups* were checked, and how to add others."""
     names = list(dict.fromkeys(groups))
-    remedy = "unknown unless a Model names them under consensusGroups"
     if not names:
-        return f"No consensus group is judged: they are {remedy}."
-    return f"Quorum is judged of {listed(names, MOST_GROUPS)} only; other groups are {remedy}."
+        return "No consensus group is known. Name them under consensusGroups in a Model."
+    return f"Quorum is checked for {listed(names, MAX_GROUPS)}. Name other groups under consensusGroups in a Model."
 
 
 def lacks_volumes(state: ClusterState) -> bool:
-    """Whether pods mount claims and the snapshot has no claims or no volumes, so that it cannot tell what is lost."""
+    """Return True if pods mount PVCs, but the snapshot lacks the PVCs or PVs that show where their data is."""
     lacking = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")
     return bool(lacking) and any(template.claims for template in state.templates)
 
 
 def why_data_is_unknown(state: ClusterState, claims: int) -> str:
-    """Why the input cannot tell whether data on volumes is lost; empty if it can.
+    """Say why the input cannot show whether data is lost; empty if it can.
 
-    *claims* counts those on the lost nodes whose volume it does not have.
+    *claims* counts the PVCs on the failed nodes whose PV is missing.
     """
     if not claims:
         return LACKS_VOLUMES if lacks_volumes(state) else ""
-    noted = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")  # with what brings them
-    remedy = "" if noted else " (kubectl get pvc,pv -A -o json brings them)"
-    return f"the input lacks the volumes of {counted(claims, 'claim')}{remedy}"
+    return f"the input lacks the PVs of {counted(claims, 'PVC')}"

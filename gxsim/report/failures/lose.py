@@ -146,12 +146,14 @@ def impact_details(impacts: Sequence[Impact]) -> Grid:
 
 def fit_names(names: Sequence[str], width: int) -> str:
     """Join as many of *names* as fit *width*, and count the others: ``postgres, redis, 4 others``."""
-    for count in range(min(len(names), width), 0, -1):
-        others = [counted(len(names) - count, "other")] if count < len(names) else []
-        if len(text := ", ".join([*names[:count], *others])) <= width:
-            return text
+    if len(text := ", ".join(names)) <= width:
+        return text
     suffix = f", {counted(len(names) - 1, 'other')}" if len(names) > 1 else ""
-    return shorten(names[0], width - len(suffix)) + suffix if names else ""
+    shown = [shorten(names[0], width - len(suffix))]
+    for name in names[1:]:
+        if len(", ".join([*shown, name])) + len(suffix) <= width:
+            shown.append(name)
+    return ", ".join([*shown, counted(len(names) - len(shown), "other")] if suffix else shown)
 
 
 def shorten(text: str, width: int) -> str:

@@ -1,4 +1,4 @@
-"""The score of ``gxsim survive`` in sentences and grids."""
+"""The score of ``gxsim survive``: its tables, its badge, and the fixes that raise it."""
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
@@ -6,93 +6,93 @@ from typing import Any
 
 from gxsim.analysis.outage.ingress_paths import closed_text
 from gxsim.analysis.survive.score import SCORE, SERVICE_SCORES, Score, score_text
-from gxsim.analysis.survive.score_gains import BEST, ScoreGains
-from gxsim.report.text.advice_text import AdviceList
+from gxsim.analysis.survive.score_gains import SCORE_GAINS, ScoreGains
+from gxsim.model.k8s.names import name_in
+from gxsim.report.common.advice import as_sentence, instruction
+from gxsim.report.common.view import Fix
 from gxsim.report.text.formatting import counted, listed
-from gxsim.report.text.grid import Cell, Grid, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
-MOST_SERVICES = 5  # rows without -v
-MOST_NAMED = 4
-DILUTED = "A larger cluster scores higher, as most of its failures miss any one Service: compare it only with itself."
-
-
-def score_sentences(score: Score) -> list[str]:
-    """The score with the counts that it is made of, and what lowers it or may; nothing where there is none."""
-    if score.percent is None:
-        return []
-    total, down = next(iter(score.total.rows())), sum(score.services.columns["fails_anyway"])
-    outages = f"{counted(score.outages, 'outage')} of {counted(total['services'], 'Service')}"
-    text = f"Score: {score_text(score.percent)} ({outages} in {score.failures} standard failures)"
-    if down:
-        text += f"; {counted(down, 'Service')} {'fails anyway and scores' if down == 1 else 'fail anyway and score'} 0"
-    if total["at_worst_percent"] < score.percent:
-        text += f"; {score_text(total['at_worst_percent'])} if all that may fail does"
-    return [f"{text}."]
+MAX_NAMES = 4
+BADGE_LABEL = "gxsim score"
+LETTER_PX, PADDING_PX = 7, 6
+GREY, BLUE, RED = "#555", "#0969da", "#cf222e"  # no colour scale, because scores grow with cluster size
 
 
-def score_lines(score: Score) -> list[str]:
-    """Why there is no score, or that users are shut out of Services that answer."""
+def score_notes(score: Score) -> list[str]:
+    """Say why there is no score, or what it leaves out."""
+    notes = []
     if score.closed:
-        return [f"The score does not count that {closed_text(score.closed)}."]
-    return [f"No score: {score.why_none}{'; --score plays them' * score.is_too_large}."] if score.why_none else []
+        notes.append(f"The score ignores that {closed_text(score.closed)}.")
+    if score.why_none:
+        notes.append(f"No score: {score.why_none}{'; use --score' if score.is_too_large else ''}.")
+    if score.not_judged:
+        notes.append(f"Not scored, for lack of long-running pods: {listed(score.not_judged, MAX_NAMES)}.")
+    return notes
 
 
-def gain_lists(gains: ScoreGains, words: Sequence[str] | None) -> list[AdviceList]:
-    """The changes that raise the score, each with the command of *words* that shows it, else with its options."""
+def search_notes(gains: ScoreGains) -> list[str]:
+    """Say where the search for fixes was skipped, cut short or fruitless."""
     if gains.is_too_large:
-        return [AdviceList("--advise finds the three changes that raise the score most; that takes longer.", [])]
-    if gains.tried is None:
-        return []
-    items = []
-    for one in gains.table.rows():
-        after = f"{score_text(one['score_with_change_percent'])}, {counted(one['outages_avoided'], 'outage')} fewer"
-        text = "; ".join(filter(None, (f"{one['workload']}: {one['change']}: {after}", one["caveat"])))
-        options = one["options"]
-        items.append((f"{text}.", [f"{shlex.join(words)} {options}"]) if words else (f"{text} ({options}).", []))
-    tried = f" (tried for {gains.tried} of {gains.tried + gains.untried} workloads)" * bool(gains.untried)
-    order = ", standbys last" if gains.defers_standbys else ""
-    title = f"What raises the score most, each change alone{order}{tried}:"
-    lists = [AdviceList(title if items else f"No change of gxsim advise raises the score{tried}.", items)]
-    return lists + [AdviceList(f"Not advised for {why}.", []) for why in gains.refused[:BEST]]
+        return ["Use --advise to search for fixes."]
+    if gains.untried and gains.tried is not None:
+        return [f"Fixes were tried for {gains.tried} of {gains.tried + gains.untried} workloads."]
+    return ["No known fix raises the score."] if gains.tried is not None and not len(gains.table) else []
 
 
-def score_closing(score: Score) -> list[str]:
-    """The Services that do not count."""
-    names = listed(score.not_judged, MOST_NAMED) if score.not_judged else ""
-    return [f"Not in the score, with no lasting pod in the input: {names}."] * bool(names)
+def score_fixes(gains: ScoreGains, command: Sequence[str]) -> Iterator[Fix]:
+    """Yield the fixes that raise the score most. With the words of *command*, each shows how to simulate it."""
+    for gain in gains.table.typed_rows():
+        step = instruction(gain["change"], name_in(gain["workload"]))
+        summary = as_sentence(f"{step} (prevents {counted(gain['outages_avoided'], 'outage')})")
+        commands = [f"{shlex.join(command)} {gain['options']}"] if command else []
+        yield Fix(" ".join([summary, *map(as_sentence, gain["caveat"].items)]), commands)
 
 
-def score_grids(score: Score) -> Iterator[Grid]:
-    """All Services if they are few, else the lowest of those that work."""
-    services = [*score.services.rows()]
-    if services[MOST_SERVICES:]:
-        working = [one for one in services if not one["fails_anyway"]]
-        title = "Lowest scores" + " of the Services that work" * (len(working) < len(services))
-        yield from [_services(title, working[:MOST_SERVICES], DILUTED)] * bool(working)
-    elif services:
-        yield _services("Score of each Service", services, DILUTED)
-
-
-def score_details(score: Score) -> Iterator[Grid]:
-    """The score by the kind of failure, and that of each Service unless it is shown anyway."""
+def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
+    """Yield the score by kind of failure and by Service, and the fixes that were rejected."""
     rows = tuple(
-        row(one["failure_kind"], str(one["failures"]), str(one["outages"]), score_text(one["score_percent"]))
-        for one in score.total.rows()
+        row(kind["failure_kind"], str(kind["failures"]), str(kind["outages"]), *_score_cells(kind))
+        for kind in score.total.rows()
     )
-    columns = headings(SCORE, "failure_kind", "failures", "outages", "score_percent")
-    yield Grid(name=SCORE.name, title="Score by kind of failure", columns=columns, rows=rows)
-    if len(score.services) > MOST_SERVICES:
-        yield _services("Score of each Service", [*score.services.rows()])
+    columns = headings(SCORE, "failure_kind", "failures", "outages", "score_percent", "at_worst_percent")
+    legend = "The share of one-hour failures that a Service survives; it grows with cluster size."
+    yield Grid(name=SCORE.name, title="Score", legend=legend, columns=columns, rows=rows)
+    rows = tuple(row(item["service"], *_score_cells(item), _stopped_by(item)) for item in score.services.rows())
+    columns = headings(SERVICE_SCORES, "service", "score_percent", "at_worst_percent", "stopped_by")
+    yield Grid(name=SERVICE_SCORES.name, title="Score by Service", columns=columns, rows=rows)
+    rows = tuple(row(text) for text in gains.refused)
+    yield Grid(name=SCORE_GAINS.name, title="Workloads without a fix", columns=(Heading("Reason"),), rows=rows)
 
 
-def _services(title: str, services: Sequence[Mapping[str, Any]], note: str = "") -> Grid:
-    shares = ["score_percent", *["at_worst_percent"] * any(one["may_be_stopped_by"] for one in services)]
-    rows = tuple(row(one["service"], *(score_text(one[name]) for name in shares), _causes(one)) for one in services)
-    columns = headings(SERVICE_SCORES, "service", *shares, "stopped_by")
-    return Grid(name=SERVICE_SCORES.name, title=title, note=note, columns=columns, rows=rows)
+def _score_cells(scores: Mapping[str, Any]) -> tuple[str, str]:
+    is_certain = scores["at_worst_percent"] == scores["score_percent"]
+    return score_text(scores["score_percent"]), "–" if is_certain else score_text(scores["at_worst_percent"])
 
 
-def _causes(service: Mapping[str, Any]) -> Cell:
+def _stopped_by(service: Mapping[str, Any]) -> Cell:
     if service["fails_anyway"]:
-        return Cell("it fails without any failure", "bad")
-    return Cell(listed(service["stopped_by"], MOST_NAMED) if service["stopped_by"] else "nothing")
+        return Cell("down without any failure", "bad")
+    return Cell(listed(service["stopped_by"], MAX_NAMES) if service["stopped_by"] else "–")
+
+
+def badge_svg(score: Score) -> str:
+    """Draw *score* as a self-contained SVG badge. It is red if Services are down without any failure."""
+    down = sum(score.services.columns["fails_anyway"])
+    if score.percent is None:
+        value, colour = "unknown", GREY
+    elif down:
+        value, colour = f"{score_text(score.percent)}, {down} down", RED
+    else:
+        value, colour = score_text(score.percent), BLUE
+    parts, left = [], 0
+    for text, fill in ((BADGE_LABEL, GREY), (value, colour)):
+        width = LETTER_PX * len(text) + 2 * PADDING_PX
+        parts.append(f'<rect x="{left}" width="{width}" height="20" fill="{fill}"/>')
+        parts.append(f'<text x="{left + width / 2:g}" y="14" fill="#fff">{text}</text>')
+        left += width
+    return (
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{left}" height="20" role="img" text-anchor="middle" '
+        f'font-family="Verdana,DejaVu Sans,sans-serif" font-size="11"><title>{BADGE_LABEL}: {value}</title>'
+        f"{''.join(parts)}</svg>\n"
+    )
