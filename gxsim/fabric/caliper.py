@@ -120,7 +120,7 @@ def read_report(path: str | Path) -> CaliperReport:
         raise ScenarioError(f"{file}:{tables[0].line}", f"there is no column {missing!r}; {_EXPECTED}")
     figures = _once([list(_figures(file, table)) for table in complete])
     if not figures:
-        raise ScenarioError(f"{file}:{complete[0].line}", "expected a row for each round under the header, got none")
+        raise ScenarioError(f"{file}:{complete[0].line}", "expected a row for each round below the header, got none")
     config, problem = _config(page)
     has_units = not any("(" in title for title in complete[0].header) and " tps" in str(complete[0].rows)
     return CaliperReport(file=file, rounds=tuple(_rounds(figures, config, is_old=has_units)), config_problem=problem)
@@ -144,7 +144,7 @@ def _what_it_is(text: str) -> str:
     if "rateControl" in text and "<html" not in text:
         return "this is the config of a benchmark, not its result"
     if "Caliper report" in text or "Benchmark finished" in text:
-        return "Caliper wrote none, as it does when no round ends"
+        return "the table is missing because no round finished"
     return "it has no such table"
 
 

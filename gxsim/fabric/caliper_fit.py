@@ -40,18 +40,18 @@ _WRITES = re.compile(r"create|update|delete|put|set|add|insert|transfer|mint|ope
 
 LEDGER_FIT = TableSchema(
     "ledger_fit",
-    "With `--fit`: the round of the Caliper report that was taken, and the costs of the channel's peers that follow",
+    "With `--fit`: the Caliper round that was used, and the peer costs fitted to it",
     (
         CHANNEL,
-        Column("report", str, "The file"),
+        Column("report", str, "Report file"),
         Column("round", str, "Name of the round"),
-        Column("measured_per_s", float, "Its successful transactions"),
-        Column("lower_bound", bool, "Whether the peers may commit more, so that the answer stays a range"),
+        Column("measured_per_s", float, "Successful transactions per second"),
+        Column("lower_bound", bool, "Whether the peers may commit more, so that capacity remains a range"),
         Column("limited_by", str, "Another stage that allows about the measured rate; empty: none"),
         Column("scale_low", float, "The first value for costs.scale; empty: the round changes nothing"),
-        Column("scale_high", float, "The second one"),
-        Column("contradicts", str, "Values of the model that do not allow the measured rate; empty: none"),
-        Column("remedy", str, "What to state in their place"),
+        Column("scale_high", float, "The second value for costs.scale"),
+        Column("contradicts", str, "Fields of the Model that rule out the measured rate; empty: none"),
+        Column("remedy", str, "What to set instead"),
     ),
     given_by=("gxsim ledger",),
 )
@@ -59,9 +59,9 @@ LEDGER_FIT_ROUNDS = TableSchema(
     "ledger_fit_rounds",
     "With `--fit`: each round of the Caliper report, and whether and why it was used",
     (
-        Column("number", int, "Its place in the report, from 1", "#"),
-        Column("round", str, "Its name", "Round"),
-        Column("line", int, "Its line in the file"),
+        Column("number", int, "Position in the report, from 1", "#"),
+        Column("round", str, "Name of the round", "Round"),
+        Column("line", int, "Line in the report"),
         Column("succeeded", int, "Successful transactions"),
         Column("failed", int, "Failed transactions", "Failed"),
         Column("sent_per_s", float, "Caliper's Send Rate", "Sent"),
@@ -69,10 +69,10 @@ LEDGER_FIT_ROUNDS = TableSchema(
         Column("succeeded_per_s", float, "Successful transactions", "Succeeded"),
         Column("latency_s", float, "Their mean latency", "Latency"),
         Column("controller", str, "Its rate controller; empty: the report does not say"),
-        Column("shows", str, "What it says of the channel: capacity, lower bound, query or nothing", "Shows"),
-        Column("evidence", str, "How that is known"),
+        Column("shows", str, "What the round measures: capacity, lower bound, query or nothing", "Shows"),
+        Column("evidence", str, "Evidence for that"),
         Column("used", bool, "Whether the costs are fitted to it"),
-        Column("reason", str, "Why it was used or left out", "Reason"),
+        Column("reason", str, "Why the round was used or skipped", "Reason"),
     ),
     given_by=("gxsim ledger",),
 )
@@ -168,8 +168,8 @@ class Fit:
         if reading.shows in (QUERY, NOTHING):
             return reading.evidence
         if reading.round.rate < self.used.round.rate:
-            return "it carried less"
-        return "another round was taken" if reading.shows == CAPACITY else "it was not at capacity"
+            return "its throughput was lower"
+        return "another round was used" if reading.shows == CAPACITY else "it was not at capacity"
 
 
 def fit_report(
@@ -223,7 +223,9 @@ def _channel_name(rounds: Sequence[Round], names: Sequence[str], asked: str) -> 
     choices = [asked] if asked else in_report or names
     if len(choices) > 1:
         problem = f"the {'report' if in_report else 'model'} has the channels {listed(choices, len(choices))}"
-        raise ScenarioError(Argument("fit"), f"{problem}; name the measured one: ", Argument("fit_channel", choices[0]))
+        raise ScenarioError(
+            Argument("fit"), f"{problem}; select the measured one: ", Argument("fit_channel", choices[0])
+        )
     return choices[0]
 
 
@@ -232,7 +234,7 @@ def _best(file: str, readings: Sequence[Reading], *, is_chosen: bool) -> tuple[R
     writing = [reading for reading in readings if reading.shows in (CAPACITY, LOWER_BOUND)]
     if not writing:
         why = listed([f"{one.round.name!r} ({one.evidence})" for one in readings])
-        advice = ("; if one does write, name it: ", Argument("fit_round", "NAME"))
+        advice = ("; if a round does write, select it: ", Argument("fit_round", "NAME"))
         problem = f"expected a round that commits transactions, got {why}"
         raise ScenarioError(file, problem, *(advice if any(one.round.rate for one in readings) else ()))
     at_capacity = [reading for reading in writing if reading.shows == CAPACITY]
@@ -245,7 +247,7 @@ def _best(file: str, readings: Sequence[Reading], *, is_chosen: bool) -> tuple[R
         return Reading(peak.round, CAPACITY, evidence), "it has the highest rate before the channel fell behind"
     if len(at_capacity or writing) == 1:
         only = "it is the only round " + ("that writes" if len(writing) == 1 else "at capacity")
-        return best, "it was asked for" if is_chosen and len(writing) == 1 else only
+        return best, "it was selected with --round" if is_chosen and len(writing) == 1 else only
     return best, "it has the highest rate of the rounds " + ("at capacity" if at_capacity else "that write")
 
 
@@ -291,7 +293,7 @@ def _why_a_query(one: Round, channel: Channel) -> str:
         blocks = f"batchTimeout {human_duration(ledger.batch_timeout_s)} and blocks of {channel.full_block:,}"
         return f"its latency of {human_duration(one.mean_latency_s)} is too short for {blocks}"
     if reads is None and one.min_latency_s is not None and one.min_latency_s < LATENCY_STEP_S:
-        return f"its least latency, under {human_duration(LATENCY_STEP_S)}, is too short for a block"
+        return f"its minimum latency, under {human_duration(LATENCY_STEP_S)}, is too short for a block"
     return ""
 
 
@@ -334,9 +336,9 @@ def _load(one: Round, channel: Channel) -> Reading:
     if has_queue and (has_failures or (is_certain and not is_open_loop)):
         return Reading(one, CAPACITY, f"its latency of {human_duration(latency_s)} shows that blocks waited in a queue")
     if has_failures:
-        return Reading(one, LOWER_BOUND, "the report does not say whether its transactions failed for the load")
+        return Reading(one, LOWER_BOUND, "the report does not say whether its transactions failed because of the load")
     if config.controller in CLOSED_LOOP:
-        return Reading(one, LOWER_BOUND, f"{config.controller} had too few transactions under way to form a queue")
+        return Reading(one, LOWER_BOUND, f"{config.controller} had too few transactions in flight to form a queue")
     if is_held_back:
         return Reading(
             one, LOWER_BOUND, f"Caliper's workers did not reach their {config.rate:,g}/s, and no queue formed"
@@ -466,18 +468,16 @@ def _contradiction(peers: _Peers, limit: Limit, rate: float, scale: float) -> Co
             return peers.stating(gateway_limit=int(most)).limit(GATEWAY, scale).rate < rate
 
         least = math.floor(_last(is_too_low, 1, 1e7) + 1.01)
-        remedy = (
-            f"state the gatewayLimit that your peers have, at least {least}, or gatewayLimit: 0 for clients without one"
-        )
+        remedy = f"set gatewayLimit to at least {least} as on your peers, or to 0 if clients use no gateway"
         return Contradiction(field="gatewayLimit", limit=limit, remedy=remedy)
     if limit.stage == "ordering":
-        remedy = f"state costs.order: {_rounded_down(1000 / rate, 2):g}ms or less"
+        remedy = f"set costs.order: {_rounded_down(1000 / rate, 2):g}ms or less"
         return Contradiction(field="costs.order", limit=limit, remedy=remedy)
     if limit.stage == "consensus":
-        remedy = "state the maxMessageCount, preferredMax, maxInflightBlocks and costs.write of your orderers"
+        remedy = "set maxMessageCount, preferredMax, maxInflightBlocks and costs.write to match your orderers"
         return Contradiction(field="the orderers' blocks", limit=limit, remedy=remedy)
     servers = math.ceil((peers.channel(scale).ledger.costs.endorse_servers or 1) * rate / limit.rate)
-    remedy = f"state costs.endorseServers: {servers} or more, or a shorter costs.endorse"
+    remedy = f"set costs.endorseServers: {servers} or more, or a shorter costs.endorse"
     return Contradiction(field="costs.endorseServers", limit=limit, remedy=remedy)
 
 

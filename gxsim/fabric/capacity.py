@@ -53,9 +53,9 @@ def scaled(channel: Channel, scale: float) -> Channel:
 def limits(channel: Channel) -> list[Limit]:
     """Of all stages of a channel ``without_faults``, the least first."""
     ledger, costs, pace = channel.ledger, channel.ledger.costs, pace_at(channel, 0.0)
-    looks = f"each look at the outbox takes {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
-    ordering = f"the leading orderer takes {human_duration(costs.order_s)} for a transaction"
-    projecting = f"the projector takes {human_duration(costs.project_s)} for a transaction"
+    looks = f"each outbox poll fetches {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
+    ordering = f"the leading orderer takes {human_duration(costs.order_s)} per transaction"
+    projecting = f"the projector takes {human_duration(costs.project_s)} per transaction"
     stages = [
         Limit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=looks),
         _submission(channel, pace),
@@ -149,21 +149,21 @@ def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str
     has = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
         cpus = cpus_text(has.cpus) + (" beside other channels" if has.shares_cpus else "")
-        cause = f"{name} has {cpus}, and computes {human_duration(peer.computes_s)} for a transaction"
+        cause = f"{name} has {cpus} and computes for {human_duration(peer.computes_s)} per transaction"
         if host := peer.crowded:
-            computes = f"compute {human_duration(pace.computes_s[host.name])} for a transaction"
+            computes = f"compute {human_duration(pace.computes_s[host.name])} per transaction"
             cause = f"the peers and databases on {host.name} share {cpus_text(host.cpus)}, and {computes}"
         if peer.endorsing_s > peer.cpu_s:
             return ENDORSEMENT, f"{cause}, more to endorse than to validate and commit"
         return VALIDATION, cause
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
-        return VALIDATION, f"costs.commit states {human_duration(peer.commit_s)} for a transaction"
+        return VALIDATION, f"costs.commit is {human_duration(peer.commit_s)} per transaction"
     if peer.validation_s(size) > peer.block_s + size * peer.commit_s:
         at_a_time = min(has.validators, size)
         return VALIDATION, f"{name} validates {at_a_time} at a time, in {human_duration(peer.validate_s)} each"
     if peer.block_s > size * peer.commit_s:
         is_far = ledger.state_database == COUCHDB and 2 * COUCHDB_ROUND_TRIPS * has.database_round_trip_s > peer.block_s
-        why = f", as its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
+        why = f" because its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
         return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
     is_short = ledger.state_database == COUCHDB and has.database_cpus < channel.fitted.couchdb_cpus
     database = (ledger.state_database or GOLEVELDB) + (

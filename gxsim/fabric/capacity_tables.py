@@ -14,10 +14,10 @@ from gxsim.model.base.table import Column, Joined, Table, TableSchema
 
 COMMANDS, MOST_LOOKS = 1000, 1_000_000  # a mean latency is taken of so many, unless the outbox is looked at more often
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
-LOW = Column("low_per_s", float, "The same with peers at the slow end of their range", "At least")
-HIGH = Column("high_per_s", float, "The same with peers at the fast end", "At most")
-LIMIT = Column("limit", str, f"What limits it: {KINDS}", "Limited by")
-CAUSE = Column("cause", str, "The figures behind that", "Cause")
+LOW = Column("low_per_s", float, "Capacity with peers at the slow end of their range", "At least")
+HIGH = Column("high_per_s", float, "Capacity with peers at the fast end of their range", "At most")
+LIMIT = Column("limit", str, f"Bottleneck: {KINDS}", "Limited by")
+CAUSE = Column("cause", str, "The values that determine this limit", "Cause")
 
 LEDGER_CAPACITY = TableSchema(
     "ledger_capacity",
@@ -25,7 +25,7 @@ LEDGER_CAPACITY = TableSchema(
     (
         CHANNEL,
         Column("stage", str, "Stage of the pipeline, such as endorsement", "Stage"),
-        Column("per_s", float, "Commands that it can take at most", "Carries"),
+        Column("per_s", float, "Maximum commands per second", "Capacity"),
         LOW,
         HIGH,
         LIMIT,
@@ -35,25 +35,23 @@ LEDGER_CAPACITY = TableSchema(
 )
 LEDGER_LIMIT = TableSchema(
     "ledger_limit",
-    "What each channel carries while nothing fails, what limits it, and why that is a range",
+    "Baseline capacity of each channel, its bottleneck, and the uncertainty of the estimate",
     (
         CHANNEL,
-        Column("per_s", float, "Commands that its slowest stage takes"),
+        Column("per_s", float, "Commands per second that the slowest stage sustains"),
         LOW,
         HIGH,
         LIMIT,
         CAUSE,
-        Column("low_limit", str, "What limits it at the slow end"),
-        Column("low_cause", str, "The figures behind that"),
-        Column("unmeasured", str, "Its conditions that no published measurement has; they widen the range"),
-        Column("own_range", bool, "Whether the range is costs.scale of the model"),
-        Column("low_latency_s", float, "Mean from submission to commit at its rate, with fast peers; empty: it grows"),
-        Column("high_latency_s", float, "The same with slow peers"),
-        Column(
-            "refuses_from_per_s", float, "From which rate the gateway refuses some at first; empty: not below capacity"
-        ),
+        Column("low_limit", str, "Bottleneck with slow peers"),
+        Column("low_cause", str, "The values that determine this limit"),
+        Column("unmeasured", str, "Conditions that no published benchmark covers; they widen the range"),
+        Column("own_range", bool, "Whether the range comes from costs.scale in the Model"),
+        Column("low_latency_s", float, "Mean time from submission to commit with fast peers; empty: unbounded"),
+        Column("high_latency_s", float, "Mean time from submission to commit with slow peers"),
+        Column("refuses_from_per_s", float, "Rate at which the gateway starts rejecting; empty: not below capacity"),
         Column("submitters", int, "Commands that are prepared at a time"),
-        Column("waiting_per_s", float, "What these would carry if each waited for its commit; empty: they do"),
+        Column("waiting_per_s", float, "Capacity if each submitter waited for its commit; empty: they already do"),
     ),
     GIVEN_BY,
 )

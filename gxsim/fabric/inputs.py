@@ -14,15 +14,15 @@ from gxsim.model.spec.request_paths import DAY_S
 
 LEDGER_INPUTS = TableSchema(
     "ledger_inputs",
-    "What the figures of each channel assume: its rate of writes, a growth of the model that contradicts it, and the "
+    "Inputs of each channel: its write rate, any storage growth in the Model that contradicts it, and the "
     "costs that are at their defaults",
     (
         CHANNEL,
-        Column("writes_per_s", float, "Commands that come on average while nothing fails"),
-        Column("source", str, "What the model gives as the source of that rate"),
+        Column("writes_per_s", float, "Mean commands per second in the baseline"),
+        Column("source", str, "Source of that rate, as given in the Model"),
         Column("contradicted_by", str, "Growth whose perDay and perWrite do not allow that rate; empty: none"),
-        Column("growth_low_per_s", float, "The fewest writes that this growth allows; empty: no contradiction"),
-        Column("growth_high_per_s", float, "The most writes that it allows; empty: no contradiction"),
+        Column("growth_low_per_s", float, "Lowest write rate that this growth implies; empty: no contradiction"),
+        Column("growth_high_per_s", float, "Highest write rate that this growth implies; empty: no contradiction"),
         Column("default_costs", str, "Fields of `costs` that have their default values"),
     ),
     GIVEN_BY,

@@ -80,7 +80,7 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
         if (version := max(peer.version or NEWEST for peer in peers)) > NEWEST_WITH_COUCHDB:
             yield f"CouchDB on Fabric {version[0]}.{version[1]}"
         if not all(peer.has_known_database for peer in peers):
-            yield "a CouchDB that is not in the input (taken to be near and without a CPU limit, see stateDatabases)"
+            yield "a CouchDB that is not in the input (assumed to be nearby with no CPU limit; see stateDatabases)"
         if (cpus := min(peer.database_cpus for peer in peers)) < channel.fitted.couchdb_cpus:
             yield f"a CouchDB with {cpus_text(cpus)}"
         if max(peer.database_round_trip_s for peer in peers) > NEAR_S:
@@ -89,6 +89,6 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
     if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(ways_s)) > NEAR_S:
         yield DISTANT
     if ledger.costs.transaction_bytes > MOST_BYTES or ledger.keys_written > MOST_KEYS:
-        yield "transactions so large"
+        yield "very large transactions"
     if ledger.endorsements > MOST_ENDORSEMENTS:
         yield f"{ledger.endorsements} endorsements"

@@ -21,21 +21,21 @@ ROUNDS = 30  # a try ends earlier once each slot for a command under way can hav
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
-    "The channel played at each rate, nothing failing: what is committed per second, how late, what fails, and the "
-    "stage whose wait grows most, with the seconds it gains per second",
+    "Throughput, latency and failures of the channel at each simulated rate without faults, and the "
+    "stage whose queue grows fastest",
     (
         Column("channel", str, "Name of the channel", "Channel"),
-        Column("offered_per_s", float, "Commands that come", "Offered"),
-        Column("committed_per_s", float, "Commands that are committed", "Committed"),
+        Column("offered_per_s", float, "Commands offered per second", "Offered"),
+        Column("committed_per_s", float, "Commands committed per second", "Committed"),
         Column("saturated", bool, "Whether a stage does not keep up"),
         Column("stage", str, "The stage that falls behind most; empty: none", "Falls behind"),
         Column("growth", float, "Seconds by which its wait grows each second", "Delay added per second"),
-        Column("confirmed_per_s", float, "Commands whose client hears of the commit: its throughput", "Confirmed"),
+        Column("confirmed_per_s", float, "Commits per second that are confirmed to the client", "Confirmed"),
         Column(
-            "failed_per_s", float, "Commands that a saturated gateway refuses, or that outlast commitTimeout", "Failed"
+            "failed_per_s", float, "Commands that a saturated gateway rejects, or that exceed commitTimeout", "Failed"
         ),
-        Column("retried_per_s", float, "Commands that the gateway refuses at first, although all get through"),
-        Column("latency_s", float, "Mean time from submission to commit; empty: it grows", "Latency"),
+        Column("retried_per_s", float, "Commands that the gateway rejects at first, but that succeed on retry"),
+        Column("latency_s", float, "Mean time from submission to commit; empty: unbounded", "Latency"),
     ),
     given_by=("gxsim run", "gxsim ledger"),
 )

@@ -21,23 +21,23 @@ PEER = Column("peer", str, "Name of the peer", "Peer")
 
 LEDGER_LATENCY = TableSchema(
     "ledger_latency",
-    "Latencies of each channel; quantiles within 1 %, of what was done by the horizon; none where fewer than "
-    f"{ENOUGH} observations lie beyond",
+    "Latency quantiles of each channel, accurate to 1%, for commands that finish within the run; empty if fewer than "
+    f"{ENOUGH} observations exceed the quantile",
     (
         CHANNEL,
-        Column("latency", str, "From which step to which, or block_interval: between two blocks", "From – to"),
-        Column("count", int, "Commands or blocks that it was measured of", "Count"),
+        Column("latency", str, "From which step to which, or block_interval: between two blocks", "Stage"),
+        Column("count", int, "Number of commands or blocks measured", "Count"),
         *(
-            Column(name, float, f"Latency that {100 * level:g} % do not exceed", f"p{100 * level:g}")
+            Column(name, float, f"p{100 * level:g} latency", f"p{100 * level:g}")
             for name, level in PROBABILITIES.items()
         ),
-        Column("observed_p99_s", float, "p99 of those of this run, also where they are too few for an estimate"),
+        Column("observed_p99_s", float, "p99 observed in this run, even if there are too few samples for an estimate"),
     ),
     GIVEN_BY,
 )
 LEDGER = TableSchema(
     "ledger",
-    "Each channel over time; counts per bin, levels at its end or at their highest; quantiles of what ended in it",
+    "Each channel over time: counts per bin, final and peak levels, and quantiles of commands that finish in the bin",
     (
         CHANNEL,
         Column("time_s", float, "End of the bin"),
@@ -49,11 +49,11 @@ LEDGER = TableSchema(
         Column("transactions_per_block", float, "Mean number of commands in a block; empty: no block"),
         Column("outbox", int, "Commands that no orderer has acknowledged, at the end of the bin"),
         Column("uncommitted", int, "Commands that the event peer has not committed, at the end of the bin"),
-        Column("most_outbox", int, "The most commands without an acknowledgement at any time in the bin"),
-        Column("most_uncommitted", int, "The most commands without a commit at any time in the bin"),
-        Column("projector_lag_s", float, "The furthest that the projection was behind the orderers in the bin"),
+        Column("most_outbox", int, "Peak number of unacknowledged commands in the bin"),
+        Column("most_uncommitted", int, "Peak number of uncommitted commands in the bin"),
+        Column("projector_lag_s", float, "Peak lag of the projection behind the orderers in the bin"),
         *(
-            Column(f"{name}_p{100 * level:.0f}_s", float, f"Latency that {100 * level:.0f} % of them do not exceed")
+            Column(f"{name}_p{100 * level:.0f}_s", float, f"p{100 * level:.0f} latency")
             for name, levels in CURVES.items()
             for level in levels
         ),
@@ -62,14 +62,14 @@ LEDGER = TableSchema(
 )
 LEDGER_PAUSES = TableSchema(
     "ledger_pauses",
-    "Each time in which the event peer of a channel committed nothing for longer than usual: than poll, submission, "
-    f"endorsement, batch timeout and the commit of a full block take with their network delays, plus {MARGIN_S:g} s",
+    "Intervals in which the event peer commits nothing for longer than usual. The threshold is poll, submission, "
+    f"endorsement, batch timeout and the commit of a full block with their network delays, plus {MARGIN_S:g} s",
     (
         CHANNEL,
-        Column("state", str, "stalled: commands waited; idle: none came for 1m, or for longer than chance explains"),
+        Column("state", str, "stalled: commands waited; idle: none arrived for 1m, or for improbably long"),
         Column("from_s", float, "When it begins"),
-        Column("to_s", float, "When it ends; the horizon if it lasts"),
-        Column("caught_up_s", float, "From when none waited longer than usual; empty: idle, or not within the run"),
+        Column("to_s", float, "When it ends, at the latest with the run"),
+        Column("caught_up_s", float, "When latency is back to normal; empty: idle, or not within the run"),
     ),
     GIVEN_BY,
 )
@@ -94,29 +94,29 @@ LEDGER_PEERS = TableSchema(
         PEER,
         Column("organisation", str, "Organisation that runs it"),
         Column("height", int, "Blocks that it has committed at the end", "Height"),
-        Column("behind", int, "The most blocks that it was behind the orderers", "Behind at most"),
+        Column("behind", int, "Peak lag behind the orderers in blocks", "Max lag"),
         Column("behind_from_s", float, "When it fell behind; empty: never", "Behind from"),
         Column("level_s", float, "When it had caught up; empty: not within the run", "Caught up at"),
-        Column("catch_up_per_s", float, "Blocks that it committed meanwhile", "Catch-up rate"),
+        Column("catch_up_per_s", float, "Blocks per second committed while catching up", "Catch-up rate"),
     ),
     GIVEN_BY,
 )
 LEDGER_CLIENTS = TableSchema(
     "ledger_clients",
-    "What clients of each channel met: acknowledged but lost with a leader; sent more than once; in a block a "
-    "second time, and applied twice; in a block but void, because what was read had changed",
+    "Client-side outcomes for each channel: commands that were lost with a leader, resubmitted, duplicated, "
+    "applied twice, or invalidated by a read conflict",
     (
         CHANNEL,
-        Column("broadcast", str, "How clients reach the orderers: gateway or persistent"),
-        Column("resubmission", str, "What clients do after their time-out: lost, envelope or anew"),
+        Column("broadcast", str, "How clients reach the orderers: gateway or persistent", "Broadcast"),
+        Column("resubmission", str, "What clients do after a timeout: lost, envelope or anew", "Resubmission"),
         Column("created", int, "Commands of the clients"),
         Column("committed", int, "Commands that were committed"),
-        Column("lost", int, "Commands that were acknowledged and lost with a leader", "Acknowledged, lost"),
-        Column("resubmitted", int, "Commands that were sent again", "Sent again"),
-        Column("duplicates", int, "Commands that are in two blocks", "In two blocks"),
+        Column("lost", int, "Commands that were acknowledged and lost with a leader", "Lost"),
+        Column("resubmitted", int, "Commands that were resubmitted", "Resubmitted"),
+        Column("duplicates", int, "Commands that are in two blocks", "Duplicated"),
         Column("applied_twice", int, "Commands that took effect twice", "Applied twice"),
-        Column("void", int, "Commands in a block without effect, as what they read had changed", "Void"),
-        Column("refused", int, "Commands that found the gateway full, and were sent when it had room", "Refused"),
+        Column("void", int, "Commands that were invalidated by a read conflict", "Conflicts"),
+        Column("refused", int, "Commands that a full gateway rejected and later accepted", "Rejected"),
         Column("timed_out", int, "Commands in a block whose commit came later than commitTimeout", "Timed out"),
     ),
     GIVEN_BY,

@@ -144,7 +144,7 @@ class _Scraper:
                 exporters = [exporter for exporter in registry.EXPORTERS if exporter.serves(run, endpoint)]
                 answers = [exporter.answers(run, endpoint) for exporter in exporters if exporter.answers]
                 if job.sample_limit and self._exceeds_limit(job, listing, endpoint, exporters):
-                    reason = f"it has more samples than its limit of {job.sample_limit}, so that each scrape fails"
+                    reason = f"it exceeds its sample limit of {job.sample_limit}, so every scrape fails"
                     self._doubts.append(Doubt(job, listing.request.address, reason))
                     answers.append(NEVER)
                 yield Route(endpoint, all_of(answered, alive, listed, *answers)), exporters

@@ -28,40 +28,31 @@ MANY_VISITS = 5_000_000  # from which on compiled queues save more than it takes
 PIECES_OF_WAITING_USERS = 50  # for the progress; how many requests they send is not known before
 
 ASSUMPTIONS = (
-    "A request is served at each step before it calls the next one; a thread that waits for the answer is held where "
-    "the model says so.",
-    "A visit costs one way there and one way back, as on an open connection; each picks its endpoint anew "
-    "unless the model says how many connections callers keep, or their `pool`.",
-    "A kept connection to a pod that hangs or is out of reach stays until a call on it times out, endpoint or not. It "
-    "carries many calls at a time, one of a `pool` only one. A pool to a single pod is played as new connections.",
-    "nginx keeps connections to an upstream open by default since 1.29.7, and behind a NodePort each stays with its "
-    "pod (keepalive in ngx_http_upstream_module): state `connections` at the step behind such an edge.",
-    "The servers of an edge are nginx worker processes, over which requests are spread evenly. Each learns by itself "
-    "that a pod of an `upstream` fails, unless that has `zone: true`.",
-    "Without a `pool`, each call takes one of the stated `maxConnections` or is refused. PostgreSQL accepts 97 "
-    "by default (max_connections less superuser_reserved_connections). Only a stated limit makes pools smaller: a pod "
-    "keeps its connections, idle or not, later pods get what is free, and calls wait for those of their pod.",
-    "The public name leads to a node's own address, which clients keep for `dns.ttl`. Behind Cloudflare's proxy no "
-    "address changes, and its DNS-only load balancers have a TTL of their own (Load Balancing, Proxy status).",
-    "Each call of a pod begins with a name lookup, and fails at once while the cluster's DNS does, unless the station "
-    "that it calls has `pool`, `connections` or `upstream`; no lookup is cached, and edges call by address. "
-    "Kept connections need a lookup too in a pod that starts while DNS fails and, but for an `upstream`, once all "
-    "pods have stopped that they led to.",
-    "A pod whose stated needs are not met serves a request and answers with an error; inferred needs fail no request.",
-    "Users reach a node that is cut off from other nodes only; its kube-proxy keeps the endpoints that it knew last.",
-    "Users send a failed request again as the model says; callers try connections again as the path says, calls as the "
-    "station's `retries` say, or other pods as their upstream does. What is given up is worked on nevertheless.",
-    "Work that a pod had when it stopped is lost, and so is what others had asked of it meanwhile.",
-    "Callers know of an endpoint's start and end 1 s after the control plane, those of a headless Service 5 s, unless "
-    "the model states `callers` or a station's `endpointDelay`. A pod refuses new connections from SIGTERM on, after "
-    "the preStop sleep of the container with the port that is called, unless its station has `acceptsWhileStopping`.",
-    "Calls of users and edges follow externalTrafficPolicy, those of pods internalTrafficPolicy; an `upstream` follows "
-    "neither. A load balancer sends all users of a node that fails its checks to the nearest one that passes.",
-    "A dead pod on a node that lives refuses connections at once; on a node out of reach they time out, and a pod that "
-    "hangs takes them without ever answering.",
-    "Pods whose work is computing have the CPU limit of the container that serves, or their fair share by requests "
-    "where the node is short of CPU and others on it use what the model says; service times of other pods do "
-    "not grow with the load of the node.",
+    "Each step serves a request before it calls the next. A waiting thread is held only if the Model says so.",
+    "A call costs one network round trip. It picks a new endpoint unless the Model sets `connections` or `pool`.",
+    "A connection to a hung or unreachable pod stays open until a call times out, even if the endpoint is removed.",
+    "A pooled connection carries one call at a time. A pool to a single pod is simulated as new connections.",
+    "nginx 1.29.7 and later keep upstream connections open by default. Set `connections` on the step behind it.",
+    "Edge requests are spread evenly over nginx workers. Each detects failed pods separately, unless `zone` is true.",
+    "Without a `pool`, each call takes one of `maxConnections` or is refused.",
+    "PostgreSQL accepts 97 connections by default (max_connections minus superuser_reserved_connections).",
+    "Only a configured limit shrinks pools. Pods keep their connections, and later pods get what is left.",
+    "The public name resolves to a node address, which clients cache for `dns.ttl`.",
+    "Addresses do not change behind Cloudflare's proxy. Its DNS-only load balancers have their own TTL.",
+    "Each call from a pod needs an uncached DNS lookup, unless its target sets `pool`, `connections` or `upstream`.",
+    "Open connections need a lookup when their pod starts and, except for an `upstream`, once all targets stop.",
+    "Edges call by address and need no DNS.",
+    "A pod returns errors while a configured dependency is down. Inferred dependencies do not fail requests.",
+    "Users still reach a node that is cut off from other nodes. Its kube-proxy keeps its last endpoints.",
+    "Users and callers retry only as configured in the Model. Abandoned requests are still processed.",
+    "A pod that stops loses its in-flight requests.",
+    "Endpoint changes reach callers after 1s (headless: 5s), unless the Model sets `callers` or `endpointDelay`.",
+    "A pod refuses connections after the preStop sleep of its serving container, unless `acceptsWhileStopping` is set.",
+    "Users and edges follow externalTrafficPolicy, pods follow internalTrafficPolicy, and an `upstream` neither.",
+    "A load balancer sends the users of an unhealthy node to the nearest healthy one.",
+    "Connections to a dead pod are refused, those to an unreachable node time out, and a hung pod never responds.",
+    "CPU-bound pods get the serving container's CPU limit, or a share by requests if the node is short of CPU.",
+    "Service times of other pods do not grow with node load.",
 )
 
 
@@ -109,7 +100,7 @@ def run_traffic(
     run, where it is worked out already.
     """
     if not model.populations or not any(path.share > 0 for path in model.paths):
-        raise ScenarioError("model", "no request is sent; list populations, and paths with a share")
+        raise ScenarioError("model", "no requests are configured; add populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
     plan = plan_traffic(model, timeline, health)
     load = stated_load(model.populations, clock_s, end_s)

@@ -84,7 +84,7 @@ def alerts(
     """
     case = case_of(paths, node_shapes, variables, strict=strict).with_seed(seed)
     if not case.cluster.nodes:
-        problem = "the input has none, so that nothing runs or can fail; add those of the cluster, or some with "
+        problem = "the input has no nodes; add the cluster's Node objects, or define nodes with "
         raise ScenarioError("nodes", problem, EXAMPLE)
     case.check_names(*case.scenario.data_plane)
     scope_of(case, namespace)  # raises for one that the input lacks
@@ -113,8 +113,8 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
     failures = standard_failures(start.settled, namespace)
     if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MOST_PODS_IN_MATRIX:
         problem = (
-            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim plays {at_most(MOST_PODS_IN_MATRIX)} "
-            "failures times pods; name a namespace, or write a Scenario"
+            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim simulates {at_most(MOST_PODS_IN_MATRIX)} "
+            "failures times pods; select a namespace, or write a Scenario"
         )
         raise ScenarioError(Argument("namespace"), problem)
     outcomes = for_each_loss(partial(_outcome, runs), failures, "failures")

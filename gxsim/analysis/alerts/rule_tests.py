@@ -38,20 +38,20 @@ INEXACT = frozenset(
 )
 CHECKS = TableSchema(
     "rule_checks",
-    "One entry of `alert_rule_test` or `promql_expr_test` in a file of tests.",
+    "One entry of `alert_rule_test` or `promql_expr_test` in a test file",
     (
-        Column("file", str, "the file of tests"),
-        Column("line", int, "where the check begins in it"),
-        Column("test", str, "the name of its test, or else its number in the file", "Test"),
-        Column("alert", str, "the name of the alert; empty for an expression"),
-        Column("expression", str, "the PromQL; empty for an alert"),
+        Column("file", str, "Test file"),
+        Column("line", int, "Line on which the check starts"),
+        Column("test", str, "Name of the test, or else its number in the file", "Test"),
+        Column("alert", str, "Name of the alert; empty for an expression"),
+        Column("expression", str, "PromQL expression; empty for an alert"),
         Column("time_s", float, "its `eval_time`", "Time"),
-        Column("passed", bool, "whether it holds", "Holds"),
-        Column("expected", str, "the firing alerts with labels and annotations, or the samples; one in each line"),
-        Column("got", str, "the same as the rules give it, or the error of a rule or of the expression"),
-        Column("remark", str, "what explains the difference, where that is known"),
-        Column("prometheus_version", int, "the version that it was evaluated as"),
-        Column("holds_under", int, "the other version, if it fails and holds under that"),
+        Column("passed", bool, "Whether the check passes", "Passed"),
+        Column("expected", str, "Expected alerts with labels and annotations, or samples, one per line"),
+        Column("got", str, "Actual alerts or samples, or the evaluation error"),
+        Column("remark", str, "Explanation of the difference, if known"),
+        Column("prometheus_version", int, "Prometheus version used for evaluation"),
+        Column("holds_under", int, "Other Prometheus version under which a failed check passes"),
     ),
     given_by=("gxsim alerts --test",),
 )
@@ -205,7 +205,7 @@ def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bo
 def _alert_remark(check: AlertCheck, firing: Sequence[Alert], replica: Replica) -> str:
     """Why the alerts that are *firing* are not those of *check*, where one sentence can say it."""
     if not replica.runs_at(check.time_ms):
-        return "Prometheus does not run at that time."
+        return "Prometheus is down at that time."
     if [labels for labels, _ in firing] == [labels for labels, _ in check.expected]:
         pairs = zip(firing, check.expected, strict=True)
         names = {name for (_, got), (_, expected) in pairs for name, _ in {*got} ^ {*expected}}
@@ -214,7 +214,7 @@ def _alert_remark(check: AlertCheck, firing: Sequence[Alert], replica: Replica) 
     if firing or not active:
         return ""
     since_ms, for_ms = active[0].pending_ms - replica.start_ms, round(active[0].rule.for_s * 1000)
-    return f"It is pending since {duration_text(since_ms)}; its for is {duration_text(for_ms)}."
+    return f"The alert has been pending since {duration_text(since_ms)} (for: {duration_text(for_ms)})."
 
 
 def _notes(test: RuleTest, replica: Replica) -> Iterator[Note]:
@@ -237,7 +237,9 @@ def _notes_on_series(check: Check, test: RuleTest, replica: Replica) -> Iterator
     note = partial(Note, source=check.source)
     absent = [name for name in _needs(check, replica)[1] if not replica.store.named(name)]
     for name in absent:
-        yield note(category=UNKNOWN, subject=name, reason=f"{test.scenario} gives no series of this name", first=True)
+        yield note(
+            category=UNKNOWN, subject=name, reason=f"{test.scenario} produces no series with this name", first=True
+        )
     for rule in _rules_of(check, simulated):
         if not absent and (reason := why_unknown(simulated, rule)):
             yield note(category=UNKNOWN, subject=check.subject, reason=reason, first=True)
@@ -272,7 +274,7 @@ def _metrics(expression: str) -> set[str]:
 
 
 def _alerts_text(alerts: Iterable[Alert]) -> str:
-    lines = (labels_text(labels) + f" with {labels_text(texts)}" * bool(texts) for labels, texts in alerts)
+    lines = (labels_text(labels) + (f" with {labels_text(texts)}" if texts else "") for labels, texts in alerts)
     return "\n".join(lines) or "no alert"
 
 

@@ -1,4 +1,4 @@
-"""``gxsim alerts``: the alerts of a scenario or of the standard failures, and tests of rules."""
+"""``gxsim alerts``: simulate alerts and notifications, or run rule unit tests."""
 
 from __future__ import annotations
 
@@ -24,34 +24,34 @@ def alerts(
         list[str] | None,
         typer.Argument(
             metavar="[SCENARIO]",
-            help="A scenario file, or the name of a bundled one such as gx/node-loss; with --test, files of tests.",
+            help="Scenario file or bundled name such as gx/node-loss. With --test, test files.",
             show_default=False,
         ),
     ] = None,
     filename: MoreFiles = None,
     matrix: Annotated[
-        bool, typer.Option("--matrix", help="Play the standard failures in place of those of the scenario.")
+        bool, typer.Option("--matrix", help="Simulate the standard failures instead of the scenario's faults.")
     ] = False,
     test: Annotated[
         bool,
-        typer.Option("--test", help="Run files of promtool test rules; a test may name a scenario for its series."),
+        typer.Option("--test", help="Run promtool rule tests. A test may take its series from a scenario."),
     ] = False,
     prometheus_version: Annotated[
         int | None,
-        typer.Option(min=2, max=3, help="Evaluate as Prometheus 2 or 3; unless given that of the input, or else 3."),
+        typer.Option(min=2, max=3, help="Evaluate as Prometheus 2 or 3. Default: the version in the input, or 3."),
     ] = None,
-    junit: Annotated[Path | None, typer.Option(help="Write the expectations, or the checks, as JUnit XML.")] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    junit: Annotated[Path | None, typer.Option(help="Write expectations or checks as JUnit XML.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     *,
     view: View,
 ) -> None:
-    """Which alert fires after which failure, and who is notified?
+    """Check which failures fire an alert and who is notified.
 
-    Without a scenario each node, zone, workload and part of the control plane fails for an hour, one at a time; with -n
-    those of that namespace. Exits with 1 if an expectation on alerts fails, or with --test a check.
+    Without a scenario, each node, zone, workload and control-plane component fails for an hour, one at a time.
+    -n limits these failures to one namespace. Exits with 1 if an alert expectation or a --test check fails.
     """
     from gxsim.cli.common.output import case_from
 
@@ -64,41 +64,47 @@ def alerts(
         }
         others |= {"--strict": strict, "--seed": seed is not None, "-n": view.namespace}
         if given := [name for name, value in others.items() if value]:
-            raise typer.BadParameter(f"{given[0]} has no effect with --test, whose files name their rules and series")
+            raise typer.BadParameter(
+                f"{given[0]} has no effect with --test; test files name their own rules and series"
+            )
         if not files:
-            raise typer.BadParameter("name the files of tests after --test")
+            raise typer.BadParameter("--test requires at least one test file")
         raise typer.Exit(_run_tests([*map(Path, files)], prometheus_version, junit, view))
     scenario, *more = files or [""]
     if more:
-        raise typer.BadParameter(f"expected one scenario; write -f {more[0]} for further input, or --test for tests")
-    from gxsim.analysis.alerts.alerts import alerts as ask
+        raise typer.BadParameter(f"expected one scenario; use -f {more[0]} for more input, or --test for test files")
+    from gxsim.analysis.alerts.alerts import alerts as simulate_alerts
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
-    answer = ask(case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version)
+    answer = simulate_alerts(
+        case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version
+    )
     raise typer.Exit(_show_alerts(answer, junit, view))
 
 
 def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.commands.alerts import alerts_answer, alerts_checks
+    from gxsim.report.commands.alerts import alerts_checks
+    from gxsim.report.render import render
 
     if junit is not None:
         _write_junit(junit, alerts_checks(answer), answer.case.file_names)
-    show_answer(alerts_answer(answer, verbose=view.verbose), view)
+    show_answer(render(answer), view)
     return 0 if answer.passed else 1
 
 
 def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | None, view: View) -> int:
     from gxsim.analysis.alerts.rule_tests import rule_tests
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.commands.rule_tests import junit_checks, rule_tests_answer
+    from gxsim.report.commands.rule_tests import junit_checks
+    from gxsim.report.render import render
 
     with step(SIMULATE, "rule tests"):
         answer = rule_tests(files, prometheus_version=prometheus_version)
     if junit is not None:
         _write_junit(junit, junit_checks(answer), answer.inputs)
-    show_answer(rule_tests_answer(answer, verbose=view.verbose), view)
+    show_answer(render(answer), view)
     return 0 if answer.passed else 1
 
 

@@ -1,4 +1,4 @@
-"""``gxsim graph``: what each workload needs."""
+"""``gxsim graph``: list or draw the dependency graph."""
 
 from pathlib import Path
 from typing import Annotated
@@ -10,33 +10,36 @@ from gxsim.cli.common.view import Format, View, with_view
 
 
 @with_view(
-    more_formats=("model", "dot", "svg"), formats_help="yaml, model: a Model to give with -f; dot, svg: a drawing"
+    more_formats=("model", "dot", "svg"),
+    formats_help="yaml and model print a Model to pass with -f; dot and svg draw the graph",
 )
 def graph(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
-    plot: Annotated[Path | None, typer.Option("--plot", help="Draw into this file (.svg, .png or .pdf).")] = None,
+    plot: Annotated[
+        Path | None, typer.Option("--plot", help="Draw the graph to this file (.svg, .png or .pdf).")
+    ] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     *,
     view: View,
 ) -> None:
-    """What does each workload need?
+    """List the dependencies of each workload.
 
-    Lists what a Model states, and what host names in the manifests suggest. The input needs no nodes.
+    Combines those in the Model with those inferred from host names in the manifests. No nodes are required.
     """
-    from gxsim.analysis.explain.graph import graph as ask
+    from gxsim.analysis.explain.graph import graph as build_graph
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import case_from, echo
     from gxsim.model.base.notes import ABOUT_SERVICES
     from gxsim.report.charts.picture_file import picture_bytes, write_picture
-    from gxsim.report.commands.graph import graph_answer
-    from gxsim.report.common.footer import input_lines
+    from gxsim.report.common.caveats import input_gaps
+    from gxsim.report.render import render
     from gxsim.report.sections.graph import model_lines
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    answer = ask(case, namespace=view.namespace)
+    answer = build_graph(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):
         from gxsim.report.files.graph_plot import dot_lines, drawing_of, figure
@@ -51,7 +54,7 @@ def graph(
     if output in (Format.yaml, "model"):
         echo(*model_lines(answer))
     if output in (Format.yaml, "model", "dot", "svg"):
-        for line in input_lines(answer.beginning, about=(ABOUT_SERVICES,), full=verbose):
+        for line in input_gaps(answer.beginning, about=(ABOUT_SERVICES,)):
             echo(line, err=True)
         return
-    show_answer(graph_answer(answer, verbose=verbose, with_footer=verbose or view.is_data), view)
+    show_answer(render(answer), view)

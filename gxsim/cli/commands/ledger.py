@@ -1,4 +1,4 @@
-"""``gxsim ledger``: the channels of a scenario, transaction by transaction."""
+"""``gxsim ledger``: simulate the Hyperledger Fabric channels of a scenario."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
-from gxsim.cli.common.view import View, with_view
+from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
 
@@ -18,34 +18,32 @@ def ledger(
     filename: MoreFiles = None,
     rate: Annotated[
         list[float] | None,
-        typer.Option(
-            "--rate", min=0.001, help="Try this rate of commands instead of those around the capacity; may be repeated."
-        ),
+        typer.Option("--rate", min=0.001, help="Simulate this many writes per second. Repeatable."),
     ] = None,
     resubmission: Annotated[
-        str, typer.Option("--resubmission", help="What clients send again: lost, envelope or anew; as the model says.")
+        str, typer.Option("--resubmission", help="Override what clients resubmit: lost, envelope or anew.")
     ] = "",
     broadcast: Annotated[
-        str, typer.Option("--broadcast", help="Streams to orderers: gateway or persistent; as the model says.")
+        str, typer.Option("--broadcast", help="Override how clients reach orderers: gateway or persistent.")
     ] = "",
     waits_for_commit: Annotated[
-        bool, typer.Option("--waits-for-commit", help="Each submitter waits for a commit before its next command.")
+        bool, typer.Option("--waits-for-commit", help="Make each submitter wait for a commit before its next write.")
     ] = False,
     fit: Annotated[
         Path | None,
         typer.Option(
             "--fit",
             metavar="REPORT",
-            help="Fit the peers' costs to your own measurement by Caliper: report.html, its log, Markdown, CSV or -.",
+            help="Calibrate peer costs from a Caliper report (HTML, log, Markdown, CSV or -).",
         ),
     ] = None,
     fit_round: Annotated[
-        str, typer.Option("--round", metavar="NAME", help="The round of that report to take, by name or number.")
+        str, typer.Option("--round", metavar="NAME", help="Round of the report to use, by name or number.")
     ] = "",
     fit_channel: Annotated[
-        str, typer.Option("--channel", metavar="NAME", help="The channel that it measured, if there are several.")
+        str, typer.Option("--channel", metavar="NAME", help="Channel that the report measured, if there are several.")
     ] = "",
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     runs: Runs = 1,
     node_shape: Shapes = None,
     set_var: Variables = None,
@@ -53,18 +51,19 @@ def ledger(
     *,
     view: View,
 ) -> None:
-    """How long does a write to the ledger take, and when does it stall?
+    """Estimate write latency, stalls and capacity of Fabric channels.
 
-    Also what each channel carries; with -v every latency, the peers, each stage and the rates that were tried.
+    The Model must describe the channels under spec.ledgers. Latency is underestimated for Fabric 2.4 and 2.5.
     """
-    from gxsim.analysis.scenario.ledger import ledger as follow
+    from gxsim.analysis.scenario.ledger import ledger as simulate_ledger
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import case_from
-    from gxsim.report.commands.ledger import ledger_answer
+    from gxsim.cli.common.output import case_from, echo
+    from gxsim.report.render import render
+    from gxsim.report.traffic.channel_grids import latency_caveats
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:
-        answer = follow(
+        answer = simulate_ledger(
             case,
             rates=rate or (),
             resubmission=resubmission,
@@ -78,4 +77,7 @@ def ledger(
             progress=all_runs.advance if runs > 1 else None,
             namespace=view.namespace,
         )
-    show_answer(ledger_answer(answer, has_rates=bool(rate), runs=runs), view)
+    show_answer(render(answer, has_rates=bool(rate)), view)
+    if view.output == Format.csv:  # CSV has latencies, but no place for a caveat
+        for caveat in latency_caveats(answer.result.ledgers):
+            echo(caveat, err=True)

@@ -1,9 +1,8 @@
-"""``gxsim paths``: what users feel of a scenario, request by request."""
+"""``gxsim paths``: simulate the requests of a scenario."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -16,21 +15,21 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
 
-@with_view(more_formats=("model",), formats_help="model: the Model, to correct and give with -f")
+@with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
     rate: Annotated[
         list[str] | None,
-        typer.Option("--rate", help="Requests a second: 200 in all, or shop/web=100 to one Service. Repeatable."),
+        typer.Option("--rate", help="Requests per second: 200 in total, or shop/web=100 for one Service. Repeatable."),
     ] = None,
     delays: Annotated[
         str,
-        typer.Option("--delays", help="Delays between nodes: distance, links, or both to compare; as the model says."),
+        typer.Option("--delays", help="Network delay model: distance, links, or both to compare."),
     ] = "",
-    sweep: Annotated[bool, typer.Option("--sweep", help="Also raise the load up to saturation.")] = False,
-    plot: Annotated[Path | None, typer.Option("--plot", help="Draw into this file (.svg, .png or .pdf).")] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    sweep: Annotated[bool, typer.Option("--sweep", help="Show latency as the load rises to saturation.")] = False,
+    plot: Annotated[Path | None, typer.Option("--plot", help="Write a plot to this file (.svg, .png or .pdf).")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     runs: Runs = 1,
     changes: Changes = None,
     advise: Advise = None,
@@ -40,17 +39,17 @@ def paths(
     *,
     view: View,
 ) -> None:
-    """Which requests fail or are slow, and where is the bottleneck?
+    """Find failed or slow requests and the bottleneck.
 
-    Needs no Model: paths come from Ingresses, Services and the dependency graph.
+    Without a Model, request paths are inferred from Ingresses, Services and the dependency graph.
     """
-    from gxsim.analysis.run.paths import paths as follow
+    from gxsim.analysis.run.paths import paths as simulate_paths
     from gxsim.analysis.scenario.request_model import with_requests
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import case_from, echo
-    from gxsim.report.commands.paths import paths_answer
-    from gxsim.report.common.advice import advice_lists, in_documents
+    from gxsim.report.common.advice import in_documents
     from gxsim.report.common.model_file import model_file_lines
+    from gxsim.report.render import render
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     if view.output == "model":
@@ -58,7 +57,7 @@ def paths(
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
         progress = all_runs.advance if runs > 1 else None
-        answer = follow(
+        answer = simulate_paths(
             case,
             rate=rate,
             delays=delays,
@@ -84,5 +83,4 @@ def paths(
     options |= {"--node-shape": node_shape, "--set-var": set_var, "--with": changes}
     words = command_words(["paths"], options)
     command = in_documents(words, case) if view.output == Format.markdown else words
-    advice = () if view.quiet or view.is_data else advice_lists(answer.tables, command, full=view.verbose)
-    show_answer(replace(paths_answer(answer, verbose=view.verbose), advice=advice), view)
+    show_answer(render(answer, command=command), view)

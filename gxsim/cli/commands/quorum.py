@@ -1,4 +1,4 @@
-"""``gxsim quorum``: what the consensus groups of a scenario survive, and how fast they are."""
+"""``gxsim quorum``: failure tolerance and latency of consensus groups."""
 
 from typing import Annotated
 
@@ -13,25 +13,24 @@ from gxsim.util.progress import SIMULATE, step
 def quorum(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
-    members: Annotated[bool, typer.Option("--members", help="Also list every subset of the members.")] = False,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    members: Annotated[bool, typer.Option("--members", help="List every combination of failed members.")] = False,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     *,
     view: View,
 ) -> None:
-    """How many members may each consensus group lose?
+    """Show which failures each consensus group survives.
 
-    Also how long a failover takes; with -v every loss of nodes, other timers, and what distance costs a write.
-    Groups are those of the scenario's model, as placed when its clock starts; nothing goes wrong yet.
+    Checks the consensusGroups of the Model and the datastores recognised by image, as placed before any fault.
     """
-    from gxsim.analysis.scenario.quorum import quorum as ask
+    from gxsim.analysis.scenario.quorum import quorum as check_quorum
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import case_from
-    from gxsim.report.commands.quorum import quorum_answer
+    from gxsim.report.render import render
 
     with step(SIMULATE, "elections"):
         case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-        answer = ask(case, seed=seed, namespace=view.namespace)
-    show_answer(quorum_answer(answer, members=members, verbose=view.verbose), view)
+        answer = check_quorum(case, seed=seed, namespace=view.namespace)
+    show_answer(render(answer, members=members), view)

@@ -78,12 +78,12 @@ def _api_of(pod: int) -> Endpoint:
 def needs(run: Run, pod: int, integration: Integration) -> list[Need]:
     """What the Alertmanager in row *pod* needs to notify by *integration*, the most basic first."""
     host = integration.host
-    lookups = Need(resolves(run, pod), "gets no answer from the cluster's DNS", blocks=run.once(blocks_to_dns, pod))
+    lookups = Need(resolves(run, pod), "cannot reach cluster DNS", blocks=run.once(blocks_to_dns, pod))
     destination = addressed(run, host, integration.port, from_pod=pod) if host else None
     if destination is None or destination.doubt == OUTSIDE:
         port = integration.port or (0 if integration.kind in ON_ANY_PORT else HTTPS)
         far = Endpoint(port=port, host=host if is_address(host) else "")
-        leaves = Need(reaches(run, pod, far), "is cut off from the outside", blocks=blocks_to(run, pod, far))
+        leaves = Need(reaches(run, pod, far), "cannot reach external hosts", blocks=blocks_to(run, pod, far))
         return [leaves] if is_address(host) else [leaves, lookups]
     if destination.doubt and not destination.routes:
         lack = f"may not reach the address of its {integration.kind} integration: {destination.doubt}"
@@ -121,5 +121,5 @@ def state_of(run: Run, pod: int, time_s: float) -> str:
         return "is Pending"
     name = run.state.nodes[node].name
     if run.column("node_down", node).at(time_s):
-        return f"is on node {name}, which is cut off" if runs(run, pod).at(time_s) else f"is on the lost node {name}"
-    return "is not discovered or not reached by Prometheus" if runs(run, pod).at(time_s) else "does not run"
+        return f"is on node {name}, which is cut off" if runs(run, pod).at(time_s) else f"is on the failed node {name}"
+    return "is not discovered or not reached by Prometheus" if runs(run, pod).at(time_s) else "is down"

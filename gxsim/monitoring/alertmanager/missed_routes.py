@@ -35,7 +35,7 @@ def _near_misses(path: tuple[Route, ...], labels: Mapping[str, str], *, is_lost:
         matcher, value = failed[0], labels.get(failed[0].name, "")
         has = f"the alert has {matcher._replace(value=value)}" if value else f"the alert has no label {matcher.name}"
         if _is_spelt_otherwise(matcher, value):
-            yield child.receiver, f"its route asks for {matcher}, and {has}"
+            yield child.receiver, f"its route requires {matcher}, and {has}"
         elif _is_added_by_operator(child, matcher) and (is_lost or child.matchers[1:] or not value):
             yield child.receiver, f"the operator adds {matcher} to the route of its AlertmanagerConfig, and {has}"
 

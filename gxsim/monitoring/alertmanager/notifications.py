@@ -250,7 +250,7 @@ def _reason(delay: Delay, route: Route) -> str:
         Cause.RESOLVED_IN_GROUP_WAIT: f"resolved before group_wait ({human_duration(route.group_wait_s)}) ended",
         Cause.RESOLVED_IN_GROUP_INTERVAL: f"resolved before its group's next group_interval ({interval})",
         Cause.GROUP_INTERVAL: f"it waits for its group's next group_interval ({interval})",
-        Cause.STILL_NOTIFIED: "the receiver's last notification has it as firing already",
+        Cause.STILL_NOTIFIED: "the last notification already lists it as firing",
         Cause.RUN_ENDED: "the run ends before it is sent",
     }[delay.cause]
 

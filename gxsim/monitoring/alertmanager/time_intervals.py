@@ -29,7 +29,7 @@ def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[N
     names = sorted({name for route in routes for name in (*route.mute_time_intervals, *route.active_time_intervals)})
     if names and not (case.gives("date") and case.gives("clock")):
         start = datetime.fromtimestamp(case.began_unix_s, UTC)
-        reason = f"the run begins on {start:%A, %Y-%m-%d %H:%M} UTC; date and clock of a Scenario set another time"
+        reason = f"the run begins on {start:%A, %Y-%m-%d %H:%M} UTC; set date and clock in the Scenario to change that"
         yield Note(category=ASSUMED, subject=f"time interval {listed(names, 3)}", reason=reason)
 
 

@@ -45,8 +45,8 @@ def notes_on_sidecars(run: Run, endpoints: Iterable[Endpoint]) -> Iterator[Note]
     """Which container is taken to fail in the pods of those *endpoints* that are sidecars."""
     if workloads := sorted({workload_of(run.state, one.pod) for one in endpoints if is_sidecar(run, one)}):
         reason = (
-            "what crashes, hangs or runs out of memory is the application's container; the exporter beside it answers "
-            f"scrapes in time until the pod or its node is lost, or a {OF_ALL_CONTAINERS} takes all containers; "
+            "only the application container crashes, hangs or runs out of memory; the exporter sidecar answers "
+            f"scrapes in time until the pod or its node fails, or a {OF_ALL_CONTAINERS} takes all containers; "
             "kube-state-metrics and cAdvisor still show them all alike"
         )
         yield Note(category=ASSUMED, subject=f"exporter in the pods of {listed(workloads, 3)}", reason=reason)

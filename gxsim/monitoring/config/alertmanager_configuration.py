@@ -27,7 +27,7 @@ SENDS_RESOLVED = {
     **dict.fromkeys(("pagerduty", "pushover", "sns", "telegram", "victorops", "webex", "webhook"), True),
 }
 _WITHOUT_EFFECT = {
-    "global": "Prometheus gives each alert its end, and receivers are taken to accept what is sent",
+    "global": "Prometheus gives each alert its end, and receivers are assumed to accept what is sent",
     "templates": "the texts of notifications are not simulated",
     "tracing": "it changes no notification",
     "event_recorder": "it changes no notification",

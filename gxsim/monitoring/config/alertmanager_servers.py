@@ -73,7 +73,7 @@ def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) 
     Raises ScenarioError for such a file.
     """
     for file in files[:-1]:
-        objects.note(NO_EFFECT, file.file, f"{files[-1].file} is taken as the {ALERTMANAGER}", first=True)
+        objects.note(NO_EFFECT, file.file, f"{files[-1].file} is used as the {ALERTMANAGER}", first=True)
     reader = _Reader(objects, files[-1] if files else None)
     programs, owners = programs_of(objects.cluster, ALERTMANAGER_SIGNS), objects.of_kind("Alertmanager")
     servers = [reader.of_operator(owner, pods_of_operator(objects, owner, programs)) for owner in owners]
@@ -125,7 +125,7 @@ class _Reader:
         except _RefusedError as refused:
             with self.objects.refusals_noted(refused.subject, _REFUSED):
                 raise refused.error from None
-            why = f"the whole configuration of Alertmanager is refused for a fault in {refused.subject}"
+            why = f"the whole configuration of Alertmanager is rejected because of an error in {refused.subject}"
             return replace(server, why_unrouted=why)
 
     def _routing_of_operator(self, owner: Document) -> Routing | None:
@@ -177,12 +177,12 @@ class _Reader:
         self.objects.used.update(filter(None, [file]))
         if self.given:
             if file:
-                self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is taken in its place", file.source)
+                self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is used instead", file.source)
             return self._given_routing(self.given, parts)
         if file is None:
             for part in parts:
                 if _lacking_default(part, ()):
-                    reason = "a receiver lacks a field; it is taken to be under global, which the input lacks"
+                    reason = "a receiver lacks a field; it is assumed to be under global, which the input lacks"
                     self.objects.note(ASSUMED, subject_of(part.config), reason, part.config.source)
             return replace(_merged_routing(default_configuration(), parts, ""), lacks_root=True) if parts else None
         try:
@@ -200,7 +200,9 @@ class _Reader:
             _check_receivers(given, parts)
         except ScenarioError as error:
             source, _, field = error.path.partition(": ")
-            reason = f"{error.problem}; it is taken to be removed from this copy, as Alertmanager refuses such a file"
+            reason = (
+                f"{error.problem}; it is assumed to be removed from this copy, because Alertmanager rejects such a file"
+            )
             self.objects.note(ASSUMED, field, reason, source, first=True)
         return routing
 
@@ -208,7 +210,7 @@ class _Reader:
         """The AlertmanagerConfigs of an input that has no Alertmanager object to select them."""
         configs = [] if self.objects.of_kind("Alertmanager") else self.objects.of_kind(CONFIG)
         for config in configs:
-            reason = f"the input has no Alertmanager object that says what is selected; taken as a part of {subject}"
+            reason = f"the input has no Alertmanager object that says what is selected; assumed to be part of {subject}"
             self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return self._parts(configs, ())
 
@@ -223,8 +225,8 @@ class _Reader:
                 parts.append(part)
                 if "route" in part.fields and namespace not in free:
                     reason = (
-                        f'the operator adds namespace="{namespace}" to its route, so that no other alert takes it; '
-                        "alertmanagerConfigMatcherStrategy: {type: None} in the Alertmanager leaves that out"
+                        f'the operator adds namespace="{namespace}" to its route, so other namespaces do not match; '
+                        "alertmanagerConfigMatcherStrategy: {type: None} in the Alertmanager disables that"
                     )
                     self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return parts

@@ -30,11 +30,11 @@ def alertmanagers_for(
     near = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
     if sender.alerting is None:
         for server in near:
-            objects.note(ASSUMED, f"alerting of {sender.subject}", f"it is taken to send to {server.subject}")
+            objects.note(ASSUMED, f"alerting of {sender.subject}", f"it is assumed to send to {server.subject}")
         return tuple(_alertmanager(server, None) for server in near) or (Alertmanager(routing=None),)
     if not sender.alerting:
         lack = "names no Alertmanager under alerting.alertmanagers"
-        reason = f"it {lack}, so that its alerts are sent nowhere"
+        reason = f"it {lack}, so its alerts are sent nowhere"
         objects.note(NO_EFFECT, f"alerts of {sender.subject}", reason, sender.source, first=True)
         return tuple(Alertmanager(routing=one.routing, why_unreached=f"{sender.subject} {lack}") for one in near)
     missed: dict[AlertmanagerServer | None, Alertmanager] = {}
@@ -71,7 +71,7 @@ def _refusing(
     subject = f"Alertmanager of {sender.subject}"
     objects.note(NO_EFFECT if refusal.is_sure else UNKNOWN, subject, refusal.why, entry.source, first=True)
     reason = "prometheus_notifications_errors_total does not count them"
-    objects.note(NOT_MODELLED, f"refused posts of {sender.subject}", reason, entry.source)
+    objects.note(NOT_MODELLED, f"rejected posts of {sender.subject}", reason, entry.source)
     return replace(_alertmanager(server, targets), why_refused=refusal.why, may_be_reached=not refusal.is_sure)
 
 
@@ -112,7 +112,7 @@ def _meant(
         named = [s for s in unshown if s.program and s.program.workload.name in {r.regex for r in entry.relabelings}]
         for server in named or unshown:
             if server.program:
-                reason = f"the input lacks the Service that leads there; taken as the pods of {server.subject}"
+                reason = f"the input lacks the Service that leads there; assumed to be the pods of {server.subject}"
                 objects.note(ASSUMED, subject, reason, entry.source)
             yield server, None
     elif near and entry.discoveries and all(map(_is_in_cluster, hosts)):

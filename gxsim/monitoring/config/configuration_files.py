@@ -28,7 +28,7 @@ def _unmounted(objects: MonitoringObjects, program: Program, file_format: str) -
     if not files:
         return None
     file = min(files, key=lambda file: name_of(file.holder.value) != name)
-    reason = f"taken as the configuration of {program.subject}, whose pods do not mount it"
+    reason = f"used as the configuration of {program.subject}, whose pods do not mount it"
     objects.note(ASSUMED, file.subject, reason, file.source)
     return file
 
@@ -38,5 +38,5 @@ def _note_lacking(objects: MonitoringObjects, program: Program, path: str, file_
     if lacking := [key for key in holders if not objects.files(key)]:
         objects.note_lacking(lacking[0], f"the {file_format}")
     else:
-        reason = "no ConfigMap or Secret of the input has it; name that object, or the plain file, with -f"
+        reason = "no ConfigMap or Secret of the input has it; pass that object, or the plain file, with -f"
         objects.note(UNKNOWN, f"configuration of {program.subject}", reason, program.source, first=True)

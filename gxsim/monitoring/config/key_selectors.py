@@ -27,7 +27,7 @@ def check_keys(objects: MonitoringObjects, part: Part) -> None:
             assumed.append((f"key {key} of {holder}", selector.source))
         elif key not in keys:
             raise selector["key"].error(f"{holder} has no key {key!r}, only {listed(sorted(map(str, keys)))}")
-    reason = f"not in the input; taken to exist, as the operator rejects {subject_of(part.document)} without it"
+    reason = f"not in the input; assumed to exist, as the operator rejects {subject_of(part.document)} without it"
     for subject, source in assumed:
         objects.note(ASSUMED, subject, reason, source)
 

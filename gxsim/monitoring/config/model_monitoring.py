@@ -59,7 +59,7 @@ class StatedMonitoring:
             if not namesakes:
                 rules.append(rule)
             elif all(_content(other) != _content(rule) for other in namesakes):
-                reason = f"the rule of this name at {namesakes[0].source} differs, and is taken"
+                reason = f"the rule of this name at {namesakes[0].source} differs and takes precedence"
                 subject = f"alert {rule.name} of the Model"
                 notes.append(Note(category=NO_EFFECT, subject=subject, reason=reason, source=rule.source, first=True))
         return [RuleGroup(name=self.model.name, rules=tuple(rules), source=self.spec["alerts"].source)] if rules else []
@@ -89,7 +89,7 @@ class StatedMonitoring:
         unused = [*(_OF_PROMETHEUS if all(server.is_configured for server in servers) else ())]
         unused += () if is_routed else _OF_ALERTMANAGER
         if names := [name for name in unused if part[name]]:
-            reason = "the configuration of Prometheus and Alertmanager in the input is taken"
+            reason = "the configuration of Prometheus and Alertmanager in the input takes precedence"
             if not self.monitoring.routes and not set(names) & set(_OF_PROMETHEUS):
                 reason = "the Model has no routes"
             subject = f"{listed(names, len(names))} of the Model's monitoring"

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from gxsim.monitoring.config.monitoring_objects import Key, MonitoringObjects, StoredFile
 
 Object = Mapping[str, Any]
-ALWAYS_RUNS = "taken to always run, so that the loss of its own pod or node is not seen"
-NO_REPLICAS = "has replicas: 0, so that the operator runs no pod"
+ALWAYS_RUNS = "assumed to be always up, even if its own pod or node fails"
+NO_REPLICAS = "has replicas: 0, so the operator runs no pod"
 _OPTION = re.compile(r"(?<!\S)--([\w.-]+)(?:(?:=|\s+(?!-))['\"]?([^\s'\"]+))?")
 _GONE_WITH_POD = ("emptyDir", "ephemeral")
 

@@ -126,7 +126,7 @@ def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[
         with objects.refusals_noted(subject_of(owner), REJECTED):
             yield of_operator(objects, owner, program)
     if len(files) == len(programs) == 1:
-        objects.note(ASSUMED, files[0].file, f"taken as the configuration of {programs[0].subject}")
+        objects.note(ASSUMED, files[0].file, f"used as the configuration of {programs[0].subject}")
         yield of_plain_file(objects, unconfigured(objects, programs[0]), files[0])
     else:
         yield from (of_program(objects, program) for program in programs)
@@ -165,7 +165,7 @@ def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
     plain = {document.file for document in saved if document.value["metadata"].get("resourceVersion")}
     for file in dict.fromkeys(document.file for document in saved if document.file not in plain):
         reason = (
-            "it is anonymised, so that a rule or job which names a namespace, a workload or a label of the cluster "
+            "it is anonymised, so a rule or job which names a namespace, a workload or a label of the cluster "
             "matches nothing; use the snapshot with the real names"
         )
         objects.notes.append(Note(category=UNKNOWN, subject=file, reason=reason, files=(file,), first=True))
@@ -174,7 +174,7 @@ def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
 def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
     is_agent = "agent" in program.options or "agent" in program.options.get("enable-feature", "").split(",")
     if is_agent:
-        reason = "a Prometheus in agent mode evaluates no rules, and what it sends on is not followed"
+        reason = "a Prometheus in agent mode evaluates no rules, and remote write is not simulated"
         objects.note(NOT_MODELLED, program.subject, reason, program.source)
     return not is_agent
 
@@ -204,13 +204,13 @@ def _added_groups(
     rules = [] if objects.of_kind("Prometheus") else objects.of_kind(PROMETHEUS_RULE)
     groups += groups_of(objects, rules)
     if rules and servers:
-        reason = "the input has no Prometheus object whose ruleSelector says which are loaded; all are taken"
+        reason = "the input has no Prometheus object whose ruleSelector says which are loaded; all are used"
         objects.note(ASSUMED, counted(len(rules), PROMETHEUS_RULE), reason, rules[0].source, first=True)
     if not any(server.is_configured for server in servers):
         stored = objects.unused_files(RULES)
         groups += stored_groups(objects, stored)
         for file in stored:
-            objects.note(ASSUMED, file.subject, "taken as a rule file of Prometheus", file.source)
+            objects.note(ASSUMED, file.subject, "used as a rule file of Prometheus", file.source)
     known = set(map(_content, _groups_of(servers)))
     return list({content: group for group in groups if (content := _content(group)) not in known}.values())
 
@@ -243,7 +243,7 @@ def _with_version(objects: MonitoringObjects, server: PrometheusServer, version:
     """*server* with this *version*, else with its own, else with an assumed one."""
     version = version or server.version
     if version is None:
-        reason = "taken as 3; monitoring.prometheusVersion of a Model says otherwise"
+        reason = "assumed to be 3; set monitoring.prometheusVersion in the Model to change that"
         objects.note(ASSUMED, f"version of {server.subject}", reason, server.source)
     return server.with_fields(version=version or Prometheus().version)
 
@@ -254,7 +254,7 @@ def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> Prom
     if not monitors:
         return server
     objects.used.update(monitors)
-    reason = f"the input has no Prometheus object that says which are selected; all are taken for {server.subject}"
+    reason = f"the input has no Prometheus object that says which are selected; all are used for {server.subject}"
     objects.note(ASSUMED, counted(len(monitors), "monitor"), reason, monitors[0].source)
     reader = MonitorReader(objects, Part(monitors[0], None), replace(server.defaults, interval_s=INTERVAL_S))
     jobs = [job for monitor in monitors for job in reader.jobs(monitor)]
@@ -274,7 +274,7 @@ def _with_stock_jobs(
     server = server.with_fields(has_all_jobs=has_all_jobs, service_jobs=server.service_jobs)
     if not has_all_jobs:
         jobs.append(annotated_pods())
-        why = "the input does not say all that it scrapes"
+        why = "the input does not list all its targets"
     elif stated.monitoring.stock_jobs:
         why = "the Model has monitoring.stockJobs"
     else:
@@ -282,11 +282,11 @@ def _with_stock_jobs(
         jobs = [job for job in jobs if job.job_name in named]
         why = "it does not scrape them, and the added rules name them"
     if names := list(dict.fromkeys(job.job_name for job in jobs)):
-        reason = f"{why}; it is given these, as in kube-prometheus: {listed(names, len(names))}"
+        reason = f"{why}; these kube-prometheus jobs are assumed: {listed(names, len(names))}"
         objects.note(ASSUMED, f"jobs of {server.subject}", reason, server.source, first=True)
     for job in jobs:
         if why_not := why_hidden(job.discoveries[0].process, objects.distribution):
-            reason = f"it is taken to have targets; on the real cluster it has none by default, as {why_not}"
+            reason = f"it is assumed to have targets; on the real cluster it has none by default, as {why_not}"
             objects.note(ASSUMED, f"job {job.job_name}", f"{reason}, and {FIRES_WITHOUT_TARGETS}", server.source)
     return server.with_jobs([stated.with_interval(job) for job in jobs])
 
@@ -325,7 +325,7 @@ def _with_alertmanagers(
         if any(one.routing is None and not one.why_unrouted for one in found):
             is_routed = of_model is not None
             if not is_routed:
-                reason = "the input has no configuration of its Alertmanager; name alertmanager.yml with -f"
+                reason = "the input has no configuration of its Alertmanager; pass alertmanager.yml with -f"
                 objects.note(UNKNOWN, f"receivers of {server.subject}", reason)
         found = tuple(one if one.why_unrouted else replace(one, routing=one.routing or of_model) for one in found)
         objects.notes += [note for one in found if one.routing for note in one.routing.notes]

@@ -70,7 +70,7 @@ _OF_INTEGRATION = """sendResolved url urlSecret apiURL webhookUrl webhookURL sma
 _DEFAULTS = {"scheme": "http"} | dict.fromkeys(
     ("automountServiceAccountToken", "enableHttp2", "enableHTTP2", "followRedirects"), True
 )
-_REASON = "gxsim does not read this; scrapes and notifications are taken to work as without it"
+_REASON = "gxsim ignores this field when it simulates scrapes and notifications"
 
 
 def notes_on_unread_fields(objects: MonitoringObjects) -> Iterator[Note]:

@@ -277,7 +277,7 @@ class MonitorReader:
             reason = f"it has no targets, as {why_not}; {FIRES_WITHOUT_TARGETS}"
             self.objects.note(NO_EFFECT, subject, reason, monitor.source, first=True)
         else:
-            reason = f"the input does not show a Service that leads to {process}; it is taken to have one"
+            reason = f"the input does not show a Service that leads to {process}; it is assumed to have one"
             self.objects.note(ASSUMED, subject, f"{reason}, without which {FIRES_WITHOUT_TARGETS}", monitor.source)
         return not why_not
 
@@ -302,7 +302,7 @@ class MonitorReader:
         spec, subject = Part.of(monitor)["spec"], subject_of(monitor)
         if not services:
             where = f"in {listed(namespaces)}" if namespaces else "of the input"
-            reason = f"no Service {where} has the labels of its selector, so that it has no targets"
+            reason = f"no Service {where} has the labels of its selector, so it has no targets"
             self.objects.note(NO_EFFECT, subject, reason, spec["selector"].source, first=True)
         names = {port["name"].text() for service in services for port in Part.of(service)["spec"]["ports"].entries()}
         for port in (endpoint["port"] for endpoint in spec["endpoints"].entries() if services):

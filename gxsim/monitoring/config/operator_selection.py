@@ -62,13 +62,13 @@ def _why_not(objects: MonitoringObjects, owner: Document, document: Document) ->
     if not spec[of_labels]:
         return f"it has no {of_labels}; {of_labels}: {{}} selects all"
     if unmet := _unmet(selector_of(spec[of_labels]), labels_in(document)):
-        return f"its {of_labels} asks for {unmet}"
+        return f"its {of_labels} requires {unmet}"
     if not spec[of_namespaces]:
         is_beside = namespace == namespace_of(owner.value)
         return "" if is_beside else f"without a {of_namespaces} it looks in its own namespace only; {{}} selects all"
     labels = {**objects.cluster.namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
     unmet = _unmet(selector_of(spec[of_namespaces]), labels)
-    return unmet and f"its {of_namespaces} asks for {unmet} on the Namespace {namespace}"
+    return unmet and f"its {of_namespaces} requires {unmet} on the Namespace {namespace}"
 
 
 def _unmet(selector: LabelSelector, labels: dict[str, str]) -> str:

@@ -107,7 +107,7 @@ def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServ
         defaults=ScrapeDefaults(namespace=namespace),
         source=program.source,
     )
-    with objects.refusals_noted(f"options of {program.subject}", "the defaults are taken"):
+    with objects.refusals_noted(f"options of {program.subject}", "the defaults are used"):
         options = {
             option: Part.placed(value, program.source, f"--{option}") for option, value in program.options.items()
         }
@@ -131,7 +131,7 @@ def of_stored_file(
     """
     if file:
         objects.used.add(file)
-        with objects.refusals_noted(file.subject, "Prometheus refuses it, and its configuration is unknown"):
+        with objects.refusals_noted(file.subject, "Prometheus rejects it, and its configuration is unknown"):
             configuration = configuration_of(Part.of(file.document), server.defaults.namespace)
             objects.notes += configuration.notes
             patterns = [posixpath.normpath(posixpath.join(folder, name)) for name in configuration.rule_files]
@@ -163,7 +163,7 @@ def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offse
     objects.used.update(files)
     groups = list[RuleGroup]()
     for file in files:
-        with objects.refusals_noted(file.subject, "Prometheus refuses the whole file, and does not start with it"):
+        with objects.refusals_noted(file.subject, "Prometheus rejects the whole file, and does not start with it"):
             groups += (replace(group, namespace=file.namespace) for group in rule_groups(file.document, offset_s))
     return groups
 
@@ -196,8 +196,8 @@ def _rule_files(
     files = [file for file in nearby if fnmatchcase(file.key, name)]
     for file in files:
         if file.holder is not configuration.holder:
-            objects.note(ASSUMED, file.subject, f"taken as a file in {folder} of {server.subject}", file.source)
+            objects.note(ASSUMED, file.subject, f"assumed to be a file in {folder} of {server.subject}", file.source)
     if not files:
-        reason = "no ConfigMap or Secret of the input has such a file; name it with -f"
+        reason = "no ConfigMap or Secret of the input has such a file; pass it with -f"
         objects.note(UNKNOWN, f"rule_files {pattern}", reason, configuration.source, first=True)
     yield from files

@@ -25,7 +25,7 @@ _OF_ALERT = ("for", "keep_firing_for", "annotations")
 _OF_RULE = ("alert", "record", "expr", "labels", *_OF_ALERT)
 # An object of Helm, its function include, or braces that a chart escapes.
 _OF_HELM = re.compile(r"\{\{[^{}]*\.(Values|Release|Chart)\.|\{\{-? *(include |`\{\{)")
-_RENDER = "it looks like a template of Helm; render it first with helm template"
+_RENDER = "it looks like a Helm template; render it first with helm template"
 
 
 def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
@@ -64,7 +64,7 @@ def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGr
         part.check_names((*_OF_GROUP, _OF_THANOS) if is_object else _OF_GROUP)
         name = part["name"].required_text("the name of the group")
         if name in groups:
-            raise part["name"].error(f"a group {name!r} is at {groups[name].source} already; give it another name")
+            raise part["name"].error(f"a group {name!r} already exists at {groups[name].source}; rename one")
         labels = _labels(part["labels"])
         groups[name] = RuleGroup(
             name=name,
@@ -83,13 +83,13 @@ def notes_on_unrendered(groups: Iterable[RuleGroup]) -> Iterator[Note]:
     for group in groups:
         texts = ((rule, (rule.expr, *rule.labels.values(), *rule.annotations.values())) for rule in group.rules)
         if rule := next((rule for rule, own in texts if any(map(_OF_HELM.search, own))), None):
-            reason = f"taken as it is written, but {_RENDER}"
+            reason = f"used as written, but {_RENDER}"
             yield Note(category=ASSUMED, subject=f"rule {rule.name}", reason=reason, source=rule.source, first=True)
 
 
 def expression_of(part: Part) -> str:
     """The PromQL in *part*; raises ScenarioError for what Prometheus refuses, not for what only gxsim lacks."""
-    text = part.required_text("an expression of PromQL")
+    text = part.required_text("a PromQL expression")
     try:
         parse(text)
     except NotSupported:
@@ -127,7 +127,7 @@ def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
     for name, texts in (("labels", rule.labels), ("annotations", rule.annotations)) if alert else ():
         for key, text in texts.items():
             if "{{" in text and (problem := template_problem(text)):
-                raise part[name][key].error(f"not a template of Prometheus: {problem}{_hint(text)}")
+                raise part[name][key].error(f"invalid Prometheus template: {problem}{_hint(text)}")
     return rule
 
 

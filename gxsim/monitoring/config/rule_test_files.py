@@ -123,7 +123,9 @@ def _test(part: Part, file: Part, groups: tuple[RuleGroup, ...] | None, number: 
     scenario = _scenario(part["scenario"] if part["scenario"] or part["input_series"] else file["scenario"])
     for name in _OF_TYPED_SERIES if scenario else ():
         if part[name]:
-            raise part[name].error("a test with a scenario has the series and the start of that; remove one of the two")
+            raise part[name].error(
+                "a test with a scenario takes its series and start time from it; remove one of the two"
+            )
     start_ms, interval_ms = _start_ms(part["start_timestamp"]), _ms(file["evaluation_interval"]) or None
     step_ms = _ms(part["interval"]) or interval_ms or EVALUATION_INTERVAL_MS
     series = (_series(entry, step_ms, start_ms) for entry in part["input_series"].entries())
@@ -214,7 +216,7 @@ def _alert(part: Part) -> Alert:
 def _expression_check(part: Part) -> ExpressionCheck:
     part.check_names(("expr", "eval_time", "exp_samples"))
     return ExpressionCheck(
-        subject=part["expr"].required_text("an expression of PromQL"),
+        subject=part["expr"].required_text("a PromQL expression"),
         time_ms=_ms(part["eval_time"]),
         expected=tuple(sorted(map(_sample, part["exp_samples"].entries()))),
         source=part.source,

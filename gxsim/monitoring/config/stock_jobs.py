@@ -35,7 +35,7 @@ ANNOTATED = "kubernetes-pods"  # the job of pods with prometheus.io/scrape in th
 JOB_OF = {KUBELET: KUBELET, API_SERVER: "apiserver"} | {
     process: process for process in (SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY, ETCD)
 }
-FIRES_WITHOUT_TARGETS = "an alert on absent(up) of its job fires for ever"
+FIRES_WITHOUT_TARGETS = "an alert on absent(up) of its job fires permanently"
 NODE_NAME = f"{META}node_name"
 _OPERATOR = "prometheus-operator"
 _KUBELET_PATHS = ("/metrics", "/metrics/cadvisor", "/metrics/probes")

@@ -39,26 +39,26 @@ BEGIN = Column("from_s", float, "When the failure begins")
 
 ALERTS = TableSchema(
     "alerts",
-    "Each alert that fires, a row for each receiver; times count from the beginning of its failure, or of the run",
+    "One row per firing alert and receiver. Times are relative to the start of the failure, or else of the run",
     (
-        Column("failure", str, "What fails; empty: the alert fires while nothing fails", "Failure"),
+        Column("failure", str, "What fails; empty: the alert fires in the baseline", "Failure"),
         BEGIN,
         ALERT,
-        Column("subject", str, "The object that it is about, from its labels", "Of"),
+        Column("subject", str, "Object named by its labels", "Subject"),
         Column("labels", str, "All its labels"),
-        Column("value", float, "What its expression gives when it begins to fire"),
+        Column("value", float, "Value of the expression when the alert starts firing"),
         Column("fires_after_s", float, "When it begins to fire; 0: it fires at the start of the run already", "Fires"),
-        Column("why_late", str, "Why its rule fires later than its for suggests"),
+        Column("why_late", str, "Why its rule fires later than its `for` duration implies"),
         Column("ends_after_s", float, "When it ends; empty: not within the run", "Ends"),
         Column("outlasts", bool, "Whether it still fires at the end of the run although its failure has ended"),
         Column("receiver", str, "Receiver of its route; empty: it reaches no Alertmanager", "Receiver"),
         Column("notified_after_s", float, "When the receiver is first notified; empty: not at all", "Notified"),
         Column("resolved_after_s", float, "When it is notified that the alert is resolved", "Resolved"),
-        Column("notifications", int, "Notifications that have the alert; empty: unknown"),
+        Column("notifications", int, "Notifications that include the alert; empty: unknown"),
         Column("why_not", str, "Why there is no notification, or why it is late", "Why"),
         Column("why_ends", str, "Why it ends although its expression holds"),
-        Column("is_cause_shown", bool, "Whether a replay shows that it is due to its failure, or no other has begun"),
-        Column("other_causes", tuple, "Failures that it may be due to instead", "Or due to"),
+        Column("is_cause_shown", bool, "Whether a replay confirms the cause, or no other failure has started"),
+        Column("other_causes", tuple, "Other failures that may be the cause", "Other causes"),
         Column("other_causes_from_s", tuple, "When each of these begins"),
     ),
     given_by=GIVEN_BY,
@@ -69,17 +69,17 @@ FAILURES = TableSchema(
     (
         FAILURE,
         BEGIN,
-        Column("to_s", float, "When it ends; empty: it lasts, or has no end"),
+        Column("to_s", float, "When it ends; empty: not within the run"),
         Column("services", tuple, "Services that fail with it", "Services down"),
         Column("alerts", tuple, "Alerts that fire for it, the soonest first", "Alerts"),
         Column("fires_after_s", float, "When the first of them fires", "Fires"),
         Column("receiver", str, "Receiver of the first notification", "Receiver"),
         Column("notified_after_s", float, "When that is sent", "Notified"),
-        Column("is_unknown", bool, "Whether an alert fires of which the input does not say who is notified"),
+        Column("is_unknown", bool, "Whether an alert fires whose receiver the input does not determine"),
         Column("why_not", str, "Why no alert fires, or no notification is sent", "Why not"),
-        Column("prometheus_doubt", str, "That Prometheus, whose pods the input lacks, may be lost with it"),
-        Column("alertmanager_doubt", str, "The same of Alertmanager"),
-        Column("possible_alerts", tuple, "Alerts that are counted for another failure and may be due to this one"),
+        Column("prometheus_doubt", str, "Warning that Prometheus, whose pods are not in the input, may fail too"),
+        Column("alertmanager_doubt", str, "The same warning for Alertmanager"),
+        Column("possible_alerts", tuple, "Alerts attributed to another failure that this one may have caused"),
     ),
     given_by=GIVEN_BY,
 )
@@ -91,7 +91,7 @@ SILENT = TableSchema(
         BEGIN,
         ALERT,
         Column("cause", str, ", ".join(CAUSES), "Cause"),
-        Column("why", str, "The same in words and figures", "Why"),
+        Column("why", str, "Explanation of the cause", "Reason"),
         Column("corrected_after_s", float, "When the corrected rule fires for it", "Corrected fires"),
     ),
     given_by=GIVEN_BY,
@@ -106,18 +106,18 @@ RULES = TableSchema(
         Column(
             "verdict",
             str,
-            "fires: for a failure; without need: while nothing fails; never; unknown: it reads what is not simulated; "
+            "fires: for a failure; without need: in the baseline; never; unknown: it reads what is not simulated; "
             "always: it reads no series",
             "Verdict",
         ),
         Column("failures", int, "Failures for which it fires", "Failures"),
-        Column("least_after_s", float, "The shortest time from one of these until it fires"),
-        Column("most_after_s", float, "The longest"),
-        Column("why", str, "Why it never fires, for what it fires without need, or what is not simulated", "Why"),
-        Column("problem", str, "What is wrong with the rule; empty: nothing that gxsim knows", "Problem"),
+        Column("least_after_s", float, "Shortest time from a failure until the rule fires"),
+        Column("most_after_s", float, "Longest time from a failure until the rule fires"),
+        Column("why", str, "Why it never fires or fires in the baseline, or what is not simulated", "Reason"),
+        Column("problem", str, "What is wrong with the rule; empty: no known problem", "Problem"),
         Column("corrected", str, "What to write instead", "Corrected"),
         Column("corrected_failures", int, "Failures for which the corrected rule fires"),
-        Column("corrected_without_need", bool, "Whether the corrected rule fires while nothing fails"),
+        Column("corrected_without_need", bool, "Whether the corrected rule fires in the baseline"),
     ),
     given_by=GIVEN_BY,
 )
@@ -155,8 +155,8 @@ def notes_on_causes(alerts: Table) -> Iterator[Note]:
     guessed = [row for row in alerts.rows() if row["failure"] and not row["is_cause_shown"]]
     if names := list(dict.fromkeys(row["alert"] for row in guessed)):
         reason = (
-            "steps of a workflow, faults by chance and many faults are not replayed one by one; an alert goes to the "
-            "last failure that its labels name, else to the last one, and not to one that is over "
+            "workflow steps, random faults and long fault lists are not replayed singly; an alert is attributed to the "
+            "last failure that its labels name, or else the last one, unless that ended "
             f"{human_duration(RECOVERY_S)} before the time that its rule reads"
         )
         yield Note(category=ASSUMED, subject=f"cause of {listed(names, 3)}", reason=reason)
@@ -240,8 +240,8 @@ def _why_unseen(calm: Calm, outcome: Outcome) -> str:
     if nearest := next(_silent_rows(calm, outcome), None):
         return f"{nearest['alert']}: {nearest['why']}"
     if not outcome.is_explained:
-        return f"the reason is looked for only in the first {MOST_EXPLAINED} failures"
-    return "no rule reads a series that it changes"
+        return f"reasons are given only for the first {MOST_EXPLAINED} failures"
+    return "no rule reads a series that this failure changes"
 
 
 def _is_watchdog(calm: Calm, at: int) -> bool:
@@ -280,7 +280,7 @@ def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bo
     elif after_s:
         verdict, why = FIRES, _why_dropped(at, outcomes) or _ends_early(at, outcomes)
         if any(one.rule == at and guess.others for outcome in outcomes for one, guess in outcome.guesses.items()):
-            why = "; ".join(filter(None, ("which failure it is due to is a guess", why)))
+            why = "; ".join(filter(None, ("the failure that causes it is uncertain", why)))
     elif at in calm.unknown:
         verdict, why = UNKNOWN, calm.unknown[at]
     else:
@@ -329,13 +329,13 @@ def _is_worth_a_word(calm: Calm, at: int, outcomes: Sequence[Outcome]) -> bool:
 def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]:
     """The verdict on a rule that fires while nothing fails, and its reason."""
     if _is_watchdog(calm, at):
-        return ALWAYS, "it reads no series, as a watchdog does"
+        return ALWAYS, "watchdog; it reads no series"
     subjects = list(filter(None, dict.fromkeys(_subject(calm, firing) for firing in firings)))
-    when = "all the time" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "at times"
+    when = "continuously" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "intermittently"
     of = f" for {listed(subjects, 2)}" if subjects else ""
     if unscraped := calm.unscraped(at):
-        return WITHOUT_NEED, f"it fires {when} while nothing fails: {unscraped}"
-    return WITHOUT_NEED, f"it fires {when}{of} while nothing fails, with the value {number(firings[0].value)}"
+        return WITHOUT_NEED, f"it fires {when} in the baseline: {unscraped}"
+    return WITHOUT_NEED, f"it fires {when}{of} in the baseline (value {number(firings[0].value)})"
 
 
 def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> str:
@@ -348,4 +348,4 @@ def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: b
         silences = [without]
     if any(one.cause == NO_MATCH for one in silences):  # then the value is reached in some failure, and does not help
         silences = [one for one in silences if one.cause != VALUE]
-    return min(silences, key=lambda one: one.rank).why if silences else "its Prometheus has no pod that runs"
+    return min(silences, key=lambda one: one.rank).why if silences else "its Prometheus has no running pod"

@@ -101,7 +101,7 @@ def _value_in_label(rule: Rule) -> Correction | None:
     if not (changing := [name for name, text in rule.labels.items() if uses_value(text)]):
         return None
     kept = {name: text for name, text in rule.labels.items() if name not in changing}
-    problem = f"its label {changing[0]} has the value, so that each change makes a new alert"
+    problem = f"its label {changing[0]} contains the value, so every change creates a new alert"
     return Correction(problem, replace(rule, labels=kept), f"{changing[0]} under annotations, not under labels")
 
 
@@ -114,7 +114,7 @@ def _short_window(replica: Replica, rule: Rule, expression: Expression) -> Corre
                 text = str(expression).replace(str(window), str(wider))
                 problem = (
                     f"{call.function} needs two samples, and a window of {duration_text(window.range_ms)} "
-                    f"may have one at a scrape interval of {human_duration(interval_s)}"
+                    f"may hold only one at a scrape interval of {human_duration(interval_s)}"
                 )
                 return Correction(problem, replace(rule, expr=text), f"expr: {text}")
     return None
@@ -137,7 +137,7 @@ def _exporter_for_database(threshold: Threshold) -> Correction | None:
     if not (names := sorted(set.intersection(*own))):
         return None
     database = replace(up, matchers=(Matcher(NAME, "=", names[0]), *up.matchers[1:]))
-    problem = f"it watches the exporter, whose up stays 1 while the database is down; {names[0]} tells that"
+    problem = f"it watches the exporter, whose up stays 1 while the database is down; {names[0]} reports the database"
     is_watched = any(names[0] in other.expr for other in threshold.replica.groups)
     return threshold.corrected(problem, f"{database} == 0 or {up} == 0", is_plain=not is_watched)
 
@@ -147,7 +147,7 @@ def _target_disappears(threshold: Threshold) -> Correction | None:
     up = value.expression if isinstance(value, Aggregation) else value
     if not threshold.waits_for_0 or [one.name for one in selectors(up)] != ["up"]:
         return None
-    problem = "a target that discovery no longer lists has no up at all"
+    problem = "a target that drops out of discovery has no up series"
     problem = problem if isinstance(up, Selector) else "a sum or count of no series is empty, not 0"
     return threshold.corrected(problem, f"{value} {threshold.comparison} or absent({up})", is_plain=False)
 
@@ -185,7 +185,7 @@ def _rate_for_ratio(threshold: Threshold) -> Correction | None:
     series = threshold.replica.scraped.store.named(window.selector.name)
     by = "sum by (service)" if any("service" in dict(one.labels) for one in series) else "sum by (job)"
     every = replace(window, selector=replace(window.selector, matchers=others))
-    problem = f"it compares a rate with a ratio: {Number(threshold.bound)} errors a second, whatever the traffic is"
+    problem = f"it compares a rate with a ratio: {Number(threshold.bound)} errors per second, regardless of traffic"
     return threshold.corrected(problem, f"{by} (rate({window})) / {by} (rate({every})) {threshold.comparison}")
 
 
@@ -196,7 +196,7 @@ def _limit_of_0(threshold: Threshold) -> Correction | None:
     if not (isinstance(limit := ratio.right, Selector) and limit.name == MEMORY_LIMIT):
         return None
     limited = replace(ratio, right=Binary(">", _with_containers(limit), Number(0)))
-    problem = "it divides by a limit that is 0 where there is none, which gives +Inf"
+    problem = "it divides by a limit that is 0 when unset, which gives +Inf"
     return threshold.corrected(problem, f"{limited} {threshold.comparison}")
 
 
@@ -224,7 +224,7 @@ def _idle_ledger(threshold: Threshold) -> Correction | None:
         return None
     if not threshold.replica.scraped.store.named(OUTBOX):
         return None
-    problem = "Fabric makes no block without a transaction, so that an idle ledger looks like a stalled one"
+    problem = "Fabric cuts no empty blocks, so an idle ledger looks like a stalled one"
     return threshold.corrected(problem, f"{threshold.value} == 0 and on () sum({OUTBOX}) > 0", is_plain=False)
 
 
@@ -232,7 +232,7 @@ def _raw_counter(threshold: Threshold) -> Correction | None:
     counter = threshold.value
     if not (isinstance(counter, Selector) and counter.name.endswith("_total") and threshold.operator in (">", ">=")):
         return None
-    problem = "it compares a counter that never falls, so that the alert never ends"
+    problem = "it compares a counter that never decreases, so the alert never resolves"
     return threshold.corrected(problem, f"increase({Range(counter, 900_000)}) {threshold.comparison}")
 
 

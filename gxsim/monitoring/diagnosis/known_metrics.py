@@ -112,7 +112,7 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
     if store.select(selector.matchers):
         return ""
     if (lacking := _by_pattern(FROM_INPUT, name)) and is_exposed(replica, name) and not store.named(name):
-        return f"not given by the input: {lacking} ({name})"
+        return f"missing from the input: {lacking} ({name})"
     if not exporters_of(name):
         return f"not simulated: the metric {name}{_if_misspelt(replica, name)}"
     if name.startswith(OF_ANY_PROGRAM) and (others := [one for one in targets if not _exposes(one, name)]):

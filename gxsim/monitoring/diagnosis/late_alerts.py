@@ -17,9 +17,9 @@ def why_late(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: fl
     """What holds up the first *firing* of *rule* for a failure that begins at *from_s*; empty if nothing does."""
     span_s = from_s, firing.pending_s
     if (gap_s := _without_s((within(one.scraped.lives_s) for one in replicas), *span_s)) >= SHORTEST_GAP_S:
-        return f"Prometheus does not run for {human_duration(gap_s)}"
+        return f"Prometheus is down for {human_duration(gap_s)}"
     if broken := _broken_wait(replicas, rule, firing, from_s):
-        return f"{broken}, so that for: {human_duration(rule.for_s)} begins anew"
+        return f"{broken}, which restarts for: {human_duration(rule.for_s)}"
     for selector in (one for one in scraped_selectors(replicas[0], rule) if one.name != "up"):
         targets = [target for replica in replicas for target in targets_of(replica, selector)]
         is_back = any(target.up.at(firing.pending_s) > 0 for target in targets)
@@ -51,7 +51,7 @@ def _broken_wait(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s
         return ""
     if changed := _changed(last, firing):
         return f"its series come from a new target, with another {listed(sorted(changed))}"
-    return "Prometheus restarts while it is pending" if last.is_cut_off else "it holds with a break"
+    return "Prometheus restarts while it is pending" if last.is_cut_off else "the condition is interrupted"
 
 
 def _earlier(replicas: Sequence[Replica], rule: Rule, firing: Firing) -> list[Activation]:

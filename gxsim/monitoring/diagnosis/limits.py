@@ -38,4 +38,4 @@ def _over_limit(replicas: Sequence[Replica], rule: Rule) -> Iterator[tuple[Repli
 def _exceeds(replica: Replica, rule: Rule) -> str:
     group = replica.groups[rule]
     what = "it has more alerts" if rule.is_alert else f"{rule.name} has more series"
-    return f"{what} than limit: {group.limit} of the group {group.name} allows, so that Prometheus drops all of them"
+    return f"{what} than limit: {group.limit} of the group {group.name} allows, so Prometheus drops all of them"

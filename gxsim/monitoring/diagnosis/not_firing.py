@@ -83,7 +83,7 @@ def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Sile
         if pending := _only_pending(replica, rule, from_s, to_s):
             silence: Silence | None = _why_not_long_enough(look, rule, pending)
         elif reads_stale_objects(replica, rule, from_s, to_s):
-            return Silence(API_AWAY, "the series of kube-state-metrics stand still while the API server is away")
+            return Silence(API_AWAY, "kube-state-metrics reports stale values while the API server is down")
         else:
             silence = look.why_empty(look.whole)
     except QueryError as error:
@@ -161,7 +161,7 @@ def _away(replica: Replica, from_s: float, to_s: float) -> Silence:
     events = (one for one in replica.run.timeline.events if one.reason == "Preempted" and from_s <= one.time_s < to_s)
     how = "is preempted and " * any(event.name in keys for event in events)
     away = human_duration(to_s - from_s - running_s)
-    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}does not run for {away}")
+    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}is down for {away}")
 
 
 def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
@@ -173,7 +173,7 @@ def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation
     longest = max(pending, key=held_s)
     wait, distance = f"for: {human_duration(rule.for_s)}", 1 - held_s(longest) / rule.for_s if rule.for_s else 0.0
     if changing := [name for name, text in rule.labels.items() if uses_value(text)]:
-        return Silence(FOR_TOO_LONG, f"the label {changing[0]} has the value, so each change begins {wait} anew")
+        return Silence(FOR_TOO_LONG, f"the label {changing[0]} contains the value, so every change restarts {wait}")
     if longest.ended_ms is None:
         return Silence(PENDING, f"it is still pending when the run ends, and has {wait}", distance)
     if longest.is_cut_off:
@@ -182,7 +182,7 @@ def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation
     lookback_s = look.replica.scraped.prometheus.lookback_s
     if (interval_s := max((one.job.interval_s for one in targets), default=0.0)) > lookback_s:
         every, counts = human_duration(interval_s), human_duration(lookback_s)
-        why = f"it is scraped every {every} and a sample counts for {counts}, so each gap begins {wait} anew"
+        why = f"it is scraped every {every} and a sample counts for {counts}, so every gap restarts {wait}"
         return Silence(FOR_TOO_LONG, f"{why}; last_over_time() bridges that", distance)
     if ended := look.ended_series(rule, longest.series):
         return ended
@@ -297,14 +297,14 @@ def _agree(labels: Labels, others: dict[str, str]) -> bool:
 
 def _ends(part: Expression) -> Silence:
     if isinstance(part, Selector) and part.name == "up":
-        return Silence(SERIES_ENDS, "the target disappears from discovery, so that up has no series in place of 0")
+        return Silence(SERIES_ENDS, "the target disappears from discovery, so up is absent instead of 0")
     return Silence(SERIES_ENDS, f"the series of {_short(part)} ends with its target or its object")
 
 
 def _too_few_samples(part: Expression) -> Silence:
     if any(isinstance(child, Range | Subquery) for child in children(part)):
         return Silence(NO_SERIES, f"the window of {_short(part)} has fewer than two samples")
-    return Silence(NO_MATCH, f"{_short(part)} gives nothing")
+    return Silence(NO_MATCH, f"{_short(part)} returns no series")
 
 
 def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> Silence:

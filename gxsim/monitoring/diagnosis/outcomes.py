@@ -163,7 +163,7 @@ class Calm:
             if crowded := why_over_limit(replicas, rule, *span_s):
                 silences[at] = Silence(ERROR, crowded)
             elif at in firing:
-                silences[at] = Silence(FIRING, "it fires for another failure or without one, so it is no news")
+                silences[at] = Silence(FIRING, "it is already firing, for another failure or in the baseline")
             else:
                 found = min((why_silent(one, rule, *span_s) for one in replicas), key=lambda one: one.rank)
                 is_corrected = found.cause == VALUE and at in outcome.corrected_s
@@ -208,7 +208,7 @@ def _doubts(watch: Watch, failure: Failure) -> dict[str, str]:
         allowed = {row for row, node in enumerate(nodes) if pods.node_selector.items() <= node.labels.items()}
         if (both := allowed & lost) and len(both) >= min(pods.replicas, len(allowed)):
             names = listed([nodes[row].name for row in sorted(both)])
-            doubts[pods.process] = f"{pods.subject} may run on {names}; a snapshot has its pods"
+            doubts[pods.process] = f"{pods.subject} may run on {names}; use a snapshot to be sure"
     return doubts
 
 

@@ -58,7 +58,7 @@ def _quantile(share: float, histogram: str, by: str) -> str:
 
 def _response_time(percentile: int) -> Panel:
     query = _quantile(percentile / 100, "http_request_duration_seconds", "service")
-    return Panel(f"Response time (p{percentile} of answered requests)", "seconds", query, "highest", needs=_PLAYED)
+    return Panel(f"Response time (p{percentile} of successful requests)", "seconds", query, "highest", needs=_PLAYED)
 
 
 _IDLE = _rate('node_cpu_seconds_total{mode="idle"}')
@@ -66,19 +66,19 @@ _REQUESTS, _FAILED = _rate("http_requests_total"), _rate('http_requests_total{st
 _HITS, _MISSES = _rate("redis_keyspace_hits_total"), _rate("redis_keyspace_misses_total")
 _PATHS = "paths in the Model and a job that scrapes their pods"
 _PLAYED = "`dataPlane: [traffic]` and a job that scrapes the applications of the paths"
-_NO_CONTENTS = "the input does not say what disks hold"
+_NO_CONTENTS = "the input has no disk usage"
 
 NODES = Panel(
-    "Nodes that are Ready",
+    "Ready nodes",
     "count",
     'max by (node) (kube_node_status_condition{condition="Ready", status="true"})',
 )
 PHASES = Panel("Pods by phase", "count", "sum by (phase) (kube_pod_status_phase)", most_lines=5)
 NOT_RUNNING = Panel(
-    "Pods that are not Running", "count", 'sum by (phase) (kube_pod_status_phase{phase!="Running"})', about="pods"
+    "Pods not Running", "count", 'sum by (phase) (kube_pod_status_phase{phase!="Running"})', about="pods"
 )
 NOT_READY = Panel(
-    "Pods that are not Ready",
+    "Pods not Ready",
     "count",
     'sum by (namespace) (kube_pod_status_ready{condition="false"} and on (namespace, pod) '
     'kube_pod_status_phase{phase=~"Pending|Running"} == 1)',
@@ -86,14 +86,14 @@ NOT_READY = Panel(
     about="pods",
 )
 RESTARTS = Panel(
-    "Restarts of containers in ten minutes",
+    "Container restarts per 10 minutes",
     "count",
     "round(sum by (namespace) (increase(kube_pod_container_status_restarts_total[10m])))",
     is_harm=True,
     about="pods",
 )
-TARGETS = Panel("Targets that are down", "count", "sum by (job) (1 - up)", is_harm=True, about="nodes")
-ETCD = Panel("Members of etcd that have a leader", "count", "sum(etcd_server_has_leader)")
+TARGETS = Panel("Targets down", "count", "sum by (job) (1 - up)", is_harm=True, about="nodes")
+ETCD = Panel("etcd members with a leader", "count", "sum(etcd_server_has_leader)")
 ENDPOINTS = Panel(
     "Ready endpoints",
     "count",
@@ -103,7 +103,7 @@ ENDPOINTS = Panel(
     about="Services",
 )
 UNAVAILABLE = Panel(
-    "Unavailable replicas of Deployments",
+    "Unavailable Deployment replicas",
     "count",
     "max by (namespace, deployment) (kube_deployment_status_replicas_unavailable)",
     is_harm=True,
@@ -120,7 +120,7 @@ ERRORS = Panel(
 P50, P95, P99 = map(_response_time, (50, 95, 99))
 STATUS_CODES = Panel("Status codes", "per second", f"sum by (status) ({_REQUESTS})", needs=_PATHS)
 DATABASES = Panel(
-    "Databases that answer their exporter",
+    "Databases up",
     "count",
     "max by (pod, instance, database) (pg_up or redis_up or mysql_up or mongodb_up or couchdb_httpd_up)",
     needs="a job that scrapes an exporter of a database",
@@ -134,7 +134,7 @@ CONNECTIONS = Panel(
 COMMITS = Panel("Transaction count", "per second", f"sum by (pod, instance) ({_rate('pg_stat_database_xact_commit')})")
 DATABASE_SIZE = Panel("Database size", "bytes", "sum by (pod, instance) (pg_database_size_bytes)")
 REPLICATION_LAG = Panel(
-    "Replication lag of standbys",
+    "Standby replication lag",
     "seconds",
     "max by (pod, instance) (pg_replication_lag_seconds and pg_replication_is_replica == 1)",
     "highest",
@@ -156,12 +156,12 @@ CACHE_HITS = Panel(
     needs="redis-exporter and a `hitRatio` in the Model",
 )
 STATEFUL_SETS = Panel(
-    "Ready replicas of StatefulSets",
+    "Ready StatefulSet replicas",
     "count",
     "max by (namespace, statefulset) (kube_statefulset_status_replicas_ready)",
 )
 VOLUMES = Panel(
-    "Usage of volumes",
+    "Volume usage",
     "share",
     "max by (namespace, persistentvolumeclaim) (kubelet_volume_stats_used_bytes / kubelet_volume_stats_capacity_bytes)",
     "highest",
@@ -169,19 +169,19 @@ VOLUMES = Panel(
     if_zero=_NO_CONTENTS,
 )
 UNSCHEDULED = Panel(
-    "Pods that fit on no node",
+    "Unschedulable pods",
     "count",
     "sum(kube_pod_status_unschedulable) or 0 * count(kube_node_info)",
     is_harm=True,
     about="pods",
 )
-JOBS = Panel("Active pods of Jobs", "count", "sum by (namespace) (kube_job_status_active)")
+JOBS = Panel("Active Job pods", "count", "sum by (namespace) (kube_job_status_active)")
 OUTBOX = Panel("Outbox queue depth", "count", "max by (channel) (outbox_command_queue_depth)", is_harm=True)
 PROJECTOR = Panel(
     "Projector lag", "seconds", "max by (channel) (projector_lag_milliseconds) / 1000", "highest", is_harm=True
 )
 CPU = Panel(
-    "CPU utilisation of nodes",
+    "Node CPU utilisation",
     "share",
     f"1 - avg by (node, instance) ({_IDLE})",
     "highest",
@@ -189,14 +189,14 @@ CPU = Panel(
     about="nodes",
 )
 POD_CPU = Panel(
-    "Cores that pods use",
+    "Pod CPU usage",
     "count",
     "sum by (namespace, pod) ({})".format(_rate('container_cpu_usage_seconds_total{container!=""}')),
     about="nodes",
     needs_usage=True,
 )
 MEMORY = Panel(
-    "Memory utilisation of nodes",
+    "Node memory utilisation",
     "share",
     "max by (node, instance) (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)",
     "highest",
@@ -204,23 +204,23 @@ MEMORY = Panel(
     needs_usage=True,
 )
 DISKS = Panel(
-    "Disk usage of nodes",
+    "Node disk usage",
     "share",
     "max by (node, instance) (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes)",
     "highest",
     about="nodes",
     if_zero=_NO_CONTENTS,
 )
-CPU_REQUESTS = Panel("Requested CPU of nodes", "share", _requested("cpu"), "highest", about="nodes")
-MEMORY_REQUESTS = Panel("Requested memory of nodes", "share", _requested("memory"), "highest", about="nodes")
+CPU_REQUESTS = Panel("Node CPU requests", "share", _requested("cpu"), "highest", about="nodes")
+MEMORY_REQUESTS = Panel("Node memory requests", "share", _requested("memory"), "highest", about="nodes")
 AUTOSCALERS = Panel(
-    "Replicas of autoscalers",
+    "HPA replicas",
     "count",
     "max by (namespace, horizontalpodautoscaler) (kube_horizontalpodautoscaler_status_current_replicas)",
 )
-CLUSTER_CPU = Panel("CPU utilisation of the cluster", "share", f"1 - avg({_IDLE})", needs_usage=True, about="nodes")
+CLUSTER_CPU = Panel("Cluster CPU utilisation", "share", f"1 - avg({_IDLE})", needs_usage=True, about="nodes")
 CLUSTER_MEMORY = Panel(
-    "Memory utilisation of the cluster",
+    "Cluster memory utilisation",
     "share",
     "1 - sum(node_memory_MemAvailable_bytes) / sum(node_memory_MemTotal_bytes)",
     about="nodes",
@@ -230,11 +230,11 @@ GROWTH = Panel(
     "Storage growth rate",
     "bytes per day",
     f"0 - 86400 * sum by (node, instance) (deriv(node_filesystem_avail_bytes[{RATE_INTERVAL}]))",
-    if_zero="the input does not say how disks grow",
+    if_zero="the input has no disk growth",
     about="nodes",
 )
 POD_COUNT = Panel(
-    "Pod count against the limit of nodes",
+    "Pods per node, as a share of the limit",
     "share",
     'count by (node) (kube_pod_info) / sum by (node) (kube_node_status_allocatable{resource="pods"})',
     "highest",
@@ -269,7 +269,7 @@ OF_ANY_CLUSTER = (
 )
 
 # §8.2 of the report on the documented cluster; TARGETS, DATABASES, STATEFUL_SETS and ENDPOINTS are not in it.
-_NETWORK = "the traffic of nodes in bytes"
+_NETWORK = "node network traffic"
 OF_A_LEDGER = (
     Dashboard("Blockchain overview", (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME, GOSSIP, CHAINCODE)),
     Dashboard(

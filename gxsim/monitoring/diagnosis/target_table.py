@@ -14,12 +14,12 @@ from gxsim.monitoring.scraper import scraped
 
 SCRAPE_TARGETS = TableSchema(
     "scrape_targets",
-    "Each target of a Prometheus at the end, and whether it is scraped; only of a run that expects `targets_down`",
+    "State of each Prometheus target at the end of the run; present only if the run expects `targets_down`",
     (
         Column("job", str, "Name of its job", "Job"),
         Column("instance", str, "Its label `instance`", "Instance"),
-        Column("is_up", bool, "Whether a scrape of some replica of Prometheus succeeds", "Up"),
-        Column("why", str, "Why none does", "Why"),
+        Column("is_up", bool, "Whether any Prometheus replica scrapes it successfully", "Up"),
+        Column("why", str, "Why it is down", "Reason"),
     ),
 )
 

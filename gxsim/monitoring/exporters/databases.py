@@ -129,7 +129,7 @@ SOURCES = (
     ),
     Source(
         "a `hitRatio` at the cache's station in the Model",
-        "the stated `hitRatio` holds at all times, also in a cache that has just started",
+        "the configured `hitRatio` holds at all times, also in a cache that has just started",
         {
             "redis_keyspace_hits_total": _calls(lambda station: (station and station.hit_ratio) or None),
             "redis_keyspace_misses_total": _calls(lambda one: 1 - one.hit_ratio if one and one.hit_ratio else None),

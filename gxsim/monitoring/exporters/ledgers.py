@@ -179,8 +179,8 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
         return series
 
     flowing = (
-        "with `dataPlane: [ledger]` it is that of the played channel, minute by minute; else writes come evenly at the "
-        "stated rate, and each stage catches up at its limit. The projector's lag is the age of the oldest block that "
+        "with `dataPlane: [ledger]` it is that of the simulated channel, minute by minute; else writes come evenly "
+        "at the configured rate, and each stage catches up at its limit. Projector lag is the age of the oldest block "
         "it has not projected, so 0 while none is ordered. Heights count from three days before the run"
     )
     return Exporter(

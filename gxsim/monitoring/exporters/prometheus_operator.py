@@ -45,7 +45,7 @@ OPERATOR = Exporter(
         "prometheus_operator_status_update_*": "reconciliations of the operator",
         "prometheus_operator_syncs": "reconciliations of the operator",
     },
-    assumptions={"prometheus_operator_*_operations_*": "lists and watches that both fail while the API server is away"},
+    assumptions={"prometheus_operator_*_operations_*": "lists and watches that both fail while the API server is down"},
 )
 
 CONFIG_RELOADER = Exporter(

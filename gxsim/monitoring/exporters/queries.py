@@ -67,7 +67,7 @@ QUERIES = Exporter(
     not_simulated=dict.fromkeys((DURATION, f"{DURATION}_bucket"), "quantiles of the durations of queries"),
     in_part={f"{DURATION}_*": "it needs `dataPlane: [traffic]`, and has no label but service"},
     assumptions={
-        f"{DURATION}_*": "a query is a played call that a database serves, from when it has a connection until the "
+        f"{DURATION}_*": "a query is a simulated call that a database serves, from when it has a connection until the "
         "database has done it; the pods of a Service share its queries as they do its calls"
     },
 )

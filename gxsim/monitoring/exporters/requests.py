@@ -69,8 +69,8 @@ REQUESTS = Exporter(
     },
     assumptions={
         "http_requests_total": "pods on the Model's paths count under this name. With `dataPlane: [traffic]` they "
-        "count the played calls, evenly within parts of each phase, with status 500 if no answer of that call reaches "
-        "the user in time. Else they count the stated rates, with status 500 if what they call does not answer, and "
+        "count the simulated calls, evenly within parts of each phase, with status 500 if no response reaches "
+        "the user in time. Else they count the configured rates, with status 500 if a dependency is down, and "
         "overload, retries and users who do not reach an edge are left out",
         f"{DURATION}_*": "the durations are those that users see of answered requests, with the network and retries, "
         "in the default buckets of Prometheus's clients; a server measures less",

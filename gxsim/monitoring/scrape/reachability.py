@@ -36,7 +36,7 @@ from gxsim.simulation.dependencies.states import FAILS, worst
 
 LOCALHOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
 API_SERVICE = ("default", "kubernetes")
-OUTSIDE = "it names nothing in the input, and is taken as a host outside the cluster that always answers"
+OUTSIDE = "it matches nothing in the input and is assumed to be an external host that is always up"
 
 
 class Route(NamedTuple):
@@ -116,7 +116,7 @@ def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
     if names_api_server(run, host):
         return _at_api_server(run, from_pod)
     if hosts.is_inside(host):
-        return Destination(doubt="no Service of the input has this name, so it is taken as down")
+        return Destination(doubt="no Service of the input has this name, so it is assumed to be down")
     far = Endpoint(port=port, host=host if is_address(host) else "")
     return route_to(run, far, from_pod=from_pod)._replace(doubt=OUTSIDE)
 
@@ -212,7 +212,7 @@ def _at_node(run: Run, node: int, port: int, from_pod: int) -> Destination:
     process = next((name for name in usual if name in ON_ALL_NODES or node in nodes_of(run, name)), "")
     if process in (NODE_EXPORTER, KUBE_PROXY) and endpoints_of(run, process)[0].pod != NONE:
         return Destination()
-    doubt = "" if process else "nothing in the input has this port of the node; it is taken to answer while that runs"
+    doubt = "" if process else "nothing in the input uses this node port; it is assumed to be up while the node is"
     return route_to(run, Endpoint(process=process, node=node, port=port), from_pod=from_pod)._replace(doubt=doubt)
 
 
@@ -237,7 +237,7 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
         named = service_at(run, service.external_name, service.namespace)
         if named is None or not named.external_name:
             return addressed(run, service.external_name, port, from_pod=from_pod)
-        return Destination(doubt="its externalName is that of another such Service, so it is taken as down")
+        return Destination(doubt="its externalName is that of another such Service, so it is assumed to be down")
     first = host.partition(".")[0]
     pod_name = "" if is_address(host) or first == service.name else first
     called = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]
@@ -245,14 +245,16 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
         ports = ((one, holds) for version, holds in with_each_ports(run, service) for one in version.ports)
         called = [(one, holds) for one, holds in ports if one.port == port and one.protocol == "TCP"]
     if not called:
-        return Destination(doubt=f"Service {service.key} does not have this port, so it is taken as down")
+        return Destination(doubt=f"Service {service.key} does not have this port, so it is assumed to be down")
     pods = listed_pods(run, service, (ENDPOINT_READY,))
     if not pods and run.health.own(service_vertex(service.key)).states[0] != FAILS:
-        doubt = f"the input has no pod of Service {service.key}; it is taken to answer always"
+        doubt = f"the input has no pod of Service {service.key}; it is assumed to be always up"
         return route_to(run, Endpoint(port=port), from_pod=from_pod)._replace(doubt=doubt)
     named_pods = [pod for pod in pods if not pod_name or pod_name in _names_of(run, pod)]
     if not named_pods:
-        return Destination(doubt=f"Service {service.key} has no such pod, so it is taken as down" if pod_name else "")
+        return Destination(
+            doubt=f"Service {service.key} has no such pod, so it is assumed to be down" if pod_name else ""
+        )
     is_named = ALWAYS if is_address(host) else resolves(run, from_pod)
     offered = [
         (endpoint_of(run, pod, number), all_of(pods[pod], holds))

@@ -43,17 +43,17 @@ def notes_on_doubled(jobs: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
     pairs = dict.fromkeys(pair for of_page in jobs for pair in permutations(dict.fromkeys(of_page), 2))
     for assumed, own in pairs:
         if own.source and not assumed.source:
-            reason = f"it reads what job {own.job_name} reads, so that a rule which names neither has each series twice"
+            reason = f"it duplicates job {own.job_name}, so a rule without a job matcher sees each series twice"
             yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=own.source)
 
 
 def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
     if run.health.refusals and prometheus.workload is None:
-        reason = "the input lacks the pods of Prometheus, so network policies are taken to allow them all"
+        reason = "the input lacks the pods of Prometheus, so NetworkPolicies are assumed to allow every scrape"
         yield Note(category=ASSUMED, subject="scrapes", reason=reason)
     slowed = (one.fault for one in run.timeline.degradations if one.action in LINK_ACTIONS and not one.severs)
     for fault in dict.fromkeys(slowed):
-        reason = "scrapes over slow or lossy links are taken to succeed within their timeout"
+        reason = "scrapes over slow or lossy links are assumed to succeed within their timeout"
         yield Note(category=ASSUMED, subject=f"fault {fault}", reason=reason)
     for change in run.state.records.take(AppliedObjects).services:
         reason = "discovery does not see the labels and annotations that a manifest gives it in the run"

@@ -183,7 +183,7 @@ def _at_origin(run: Run, origin: Discovered, request: Request) -> tuple[Endpoint
         if not taken.doubt and taken.routes:
             return None
     is_open = port or usual in declared
-    doubt = "" if is_open else f"it has no port, and its pod does not declare {usual}, so it is taken as down"
+    doubt = "" if is_open else f"it has no port, and its pod does not declare {usual}, so it is assumed to be down"
     return endpoint_of(run, origin.pod, port or usual), doubt
 
 
@@ -202,7 +202,7 @@ def _through_api_server(run: Run, request: Request, from_pod: int) -> Destinatio
             endpoints = [endpoint_of(run, pod, int(port or 80)) for pod in run.once(_pods).get((namespace, name), ())]
             destination = Destination(tuple(Route(one, reaches(run, NONE, one)) for one in endpoints))
         return _asked(destination, path, request.probed, is_passed)
-    doubt = f"what {request.path} leads to is not known; it is taken to answer while the API server does"
+    doubt = f"the backend of {request.path} is unknown; it is assumed to be up while the API server is"
     return Destination((Route(Endpoint(), is_passed),), doubt)
 
 

@@ -1,239 +1,226 @@
-"""What ``alerts`` shows."""
+"""The report of ``gxsim alerts``: which failures notify someone, and which go unnoticed."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
-from operator import itemgetter
+from collections import Counter
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.alerts.alerts import Alerting
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage import standard_failures as standard
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS, ABOUT_OUTAGES
-from gxsim.model.prometheus.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
-from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES, RULES, SILENT
+from gxsim.model.prometheus.alert_verdicts import UNKNOWN, WITHOUT_NEED
+from gxsim.model.spec.expectation import OF_ALERTS
+from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
 from gxsim.monitoring.diagnosis.outcomes import MOST_EXPLAINED
+from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.sections.alert_words import Row, corrections, lines, sentences
-from gxsim.report.sections.refused_connections import refusal_lines, refusals_grid
-from gxsim.report.text.formatting import counted, duration, listed
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.sections.alerts import (
+    Row,
+    alert_detail_grids,
+    alert_remarks,
+    coverage_grid,
+    firing_grid,
+    judge_failure,
+    rules_grid,
+)
+from gxsim.report.sections.refused_connections import refusals_grid
+from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.junit import Check
 
-Choice = Callable[..., float | None]  # min or max
-MOST_RULES = 20  # that are all shown without -v
-MOST_COLUMNS = 8  # of the matrix, one for each alert; with more, a row has only its first alert
-TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
+MAX_FACTS = 3
+Statement = tuple[Verdict, str]
 
 
-def alerts_answer(answer: Alerting, *, verbose: bool = False) -> Answer:
-    """The matrix of the standard failures, or the alerts of a scenario; then the verdict on each rule."""
-    first = _matrix_grid if answer.kinds else _alerts_grid
-    refused, clock_s = answer.refused_connections, answer.case.scenario.clock_s
-    is_certain = refused is not None and any(refused.columns["is_certain"])
+def alerts_answer(result: Alerting) -> Answer:
+    """Report failed expectations and missed outages first, then false alarms and broken rules."""
+    failures = list(result.alert_failures.rows())
+    statements = [*_expectations(result), *_missing_prometheus(result), *_coverage(result, failures), *_lags(result)]
+    statements = statements or [_no_failures(result)]
+    statements += _side_findings(result)
+    verdict = max(verdict for verdict, _ in statements)
+    statements.sort(key=lambda statement: -statement[0])
+    headline, *facts = dict.fromkeys(text for _, text in statements)
+    grids = [coverage_grid(result), firing_grid(result), rules_grid(result)]
+    if len(failures) <= 1 and any(result.alerts.columns["failure"]):
+        grids.insert(0, grids.pop(1))
+    main, *others = [grid for grid in grids if grid.rows] or grids
     return Answer(
-        sentences=[*sentences(answer)],
-        lines=[*refusal_lines(refused, clock_s), *lines(answer)],
-        grids=lambda: [
-            grid
-            for grid in (
-                first(answer, verbose=verbose),
-                refusals_grid(refused if is_certain else None, clock_s),
-                _rules_grid(answer, verbose=verbose),
-            )
-            if grid.rows
-        ],
+        verdict=verdict,
+        status="" if result.passed else "FAILED",
+        headline=headline,
+        table=main,
+        facts=facts[:MAX_FACTS],
+        fixes=list(_fixes(result, failures)),
+        next_command=() if failures or result.absent else ("alerts", "--matrix"),
+        caveats=list(_caveats(result, failures)),
         details=lambda: [
-            _failures_grid(answer),
-            _silent_grid(answer),
-            *([_alerts_grid(answer, verbose=False)] if answer.kinds else []),
+            _expectations_grid(result),
+            *others,
+            refusals_grid(result.refused_connections, result.case.scenario.clock_s),
+            *alert_detail_grids(result),
         ],
-        advice=corrections(answer),
-        closing=[*_closing(answer)],
-        main_table=FAILURES.name if answer.kinds else ALERTS.name,
-        document=lambda: tables_document("AlertsResult", answer.tables.values(), passed=answer.passed),
-        beginning=answer.beginning,
+        document=lambda: tables_document("AlertsResult", result.tables.values(), passed=result.passed),
+        main_table=FAILURES.name if result.kinds else ALERTS.name,
+        beginning=result.beginning,
         about=(ABOUT_NODE_LOSS, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
-        is_of_namespace=bool(answer.kinds),
+        is_of_namespace=bool(result.kinds),
     )
 
 
-def alerts_checks(answer: Alerting) -> list[Check]:
-    """A test case of JUnit for each expectation; without any, one that is skipped."""
-    if not answer.verdicts:
-        reason = "no expectation such as fires(NAME) <= 10m was judged"
-        return [Check(group=answer.case.scenario.name, name="expectations", skipped=reason)]
-    return [
-        Check(
-            group=answer.case.scenario.name,
-            name=one.expectation.text,
-            failure="" if one.holds else one.why_unknown or f"it is {one.observed_text}",
-            detail=f"observed: {one.observed_text}",
-        )
-        for one in answer.verdicts
-    ]
+def alerts_checks(result: Alerting) -> list[Check]:
+    """Return one JUnit test case per expectation, or a skipped one if there are none."""
+    suite = result.case.scenario.name
+    if not result.verdicts:
+        return [Check(suite, "expectations", skipped="no expectation such as fires(NAME) <= 10m was checked")]
+    checks = []
+    for outcome in result.verdicts:
+        observed = f"observed: {outcome.observed_text}"
+        failure = "" if outcome.holds else outcome.why_unknown or observed
+        checks.append(Check(suite, outcome.expectation.text, failure=failure, detail=observed))
+    return checks
 
 
-def _closing(answer: Alerting) -> Iterator[str]:
-    if answer.kinds:
-        yield (
-            f"Each failure lasts {duration(standard.DURATION_S)}. A crash loop is that of one pod, and of each pod of "
-            "a StatefulSet in turn. No standard failure fills memory or a disk, or adds load; a Scenario can."
-        )
-        return
-    if not len(answer.alert_failures):
-        yield "--matrix plays the standard failures: each node, zone, workload and part of the control plane."
-    if len(answer.alert_failures) > MOST_EXPLAINED and not answer.verdicts:
-        yield f"Silent rules are named for the first {MOST_EXPLAINED} failures; with an expectation on alerts, for all."
-    if others := len(answer.case.scenario.expect) - len(answer.verdicts):
-        yield f"Not judged: {counted(others, 'expectation')} on other things than alerts; gxsim run judges all."
+def _expectations(result: Alerting) -> Iterator[Statement]:
+    if failed := [outcome for outcome in result.verdicts if not outcome.holds]:
+        first = f"{failed[0].expectation.text} (observed: {failed[0].observed_text})"
+        total = f"{len(failed)} of {counted(len(result.verdicts), 'expectation')}"
+        yield Verdict.BLOCKED, f"{total} {plural(len(failed), 'fails:', 'fail, such as')} {first}."
 
 
-def _first_of(names: Sequence[str]) -> str:
-    return names[0] + f" and {len(names) - 1} more" * bool(names[1:])
-
-
-def _at(choose: Choice, rows: Sequence[Row], column: str) -> str:
-    return duration(choose((one[column] for one in rows if one[column] is not None), default=None))
-
-
-def _span(values_s: Sequence[float | None]) -> str:
-    """``5m30s``, or ``5m30s–7m`` where *values_s* differ."""
-    known = sorted(value for value in values_s if value is not None)
-    return "–".join(dict.fromkeys(map(duration, known[:1] + known[-1:]))) or "–"
-
-
-def _notified(choose: Choice, rows: Sequence[Row]) -> Cell:
-    if any(one["notified_after_s"] is not None for one in rows):
-        return Cell(_at(choose, rows, "notified_after_s"))
-    is_unknown = rows[0]["is_unknown"] if "is_unknown" in rows[0] else rows[0]["notifications"] is None
-    return Cell("unknown", "warn") if is_unknown else Cell("never", "bad")
-
-
-def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
-    """Without *verbose* the alerts of one rule, failure and receiver are one row."""
-    alike = dict[tuple[object, ...], list[Row]]()
-    same = itemgetter("failure", "from_s", "labels", "receiver")
-    sent = {same(one) for one in answer.alerts.rows() if one["notified_after_s"] is not None}
-    for position, one in enumerate(answer.alerts.rows()):
-        key = one["failure"], one["from_s"], one["alert"], one["receiver"], same(one) in sent
-        alike.setdefault((*key, position * verbose), []).append(one)
-    rows = (
+def _expectations_grid(result: Alerting) -> Grid:
+    rows = tuple(
         row(
-            own[0]["failure"] or Cell("none", "warn"),
-            own[0]["alert"],
-            _first_of([*filter(None, dict.fromkeys(one["subject"] for one in own))] or ["–"]),
-            _at(min, own, "fires_after_s"),
-            own[0]["receiver"] or "–",
-            "earlier" if same(own[0]) in sent and not any(one["notifications"] for one in own) else _notified(min, own),
-            "lasts" if any(one["ends_after_s"] is None for one in own) else _at(max, own, "ends_after_s"),
-            Cell(_first_of([*dict.fromkeys(name for one in own for name in one["other_causes"])] or ["–"]), "warn"),
+            outcome.expectation.text,
+            Cell("passed", "good") if outcome.holds else Cell("failed", "bad"),
+            outcome.why_unknown or outcome.observed_text,
         )
-        for own in alike.values()
+        for outcome in result.verdicts
     )
-    names: tuple[str, ...] = (
-        "failure",
-        "alert",
-        "subject",
-        "fires_after_s",
-        "receiver",
-        "notified_after_s",
-        "ends_after_s",
+    columns = (Heading("Expectation"), Heading("Result"), Heading("Observed"))
+    return Grid(name="expectations", title="Expectations", columns=columns, rows=rows)
+
+
+def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
+    diagnoses = {pod["pod"]: pod["diagnosis"].rstrip(".") for pod in result.beginning.pending.rows()}
+    for prometheus in result.absent:
+        state = "is Pending" if prometheus.pending else "is not running"
+        effect = "no alert can fire" if prometheus.is_last else "its alerts cannot fire"
+        yield Verdict.OUTAGE, f"Prometheus {prometheus.name} {state}, so {effect}."
+        yield from ((Verdict.OUTAGE, f"{pod}: {diagnoses[pod]}.") for pod in prometheus.pending[:1] if pod in diagnoses)
+
+
+def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
+    """Yield how many *failures* are reported, and the reason for the worst miss."""
+    if not failures:
+        return
+    worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure["services"])))
+    verdict, counts = judge_failure(worst), Counter(map(judge_failure, failures))
+    missed = sum(
+        failure["notified_after_s"] is None and judge_failure(failure) != Verdict.UNKNOWN for failure in failures
     )
-    names += ("other_causes",) * any(answer.alerts.columns["other_causes"])
-    first = int(len({key[:2] for key in alike}) == 1 and "other_causes" not in names)  # the sentence names it
-    return Grid(
-        name=ALERTS.name,
-        title="Alerts",
-        legend="Times count from the beginning of the failure; a row has its first alert, and its last end.",
-        columns=headings(ALERTS, *names[first:]),
-        rows=tuple(cells[first : len(names)] for cells in rows),
-    )
+    if len(failures) == 1:
+        yield verdict, _describe_failure(worst)
+    elif missed:
+        outages = counts[Verdict.AT_RISK]
+        damage = f"; {outages} of them {plural(outages, 'takes', 'take')} down a Service" if outages else ""
+        yield verdict, f"{missed} of {len(failures)} failures {plural(missed, 'notifies', 'notify')} no one{damage}."
+    elif unknown := counts[Verdict.UNKNOWN]:
+        yield verdict, f"Whether anyone is notified is unknown for {unknown} of {len(failures)} failures."
+    else:
+        slowest = approximate_duration(max(failure["notified_after_s"] for failure in failures))
+        yield verdict, f"All {len(failures)} failures notify a receiver, the slowest after {slowest}."
+    if worst["notified_after_s"] is None and worst["why_not"] and not result.absent:
+        label = "Reason" if len(failures) == 1 else f"For {worst['failure']}"
+        yield verdict, f"{label}: {worst['why_not']}."
 
 
-def _when_notified(failure: Row) -> bool | None:
-    """Whether a receiver is notified while a standard *failure* lasts; None: not at all."""
-    after_s = failure["notified_after_s"]
-    return None if after_s is None else after_s < standard.DURATION_S
+def _describe_failure(failure: Row) -> str:
+    name = failure["failure"]
+    if not failure["alerts"]:
+        damage = f", which takes down {counted(len(failure['services']), 'Service')}" if failure["services"] else ""
+        return f"No alert fires for the {name}{damage}."
+    if failure["notified_after_s"] is not None:
+        delay = approximate_duration(failure["notified_after_s"])
+        too_late = "" if judge_failure(failure) is Verdict.OK else ", when it is already over"
+        return f"Receiver {failure['receiver']} is notified {delay} after the {name}{too_late}."
+    outcome = "its receiver is unknown" if failure["is_unknown"] else "no one is notified"
+    return f"{failure['alerts'][0]} fires for the {name}, but {outcome}."
 
 
-def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
-    """Without *verbose* the failures of one kind with the same alerts are one row."""
-    after_s = dict[tuple[str, str], float]()
-    for one in answer.alerts.rows():
-        after_s.setdefault((one["failure"], one["alert"]), one["fires_after_s"])
-    names = list(dict.fromkeys(one["alert"] for one in answer.alert_rules.rows() if one["failures"]))
-    alike = dict[tuple[object, ...], list[Row]]()
-    for one in answer.alert_failures.rows():
-        alerts = frozenset(one["alerts"]) if len(names) <= MOST_COLUMNS else tuple(one["alerts"][:1])
-        key = answer.kinds[one["failure"]], bool(one["services"]), alerts, _when_notified(one)
-        alike.setdefault((*key, one["failure"] * verbose), []).append(one)
-
-    groups = sorted(alike.values(), key=lambda own: standard.KINDS.index(answer.kinds[own[0]["failure"]]))
-
-    def latest(own: Sequence[Row], name: str) -> str:
-        return duration(max((after_s[one["failure"], name] for one in own if name in one["alerts"]), default=None))
-
-    def grid(columns: Sequence[Heading], cells: Callable[[Sequence[Row]], Iterable[str]], legend: str = "") -> Grid:
-        rows = (
-            row(
-                _first_of([one["failure"] for one in own]),
-                Cell(str(max(len(one["services"]) for one in own)), "bad" if own[0]["services"] else "quiet"),
-                *cells(own),
-                _notified(max, own) if own[0]["alerts"] else "–",
-            )
-            for own in groups
-        )
-        down, notified = Heading("Services down", numeric=True), Heading("Notified", numeric=True)
-        return Grid(
-            name=FAILURES.name,
-            title="Failures and alerts",
-            legend=legend * bool(names),
-            columns=(Heading("Failure"), down, *columns, notified),
-            rows=tuple(rows),
-        )
-
-    if len(names) > MOST_COLUMNS:
-        first = Heading("First alert"), Heading("Fires", numeric=True)
-        return grid(first, lambda own: (next(iter(own[0]["alerts"]), "–"), _at(max, own, "fires_after_s")))
-    numbers = {name: str(number) for number, name in enumerate(names, 1)}
-    legend = f"When each alert fires at the latest. {'; '.join(f'{numbers[name]}: {name}' for name in names)}."
-
-    def in_one_cell(own: Sequence[Row]) -> list[str]:
-        return [", ".join(f"{numbers[name]}={latest(own, name)}" for name in names if name in own[0]["alerts"]) or "–"]
-
-    numbered = [Heading(number, numeric=True, stays=True) for number in numbers.values()]
-    wide = grid(numbered, lambda own: (latest(own, name) for name in names), legend)
-    return replace(wide, narrow=grid([Heading("Alert=fires")], in_one_cell, legend))
+def _lags(result: Alerting) -> Iterator[Statement]:
+    """Yield a statement on workloads that get stale data, which is not listed as a failure."""
+    if result.lags is None:
+        return
+    workloads = list(dict.fromkeys(result.lags.columns["workload"]))
+    stale = f"{listed(workloads, 2)} {plural(len(workloads), 'gets', 'get')} stale data"
+    alerts = [alert for alert in result.alerts.rows() if alert["failure"] or not len(result.alert_failures)]
+    if sent := next((alert for alert in alerts if alert["notified_after_s"] is not None), None):
+        yield Verdict.OK, f"{stale}; {sent['receiver']} is notified of {sent['alert']}."
+    elif any(alert["notifications"] is None for alert in alerts):
+        yield Verdict.UNKNOWN, f"{stale}; who is notified is unknown."
+    else:
+        yield Verdict.AT_RISK, f"{stale}, and no one is notified."
 
 
-def _rules_grid(answer: Alerting, *, verbose: bool) -> Grid:
-    """Of many rules, and without *verbose*, only those that fire without need or are broken."""
-    rules = sorted(answer.alert_rules.rows(), key=lambda rule: VERDICTS.index(rule["verdict"]))
-    shown = [
-        one for one in rules if verbose or len(rules) <= MOST_RULES or one["verdict"] == WITHOUT_NEED or one["problem"]
-    ]
-    rows = (row(one["alert"], Cell(one["verdict"], TONES.get(one["verdict"], "quiet")), _why(one)) for one in shown)
-    note = f"{len(shown)} of {len(rules)}; -v shows all." * (len(shown) < len(rules))
-    columns = headings(RULES, "alert", "verdict", "why")
-    return Grid(name=RULES.name, title="Rules", note=note, columns=columns, rows=tuple(rows))
+def _no_failures(result: Alerting) -> Statement:
+    quiet = "" if _rules_with(result, WITHOUT_NEED) else ", and there is no false alarm"
+    return Verdict.OK, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}."
 
 
-def _why(rule: Row) -> str:
-    span = _span([rule["least_after_s"], rule["most_after_s"]])
-    fires = f"after {span}, for {counted(rule['failures'], 'failure')}" if rule["failures"] else ""
-    return "; ".join(filter(None, (rule["why"], fires) if rule["verdict"] == WITHOUT_NEED else (fires, rule["why"])))
+def _side_findings(result: Alerting) -> Iterator[Statement]:
+    if result.refused_connections is not None and (denied := sum(result.refused_connections.columns["is_certain"])):
+        yield Verdict.WARNING, f"NetworkPolicies deny {counted(denied, 'monitoring connection')}."
+    if noisy := _rules_with(result, WITHOUT_NEED):
+        yield Verdict.WARNING, f"{listed(noisy, 3)} {plural(len(noisy), 'fires', 'fire')} while nothing is wrong."
+    for name, problem, why in () if result.kinds else alert_remarks(result):
+        explained = f"{name} {problem}: {why}."
+        yield Verdict.OK, explained if len(explained) <= MAX_CAVEAT_LENGTH else f"{name} {problem} (-v says why)."
+    if broken := _broken_rules(result):
+        rules = counted(len(result.alert_rules), "rule")
+        yield Verdict.WARNING, f"{len(broken)} of {rules} {plural(len(broken), 'has', 'have')} a mistake."
+    if result.verdicts and result.passed:
+        yield Verdict.OK, f"{counted(len(result.verdicts), 'expectation')} passed."
 
 
-def _failures_grid(answer: Alerting) -> Grid:
-    rows = (
-        row(one["failure"], listed(one["services"], 3), one["why_not"])
-        for one in answer.alert_failures.rows()
-        if one["notified_after_s"] is None
-    )
-    columns = headings(FAILURES, "failure", "services", "why_not")
-    return Grid(name=FAILURES.name, title="Failures without a notification", columns=columns, rows=tuple(rows))
+def _rules_with(result: Alerting, verdict: str) -> list[str]:
+    return list(dict.fromkeys(rule["alert"] for rule in result.alert_rules.rows() if rule["verdict"] == verdict))
 
 
-def _silent_grid(answer: Alerting) -> Grid:
-    rows = (row(one["failure"], one["alert"], one["why"]) for one in answer.silent_rules.rows())
-    columns = headings(SILENT, "failure", "alert", "why")
-    return Grid(name=SILENT.name, title="Silent rules", columns=columns, rows=tuple(rows))
+def _broken_rules(result: Alerting) -> list[Row]:
+    """Return the rules that have a correction, those that it helps most first."""
+    broken = (rule for rule in result.alert_rules.rows() if rule["problem"])
+    return sorted(broken, key=lambda rule: rule["failures"] - rule["corrected_failures"])
+
+
+def _fixes(result: Alerting, failures: Sequence[Row]) -> Iterator[Fix]:
+    if result.absent:
+        yield Fix("Get Prometheus running before you rely on any alert.")
+        return
+    if broken := list(dict.fromkeys(rule["alert"] for rule in _broken_rules(result))):
+        yield Fix(f"Correct {listed(broken, 3)} (-v shows how).")
+    missed = [failure for failure in failures if judge_failure(failure) is Verdict.AT_RISK]
+    if any(not failure["alerts"] for failure in missed):
+        yield Fix("Alert on Services without ready endpoints, and monitor Prometheus from outside the cluster.")
+    if any(failure["alerts"] for failure in missed):
+        yield Fix("Check the Alertmanager routes, and run its replicas on separate nodes.")
+
+
+def _caveats(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
+    alerting = (failure for failure in failures if failure["alerts"])
+    doubts = (failure[name] for failure in alerting for name in ("prometheus_doubt", "alertmanager_doubt"))
+    if doubt := next(filter(None, doubts), ""):
+        yield f"{doubt}."
+    if guessed := list(dict.fromkeys(alert["alert"] for alert in result.alerts.rows() if alert["other_causes"])):
+        yield f"{listed(guessed, 2)} may be caused by another failure than the one shown."
+    if unknown := _rules_with(result, UNKNOWN):
+        yield f"{counted(len(unknown), 'rule')} {plural(len(unknown), 'reads', 'read')} metrics that are not simulated."
+    expectations = result.case.scenario.expect
+    if result.kinds:
+        yield f"Each failure lasts {duration(standard.DURATION_S)}; none fills memory or disks, or adds load."
+        if skipped := sum(expectation.measure in OF_ALERTS for expectation in expectations):
+            yield f"--matrix skips the Scenario's faults and {counted(skipped, 'expectation')}."
+    elif len(failures) > MOST_EXPLAINED and not result.verdicts:
+        yield f"Silent rules are explained for the first {MOST_EXPLAINED} failures only."
+    elif skipped := len(expectations) - len(result.verdicts):
+        yield f"Use gxsim run to check {counted(skipped, 'other expectation')}."

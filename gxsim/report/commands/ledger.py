@@ -1,37 +1,168 @@
-"""What ``ledger`` shows."""
+"""The report of ``gxsim ledger``: stalls, write latency and capacity of each Fabric channel."""
 
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.ledger import LedgerAnswer
+from gxsim.fabric.backlog import STALLED
+from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.notes import ABOUT_SERVICES
+from gxsim.model.spec.ledger import LOST
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
-from gxsim.report.common.view import Answer
-from gxsim.report.traffic.ledger import ledger_grids
-from gxsim.report.traffic.ledger_capacity import saturation, stages
-from gxsim.report.traffic.ledger_fit import rounds
-from gxsim.report.traffic.ledger_opening import ledger_opening
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import approximate_duration, duration, listed, time_of_day
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.traffic import ledger_fit
+from gxsim.report.traffic.channel_grids import channel_grids, latency_caveats, rate_range, saturation_grid
+from gxsim.report.traffic.problems import Row, format_rate
+from gxsim.simulation.dependencies.graph import CHANNEL
+from gxsim.simulation.dependencies.states import FAILS, STATES
+
+MAX_FACTS = 3
 
 
-def ledger_answer(answer: LedgerAnswer, *, has_rates: bool = False, runs: int = 1) -> Answer:
-    """The rates that were tried stand among the main tables where the user *has_rates* of his own."""
-    result = answer.result
-    grids = [
-        *([rounds(answer.tables["ledger_fit_rounds"])] if answer.fit is not None else []),
-        *ledger_grids(result, with_capacity=False),
-        stages(answer.tables),
-        saturation(answer.saturation),
-    ]
-    main = {"ledger_fit_rounds", "ledger", "ledger_clients", *(["ledger_saturation"] if has_rates else [])}
-    ranges = request_range_grids(answer.ranges, result.seed, runs)
-    sentences, lines = ledger_opening(answer)
+class ChannelProblem(NamedTuple):
+    """Something wrong with a channel. The worst one becomes the headline."""
+
+    verdict: Verdict
+    text: str
+    cause: str = ""
+    fix: str = ""
+
+
+def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
+    """Report the worst problem of any channel. With *has_rates*, the table shows the rates that the user asked for."""
+    run, fit = result.result, result.fit
+    problems = {series.name: list(_find_problems(result, series)) for series in run.ledgers}
+    ranked = sorted((problem for name in problems for problem in problems[name]), key=lambda p: -p.verdict)
+    ledgers = sorted(run.ledgers, key=lambda series: -max((p.verdict for p in problems[series.name]), default=0))
+    verdict = ranked[0].verdict if ranked else Verdict.OK
+    sentences = [text for problem in ranked for text in (problem.text, problem.cause) if text]
+    fixes = [Fix(text) for text in dict.fromkeys(problem.fix for problem in ranked) if text]
+    latency_caveat = latency_caveats(run.ledgers)
+    caveats = [*latency_caveat, *_caveats(result)]
+    if fit:
+        sentences.insert(min(len(sentences), 1), ledger_fit.describe_fit(fit))
+        sentences += ledger_fit.fit_conflicts(fit, _channel_row(result, "ledger_limit", fit.channel))
+        fixes = [*ledger_fit.fit_fixes(fit), *fixes]
+        caveats[len(latency_caveat) : len(latency_caveat)] = ledger_fit.fit_caveats(fit, run.case.model)
+        verdict = max(verdict, Verdict.WARNING) if fit.costs.contradictions else verdict
+    elif not sentences:
+        sentences.append(_describe_healthy(result))
+    summary, sweep = _summary_grid(result, ledgers), saturation_grid(result.saturation, " ".join(latency_caveat))
     return Answer(
-        sentences=sentences,
-        lines=lines,
-        grids=lambda: [*ranges, *(grid for grid in grids if grid.name in main)],
-        details=lambda: [grid for grid in grids if grid.name not in main],
+        verdict=verdict,
+        headline=sentences[0],
+        table=sweep if has_rates else summary,
+        facts=[*sentences[1:], _describe_bottleneck(result, ledgers[0].name)][:MAX_FACTS],
+        fixes=fixes,
+        next_command=["run"] if verdict >= Verdict.OUTAGE else (),
+        caveats=caveats,
+        details=lambda: [
+            *(ledger_fit.fit_grids(fit) if fit else ()),
+            *request_range_grids(result.ranges, run.seed, result.runs),
+            *channel_grids(run),
+            summary if has_rates else sweep,
+        ],
+        document=lambda: tables_document(
+            "LedgerResult", result.tables.values(), scenario=run.case.scenario.name, caveats=caveats
+        ),
         main_table="ledger_latency",
-        document=lambda: tables_document("LedgerResult", answer.tables.values(), scenario=result.case.scenario.name),
-        beginning=result.beginning,
+        beginning=run.beginning,
         about=(ABOUT_SERVICES,),
-        of_all_namespaces="the times and limits of channels that it shares",
+        of_all_namespaces="the latency and capacity of shared channels",
         has_own_rows=True,
     )
+
+
+def _channel_row(result: LedgerAnswer, table: str, channel: str) -> Row:
+    return next(values for values in result.tables[table].rows() if values["channel"] == channel)
+
+
+def _find_problems(result: LedgerAnswer, series: LedgerSeries) -> Iterator[ChannelProblem]:
+    name = series.name
+    if series.lost and series.ledger.resubmission == LOST:
+        text = f"Channel {name} loses {series.lost:,} acknowledged writes when its leader fails."
+        yield ChannelProblem(Verdict.DATA_LOSS, text, fix="Make clients resubmit uncommitted envelopes.")
+    yield from _outages(result, series)
+    if series.applied_twice:
+        text = f"Channel {name} applies {series.applied_twice:,} writes twice."
+        yield ChannelProblem(Verdict.DEGRADED, text, fix="Resubmit the original envelope, not a new transaction.")
+    limit, rate = (
+        _channel_row(result, "ledger_limit", name),
+        _channel_row(result, "ledger_inputs", name)["writes_per_s"],
+    )
+    if rate >= limit["low_per_s"]:
+        verdict, verb = (Verdict.DEGRADED, "is") if rate >= limit["high_per_s"] else (Verdict.AT_RISK, "may be")
+        text = f"Channel {name} {verb} overloaded: load {format_rate(rate)}, capacity {rate_range(limit)}."
+        yield ChannelProblem(verdict, text, fix=f"Add {limit['low_limit']} capacity, or lower the write rate.")
+    if not series.committed.sum() and not series.longest_pause(STALLED):
+        yield ChannelProblem(Verdict.UNKNOWN, f"Channel {name} commits no writes in this run.")
+
+
+def _outages(result: LedgerAnswer, series: LedgerSeries) -> Iterator[ChannelProblem]:
+    """Yield the stalls of a channel, or else what the dependency graph says about it."""
+    name, clock_s = series.name, result.result.case.scenario.clock_s
+    failures = (failure for failure in result.tables["failing"].rows() if failure["kind"] == CHANNEL)
+    failure = next((failure for failure in failures if failure["object"] == name), None)
+    cause = ""
+    if failure and (root := failure["cut"] or failure["first_cause"]):
+        is_indirect = not failure["cut"] and failure["needs"] not in ("", root)
+        cause = f"Root cause: {root}, which takes down {failure['needs']}." if is_indirect else f"Root cause: {root}."
+    if stall := series.longest_pause(STALLED):
+        count = sum(pause.state == STALLED for pause in series.pauses)
+        text = f"Channel {name} stalls {f'{count:,} times, at worst ' if count > 1 else ''}"
+        text += f"for {approximate_duration(stall.lasts_s)} from {time_of_day(stall.from_s, clock_s)}"
+        ending = " and does not catch up in this run" if stall.caught_up_s is None else ""
+        yield ChannelProblem(Verdict.OUTAGE, f"{text}{ending}.", cause)
+    elif failure and failure["failing_s"]:
+        verdict, verb = (Verdict.OUTAGE, "is") if failure["state"] == STATES[FAILS] else (Verdict.AT_RISK, "may be")
+        text = f"Channel {name} {verb} unavailable for {approximate_duration(failure['failing_s'])}."
+        yield ChannelProblem(verdict, text, cause)
+
+
+def _describe_healthy(result: LedgerAnswer) -> str:
+    ledgers = result.result.ledgers
+    rate = format_rate(sum(result.tables["ledger_inputs"].columns["writes_per_s"]))
+    subject = f"Channel {ledgers[0].name} sustains" if len(ledgers) == 1 else f"All {len(ledgers)} channels sustain"
+    return f"{subject} {rate.replace('/s', ' writes/s')} for {duration(float(ledgers[0].time_s[-1]))} without a stall."
+
+
+def _describe_bottleneck(result: LedgerAnswer, channel: str) -> str:
+    return f"Bottleneck: {_channel_row(result, 'ledger_limit', channel)['cause']}."
+
+
+def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid:
+    stages = result.tables["ledger_latency"].rows()
+    latencies = {stage["channel"]: stage for stage in stages if stage["latency"] == "created_to_committed"}
+    rows = []
+    for series in ledgers:
+        limit, stall = _channel_row(result, "ledger_limit", series.name), series.longest_pause(STALLED)
+        rate = _channel_row(result, "ledger_inputs", series.name)["writes_per_s"]
+        quantiles_s = (latencies.get(series.name, {}).get(name) for name in ("median_s", "p99_s"))
+        rows.append(
+            row(
+                series.name,
+                Cell(format_rate(rate), "bad" if rate >= limit["low_per_s"] else ""),
+                rate_range(limit),
+                *(Cell("too few", "quiet") if value_s is None else duration(value_s) for value_s in quantiles_s),
+                Cell(approximate_duration(stall.lasts_s), "bad") if stall else "none",
+                limit["limit"],
+            )
+        )
+    titles = ("Writes", "Capacity", "p50", "p99", "Stall")
+    columns = (Heading("Channel"), *(Heading(title, numeric=True) for title in titles), Heading("Bottleneck"))
+    return Grid(name="ledger_summary", title="Summary", columns=columns, rows=tuple(rows))
+
+
+def _caveats(result: LedgerAnswer) -> Iterator[str]:
+    limits = list(result.tables["ledger_limit"].rows())
+    if not all(limit["own_range"] for limit in limits) and not result.fit:
+        yield "Capacity is estimated from published benchmarks; calibrate it with --fit."
+    inputs = result.tables["ledger_inputs"].rows()
+    if contradicted := [channel["channel"] for channel in inputs if channel["contradicted_by"]]:
+        yield f"The write rate of {listed(contradicted, 2)} contradicts the storage growth in the Model."
+    if any(limit["waiting_per_s"] is not None for limit in limits):
+        yield "Submitters are assumed not to wait for commits (--waits-for-commit)."

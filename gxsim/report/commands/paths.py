@@ -1,28 +1,263 @@
-"""What ``paths`` shows."""
+"""The report of ``gxsim paths``: which requests fail or are slow, and where the bottleneck is."""
 
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.remediation.request_remedies import BY_ADVICE, REMEDIES
 from gxsim.analysis.scenario.paths import PathsAnswer
+from gxsim.analysis.scenario.request_model import SELECTS_NO_POD
 from gxsim.model.base.notes import ABOUT_PATHS, ABOUT_SERVICES
+from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.traffic.assumed_times import closing_lines, shown_grids
-from gxsim.report.traffic.failed_requests import paths_opening
-from gxsim.report.traffic.paths import answer_grids, is_detail
+from gxsim.report.common.one_namespace import is_only_of_others
+from gxsim.report.common.ranges import request_range_grids
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.sections.beyond_horizon import requests_outside
+from gxsim.report.sections.connections import connections_grid
+from gxsim.report.sections.denied_calls import denied_calls_grid
+from gxsim.report.sections.scalings import scalings_grid
+from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
+from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.report.traffic import request_grids
+from gxsim.report.traffic.problems import Problem, find_problems, format_rate, problems_grid, step_name, table_rows
+from gxsim.report.traffic.request_failures import (
+    FailureGroup,
+    describe_cause,
+    describe_incident,
+    failures_grid,
+    group_failures,
+    judge_failures,
+)
+from gxsim.report.traffic.serving_containers import serving_caveats, serving_fixes
+from gxsim.simulation.dependencies.graph import PATH
+from gxsim.simulation.dependencies.states import MAY_FAIL, STATES
+from gxsim.simulation.results.ranges import FAILED_REQUESTS
+from gxsim.traffic.results.tables import ALL, QUANTILES, is_endless
+from gxsim.traffic.run import ASSUMPTIONS
+
+MAX_FACTS = 3
+MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
+MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
+MIN_SLOWDOWN = 1.5  # of p99 over that of the first phase, for a later phase to be mentioned
+GRACEFUL_FAULTS = ("node-drain", "pod-kill")
 
 
-def paths_answer(answer: PathsAnswer, *, verbose: bool = False) -> Answer:
-    """Without the advice, whose commands repeat the user's own."""
-    sentences, lines = paths_opening(answer)
-    grids = shown_grids(answer_grids(answer), answer, verbose=verbose)
+def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
+    """Report failed requests first, then overloads, latency and the bottleneck.
+
+    *command* holds the words of the command that gave *result*, for fixes that can be simulated.
+    """
+    tables, assumed = result.tables, _steps_with_assumed_times(result)
+    failures = group_failures(result)
+    problems = find_problems(tables, result.case.scenario.clock_s, has_service_times=not assumed)
+    verdict, headline, facts = _summarise(result, failures, problems)
+    main, *others = _main_grids(result, failures)
+    if failures and main.name != "request_failures":
+        facts.insert(0, f"Main cause: {describe_cause(result, failures[0])} at {failures[0].step or 'the edge'}.")
+    if not assumed:
+        facts += [*_describe_bottleneck(result), *_describe_latency(result)]
+    facts += _describe_single_pods(result)
     return Answer(
-        sentences=sentences,
-        lines=lines,
-        grids=lambda: [grid for grid in grids if not is_detail(grid)],
-        details=lambda: [grid for grid in grids if is_detail(grid)],
+        verdict=verdict,
+        headline=headline,
+        table=main,
+        facts=facts[:MAX_FACTS],
+        fixes=list({fix.text: fix for fix in _fixes(result, failures, problems, command)}.values()),
+        caveats=list(_caveats(result, failures)),
+        details=lambda: [*others, problems_grid(problems), *_details(result)],
+        document=lambda: tables_document("PathsResult", tables.values(), scenario=result.case.scenario.name),
         main_table="paths",
-        closing=closing_lines(answer, verbose=verbose),
-        document=lambda: tables_document("PathsResult", answer.tables.values(), scenario=answer.case.scenario.name),
-        beginning=answer.beginning,
+        beginning=result.beginning,
         about=(ABOUT_SERVICES, ABOUT_PATHS),
-        of_all_namespaces="the rates of users and of the bottleneck, and the load of steps and nodes",
+        of_all_namespaces="request rates, capacity and utilisation",
         has_own_rows=True,
     )
+
+
+def _summarise(
+    result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem]
+) -> tuple[Verdict, str, list[str]]:
+    """Return the verdict, the headline, and the remaining findings, worst first."""
+    findings = [(Verdict.PERMANENT_OUTAGE, text) for text in _describe_empty_services(result)]
+    if failures:
+        verdict, text = judge_failures(result, failures)
+        findings += [(verdict, sentence) for sentence in (text, *describe_incident(result))]
+    findings += [(problem.verdict, problem.text) for problem in problems]
+    findings += [(Verdict.AT_RISK, text) for text in _describe_paths_at_risk(result, failures)]
+    findings += [(Verdict.DEGRADED, text) for text in _describe_other_runs(result, failures)]
+    findings.sort(key=lambda finding: -finding[0])
+    sentences = [text for _, text in findings]
+    sent, horizon = int(result.traffic.tally.sent.sum()), duration(result.traffic.horizon_s)
+    if not sent:
+        findings.append((Verdict.UNKNOWN, ""))
+        sentences.append(f"No request is sent in {horizon}.")
+    elif not failures:
+        sentences.insert(min(len(sentences), 1), f"All {sent:,} simulated requests in {horizon} succeed.")
+    return max((verdict for verdict, _ in findings), default=Verdict.OK), sentences[0], sentences[1:]
+
+
+def _steps_with_assumed_times(result: PathsAnswer) -> list[str]:
+    return [stop.name for stop in result.traffic.plan.visited_stops if stop.station.assumed]
+
+
+def _has_any_service_time(result: PathsAnswer) -> bool:
+    return any(not stop.station.assumed and not stop.within for stop in result.traffic.plan.visited_stops)
+
+
+def _describe_empty_services(result: PathsAnswer) -> Iterator[str]:
+    for note in _empty_service_notes(result):
+        yield as_sentence(f"{note}: the Service selects no pod")
+
+
+def _empty_service_notes(result: PathsAnswer) -> list[str]:
+    subjects = (note.subject for note in result.case.notes if note.reason == SELECTS_NO_POD)
+    return [text for text in subjects if not is_only_of_others(text, result.scope, result.case.cluster.namespaces)]
+
+
+def _describe_paths_at_risk(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
+    """Yield a sentence on the paths that depend on something that fails, through a call that is not simulated."""
+    failing = {path for group in failures for path in group.paths}
+    paths = {
+        path.name for path in result.case.model.paths if path.share and not (path.inferred and path.name in failing)
+    }
+    at_risk_s = defaultdict[str, float](float)
+    for interval in result.tables["health"].rows():
+        if (interval["kind"], interval["state"]) == (PATH, STATES[MAY_FAIL]) and interval["object"] in paths:
+            at_risk_s[interval["object"]] += interval["to_s"] - interval["from_s"]
+    if at_risk_s:
+        longest = approximate_duration(max(at_risk_s.values()))
+        yield f"Inferred dependencies put {listed(list(at_risk_s), 2)} at risk for {longest}."
+
+
+def _describe_other_runs(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
+    for figure in table_rows(result.tables, "ranges"):
+        if figure["measure"] == FAILED_REQUESTS and figure["high"] > (figure["first"] or 0) and not failures:
+            runs = f"{figure['runs_above_zero']} of {result.runs} runs"
+            yield f"Requests fail in {runs} (worst: --seed {figure['high_seed']})."
+            return
+
+
+def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
+    step = next(iter(result.tables["saturation"].rows()), None)
+    if step and math.isfinite(step["saturation_rate"]):
+        scaling = " before scaling" if step["later_rate"] is not None else ""
+        capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
+        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling}; the peak load is {load}."
+
+
+def _describe_latency(result: PathsAnswer) -> Iterator[str]:
+    table = result.tables["paths"]
+    users = request_grids.all_users(table)
+    phases = [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
+    bounded = [phase for phase in phases if phase["p99_s"] is not None and not is_endless(phase, "p99")]
+    if not bounded or bounded[0] is not phases[0]:
+        return
+    first, worst = bounded[0], max(bounded, key=lambda phase: phase["p99_s"])
+    text = f"Latency: p50 {latency(first['p50_s'])}, p99 {latency(first['p99_s'])}"
+    if worst["p99_s"] > MIN_SLOWDOWN * first["p99_s"]:
+        text += f"; p99 rises to {latency(worst['p99_s'])} in phase {worst['phase']!r}"
+    yield f"{text}."
+
+
+def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
+    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.within)
+    single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
+    if single and not result.case.scenario.faults:
+        yield f"Requests depend on a single pod at {listed(single, 2)}."
+
+
+def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[Grid]:
+    """Return the candidates for the default table: comparisons that the user asked for, failures, then all paths."""
+    tables, grids = result.tables, []
+    if "load_latency" in tables:
+        grids.append(request_grids.sweep_grid(tables["load_latency"]))
+    if "delays" in tables:
+        grids.append(request_grids.delays_grid(tables["delays"]))
+    if failures:
+        grids.append(failures_grid(result, failures))
+    paths = request_grids.paths_grid(tables["paths"])
+    hidden = [] if failures else ["Failures"]
+    if len(set(tables["paths"].columns["phase"])) == 1:
+        hidden.append("Phase")
+    if not _has_any_service_time(result):
+        hidden += QUANTILES
+    return [*grids, request_grids.without_columns(paths, hidden)]
+
+
+def _details(result: PathsAnswer) -> Iterator[Grid]:
+    tables, model, scenario = result.tables, result.case.model, result.case.scenario
+    yield from request_range_grids(tables.get("ranges"), scenario.seed, result.runs)
+    findings = tuple(
+        row(remedy["step"], f"{remedy['failed']:,}", remedy["finding"]) for remedy in tables["remedies"].rows()
+    )
+    columns = headings(REMEDIES, "step", "failed", "finding")
+    yield Grid(name=REMEDIES.name, title="Weaknesses of failing Services", columns=columns, rows=findings)
+    yield from advice_grids(tables)
+    if "denied_calls" in tables:
+        yield denied_calls_grid(tables["denied_calls"])
+    if "connections" in tables:
+        yield connections_grid(tables["connections"])
+    yield scalings_grid(tables.get("scalings"), scenario.clock_s)
+    assumed = _steps_with_assumed_times(result)
+    for grid in (
+        request_grids.users_grid(tables["paths"], model.populations),
+        *request_grids.timing_grids(tables, model),
+    ):
+        yield replace(grid, note=f"Service times of {listed(assumed, 3)} are assumed.") if assumed else grid
+    rows = tuple(map(row, ASSUMPTIONS))
+    yield Grid(name="assumptions", title="Traffic model", columns=(Heading("Assumption"),), rows=rows)
+
+
+def _fixes(
+    result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem], command: Sequence[str]
+) -> Iterator[Fix]:
+    if _empty_service_notes(result):
+        yield Fix("Make the Service's selector match the labels of its pods.")
+    denied_steps = {group.step for group in failures if group.cause in ("denied", "needs_unmet")}
+    denied = [
+        call for call in table_rows(result.tables, "denied_calls") if call["played"] and call["step"] in denied_steps
+    ]
+    for call in denied:
+        target = "DNS" if call["lookup"] else call["called"]
+        yield Fix(f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies.")
+    yield from advice_fixes(result.tables, command)
+    yield from map(Fix, serving_fixes(result.traffic.plan))
+    yield from (Fix(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
+    steps, failed = defaultdict[str, list[str]](list), sum(group.failed for group in failures)
+    for remedy in result.tables["remedies"].rows():
+        if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", BY_ADVICE):
+            steps[remedy["remedy"]].append(remedy["step"])
+    yield from (Fix(as_sentence(f"{remedy} ({listed(names, 2)})")) for remedy, names in steps.items())
+    yield from (Fix(problem.fix) for problem in problems if problem.fix)
+
+
+def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
+    case = result.case
+    yield from requests_outside(case)
+    calls = table_rows(result.tables, "denied_calls")
+    if undecided := list(
+        dict.fromkeys(f"{call['caller']} to {call['called']}" for call in calls if not call["played"])
+    ):
+        yield f"NetworkPolicies may deny {listed(undecided, 2)}; simulated as allowed."
+    yield from serving_caveats(result.traffic.plan)
+    lost = sum(group.failed for group in failures if group.cause == "lost")
+    is_graceful = any(fault.kind == "Operation" or fault.action in GRACEFUL_FAULTS for fault in case.scenario.faults)
+    is_configured = any(timing.stop_s is not None for timing in case.model.pod_timings)
+    if lost and is_graceful and not is_configured and lost >= MIN_LOST_SHARE * sum(group.failed for group in failures):
+        delay = duration(case.model.kubelet.stop_s)
+        yield f"Pods are assumed to exit {delay} after SIGTERM, dropping open requests (podTimings.stop)."
+    if assumed := _steps_with_assumed_times(result):
+        if _has_any_service_time(result):
+            yield f"Service times of {listed(assumed, 2)} are assumed; set them in the Model (-o model)."
+        else:
+            yield "Latency and capacity are unknown; set service times in the Model (-o model)."
+    if not case.scenario.faults:
+        yield "No fault is simulated; add a Scenario with -f."
+    if failures:
+        yield "Only retries configured in the Model are simulated."
+    yield from advice_caveats(result.tables)

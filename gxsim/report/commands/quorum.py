@@ -79,7 +79,7 @@ def _judge(groups: Sequence[Group]) -> tuple[Verdict, str]:
         return Verdict.DEGRADED if missing else Verdict.AT_RISK, headline
     count = groups[0]["tolerates_nodes"]
     failure = "any one node fails" if count == 1 else f"any {count} nodes fail"
-    keeps = f"{subject(groups)} {plural(len(groups), 'keeps', 'keep')} quorum"
+    keeps = f"{groups[0]['group'] if len(groups) == 1 else 'Every consensus group'} keeps quorum"
     return Verdict.DEGRADED if missing else Verdict.OK, f"{keeps} if {failure}{already}."
 
 
@@ -103,7 +103,7 @@ def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence
     columns = (
         Heading("Group"),
         Heading("Up", numeric=True),
-        Heading("Spare", numeric=True),
+        Heading("Tolerates", numeric=True),
         Heading("Commit", numeric=True, least_width=110),
         Heading("Failover", numeric=True, least_width=104),
         Heading("Loses quorum with"),

@@ -1,109 +1,117 @@
-"""What ``alerts --test`` shows."""
+"""The report of ``gxsim alerts --test``: which rule unit tests fail, and why."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.alerts.rule_tests import CHECKS, RuleTests
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.monitoring.promql.syntax import duration_text
+from gxsim.report.common.caveats import note_caveats, notes_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.footer import note_document, note_lines
-from gxsim.report.common.view import Answer
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.common.footer import note_document
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.junit import Check
-from gxsim.util.units import counted, listed
 
-MOST_FAILURES = 20  # that are shown without -v
-Row = dict[str, Any]
+MAX_REMARKS = 3
+Row = Mapping[str, Any]
 
 
-def rule_tests_answer(answer: RuleTests, *, verbose: bool = False) -> Answer:
-    """The verdict, and for each check that fails where it stands, what it expects and what it got."""
-    rows = [*answer.checks.rows()]
-    failed = [check for check in rows if not check["passed"]]
-    shown = failed if verbose else failed[:MOST_FAILURES]
-    lines = [line for check in shown for line in (f"{_place(check)}: {_title(check)}", *_findings(check, "  "))]
-    lines += [f"{len(failed) - len(shown)} more fail; -v shows all."] * (len(shown) < len(failed))
+def rule_tests_answer(result: RuleTests) -> Answer:
+    """Report each failed check with its location, and what it expected and got."""
+    checks = list(result.checks.rows())
+    failed = [check for check in checks if not check["passed"]]
+    verdict, status = (Verdict.BLOCKED, "FAILED") if failed else (Verdict.OK, "")
     return Answer(
-        sentences=[_verdict(rows, failed), *_other_version(failed)],
-        lines=lines,
-        details=lambda: [_checks_grid(rows)],
-        closing=note_lines(answer.notes, full=verbose),
-        main_table=CHECKS.name,
+        verdict=verdict if checks else Verdict.UNKNOWN,
+        status=status,
+        headline=_headline(checks, len(failed)),
+        table=_failures_grid(failed),
+        facts=[f"{_location(check)}: {check['remark']}" for check in failed if check["remark"]][:MAX_REMARKS],
+        fixes=list(_version_fixes(failed)),
+        caveats=list(note_caveats(result.notes)),
+        details=lambda: [_checks_grid(checks), notes_grid(result.notes)],
         document=lambda: tables_document(
-            "RuleTestsResult", answer.tables.values(), passed=answer.passed, notes=[*map(note_document, answer.notes)]
+            "RuleTestsResult", result.tables.values(), passed=result.passed, notes=[*map(note_document, result.notes)]
         ),
+        main_table=CHECKS.name,
     )
 
 
-def junit_checks(answer: RuleTests) -> list[Check]:
-    """One test case for each check; those with equal titles are numbered, as GitLab would count them as one."""
+def junit_checks(result: RuleTests) -> list[Check]:
+    """Return one test case per check. Equal titles are numbered, because GitLab would merge them."""
     seen, cases = Counter[tuple[str, str]](), []
-    for check in answer.checks.rows():
-        file, title = check["file"], _title(check)
+    for check in result.checks.rows():
+        file, title = check["file"], f"{_title(check)} ({check['test']})"
         seen[file, title] += 1
         name = title if seen[file, title] == 1 else f"{title} #{seen[file, title]}"
-        failure = "" if check["passed"] else f"{_place(check)}: {title}"
-        cases.append(Check(file, name, failure, "\n".join(_findings(check)) if failure else ""))
+        if check["passed"]:
+            cases.append(Check(file, name))
+        else:
+            cases.append(Check(file, name, f"{_location(check)}: {title}", "\n".join(_failure_details(check))))
     return cases
 
 
-def _verdict(rows: list[Row], failed: list[Row]) -> str:
-    if not rows:
-        return "There is no check to run."
-    versions = listed([str(version) for version in sorted({check["prometheus_version"] for check in rows})])
-    where = f"in {counted(len({check['file'] for check in rows}), 'file')}"
-    if not failed:
-        all_hold = f"All {len(rows)} checks {where} hold" if len(rows) > 1 else "The check holds"
-        return f"{all_hold} under Prometheus {versions}."
-    names = listed([*dict.fromkeys(map(_subject, failed))])
-    fail = "fail" if len(failed) > 1 else "fails"
-    return f"{len(failed)} of {counted(len(rows), 'check')} {where} {fail} under Prometheus {versions}: {names}."
+def _headline(checks: Sequence[Row], failed: int) -> str:
+    if not checks:
+        return "The test files contain no checks."
+    versions = listed([str(version) for version in sorted({check["prometheus_version"] for check in checks})])
+    total = f"{counted(len(checks), 'check')} in {counted(len({check['file'] for check in checks}), 'file')}"
+    if failed:
+        return f"{failed} of {total} {plural(failed, 'fails', 'fail')} under Prometheus {versions}."
+    return f"{total} {plural(len(checks), 'passes', 'pass')} under Prometheus {versions}."
 
 
-def _other_version(failed: list[Row]) -> Iterator[str]:
+def _version_fixes(failed: Sequence[Row]) -> Iterator[Fix]:
     for version, count in sorted(Counter(check["holds_under"] for check in failed if check["holds_under"]).items()):
-        which = f"{count} of them" if count < len(failed) else "All of them" if count > 1 else "It"
-        yield (
-            f"{which} hold{'s' * (count == 1)} under Prometheus {version}; "
-            f"if that is what you run, add --prometheus-version {version}."
-        )
+        passes = f"{counted(count, 'failed check')} then {plural(count, 'passes', 'pass')}"
+        yield Fix(f"Add --prometheus-version {version} if you run that version; {passes}.")
 
 
-def _place(check: Row) -> str:
+def _location(check: Row) -> str:
     return f"{check['file']}:{check['line']}"
 
 
-def _subject(check: Row) -> str:
-    return " ".join((check["alert"] or check["expression"]).split())
-
-
-def _time(check: Row) -> str:
-    return duration_text(round(check["time_s"] * 1000))
-
-
 def _title(check: Row) -> str:
-    return f"{_subject(check)} at {_time(check)} ({check['test']})"
+    subject = " ".join((check["alert"] or check["expression"]).split())
+    return f"{subject} at {duration_text(round(check['time_s'] * 1000))}"
 
 
-def _findings(check: Row, indent: str = "") -> list[str]:
-    """What a check that fails expects and got, one alert or sample in a line, and what explains the difference."""
-    lines = [f"{name}: {line}" for name in ("expected", "got") for line in check[name].split("\n")]
-    lines += [check["remark"]] * bool(check["remark"])
-    lines += [f"It holds with --prometheus-version {check['holds_under']}."] * bool(check["holds_under"])
-    return [indent + line for line in lines]
+def _failure_details(check: Row) -> Iterator[str]:
+    for name in ("expected", "got"):
+        yield from (f"{name}: {line}" for line in check[name].split("\n"))
+    if check["remark"]:
+        yield check["remark"]
+    if check["holds_under"]:
+        yield f"It passes with --prometheus-version {check['holds_under']}."
 
 
-def _checks_grid(rows: list[Row]) -> Grid:
-    columns = (Heading("Alert or expression"), *headings(CHECKS, "time_s", "passed", "test"), Heading("Where"))
-    cells = (
+def _failures_grid(failed: Sequence[Row]) -> Grid:
+    rows = tuple(
         row(
-            _subject(check),
-            _time(check),
-            Cell("yes", "good") if check["passed"] else Cell("no", "bad"),
-            check["test"],
-            _place(check),
+            _location(check),
+            _title(check),
+            check["expected"].replace("\n", "; "),
+            Cell(check["got"].replace("\n", "; "), "bad"),
         )
-        for check in sorted(rows, key=lambda check: check["passed"])
+        for check in failed
     )
-    return Grid(name=CHECKS.name, title="Checks", columns=columns, rows=tuple(cells))
+    columns = tuple(map(Heading, ("Location", "Check", "Expected", "Got")))
+    return Grid(name="failed_checks", title="Failed checks", columns=columns, rows=rows)
+
+
+def _checks_grid(checks: Sequence[Row]) -> Grid:
+    rows = tuple(
+        row(
+            _location(check),
+            _title(check),
+            check["test"],
+            Cell("passed", "good") if check["passed"] else Cell("failed", "bad"),
+            check["remark"],
+        )
+        for check in sorted(checks, key=lambda check: check["passed"])
+    )
+    columns = tuple(map(Heading, ("Location", "Check", "Test", "Result", "Remark")))
+    return Grid(name=CHECKS.name, title="Checks", columns=columns, rows=rows)

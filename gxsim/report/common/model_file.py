@@ -1,4 +1,4 @@
-"""The Model of a Case as a file: what its own file says, with the paths, populations and stations that are played."""
+"""Write the Model of a Case as YAML, including the inferred paths, populations and stations."""
 
 import json
 import re
@@ -11,43 +11,43 @@ from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.base.fields import file_name, unit_of
 
 HOW_TO_CORRECT = """\
-# The Model that gxsim paths plays. Correct it and give it back with -f, in place of any other Model with paths.
-#   rate, share    requests a second of all users, and the part of them that takes a path
-#   steps          called one after the other, each by the step before unless callers names another
-#   inferred       steps that the manifests only hint at: remove a name here if it is called, and from steps if not
-#   assumed: true  serviceTime and servers are placeholders: state yours, and remove this line
+# The Model that gxsim paths simulates. Correct it and pass it back with -f, instead of any other Model with paths.
+#   rate, share    Total requests per second, and the share that takes each path.
+#   steps          Each step is called by the previous one, unless callers names another.
+#   inferred       Steps guessed from the manifests. Remove a name here to confirm it, or from steps to drop it.
+#   assumed: true  serviceTime and servers are placeholders. Set your own and remove this line.
 # All fields: docs/scenario.md."""
-OF_REQUESTS = ("populations", "paths", "stations")
-WIDTH = 100  # of a list or mapping that is written in one line
+REQUEST_FIELDS = ("populations", "paths", "stations")
+MAX_FLOW_WIDTH = 100  # longer lists and mappings are written in block style
 _PLAIN = re.compile(r"[A-Za-z][\w./-]*|\d+(\.\d+)?m?s", re.ASCII)
-_NO_TEXTS = frozenset("y n yes no on off true false null".split())  # YAML 1.1 reads them as other values
+_RESERVED_WORDS = frozenset("y n yes no on off true false null".split())  # YAML 1.1 reads them as booleans or null
 
 
 def model_file_lines(case: Case) -> Iterator[str]:
-    """The lines of a file that gives the Model of *case*."""
-    specs = (one.value["spec"] for one in case.own_documents if one.value["kind"] == "Model")
-    stated: Mapping[str, Any] = next(specs, {})
-    spec = {**stated, **{name: file_value(getattr(case.model, name)) for name in OF_REQUESTS}}
+    """Yield the lines of a file that defines the Model of *case*."""
+    specs = (document.value["spec"] for document in case.own_documents if document.value["kind"] == "Model")
+    configured: Mapping[str, Any] = next(specs, {})
+    spec = {**configured, **{name: file_value(getattr(case.model, name)) for name in REQUEST_FIELDS}}
     yield from HOW_TO_CORRECT.splitlines()
     yield from (f"apiVersion: {API_VERSION}", "kind: Model", "metadata: {name: requests}", "spec:")
     yield from (f"  {line}" for line in _block(spec))
 
 
 def scalar(value: object) -> str:
-    """*value* as YAML writes it."""
-    is_plain = isinstance(value, str) and _PLAIN.fullmatch(value) and value.lower() not in _NO_TEXTS
+    """Format *value* as a YAML scalar."""
+    is_plain = isinstance(value, str) and _PLAIN.fullmatch(value) and value.lower() not in _RESERVED_WORDS
     if isinstance(value, float) and "e" in repr(value):
-        return f"{value:.15e}"  # YAML 1.1 takes an exponent for text unless there is a point
+        return f"{value:.15e}"  # YAML 1.1 reads an exponent as text unless the number has a point
     return str(value) if is_plain else json.dumps(value, ensure_ascii=False, default=str)
 
 
 def file_value(value: Any, unit: str = "") -> Any:
-    """*value* of a Model as a file has it, without the fields that have their default."""
+    """Convert a *value* of a Model to its form in a file, omitting fields at their default."""
     if is_dataclass(value):
-        stated = (field for field in fields(value) if getattr(value, field.name) != _default(field))
+        configured = (field for field in fields(value) if getattr(value, field.name) != _default(field))
         return {
             file_name(field.name, field.metadata["name"]): file_value(getattr(value, field.name), unit_of(field.name))
-            for field in stated
+            for field in configured
         }
     if isinstance(value, tuple):
         return [file_value(item, unit) for item in value]
@@ -62,11 +62,12 @@ def _default(field: Field) -> Any:
 
 
 def _block(value: Mapping[str, Any] | list[Any]) -> Iterator[str]:
-    pairs = (
-        [(f"{scalar(k)}:", v) for k, v in value.items()] if isinstance(value, Mapping) else [("-", v) for v in value]
-    )
-    for head, item in pairs:
-        if len(_flow(item)) <= WIDTH or not isinstance(item, Mapping | list):
+    if isinstance(value, Mapping):
+        entries = [(f"{scalar(key)}:", item) for key, item in value.items()]
+    else:
+        entries = [("-", item) for item in value]
+    for head, item in entries:
+        if len(_flow(item)) <= MAX_FLOW_WIDTH or not isinstance(item, Mapping | list):
             yield f"{head} {_flow(item)}"
         elif head == "-":
             yield from (f"{'  ' if number else '- '}{line}" for number, line in enumerate(_block(item)))

@@ -1,4 +1,4 @@
-"""The dependency graph as a picture and in the DOT language: boxes, with what they need to their right."""
+"""Draw the dependency graph as a picture or in the DOT language, with dependencies to the right."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from gxsim.analysis.explain.graph import GraphAnswer
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.spec.dependencies import ALIVE, ASYNCHRONOUS, DEGRADES, READY, START, TELEMETRY
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.sections.graph import summary
+from gxsim.report.commands.graph import graph_headline
 from gxsim.report.text.printable import printable_line
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOSTS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     from gxsim.report.charts.notebook import ShownFigure
 
-MOST_BOXES, MOST_LETTERS = 400, 34
-WIDTH, HEIGHT, COLUMN, ROW, LANE = 2.3, 0.4, 3.1, 0.52, 0.12  # inches: a box, the grid, the room of a passing arrow
+MAX_BOXES, MAX_LETTERS = 400, 34
+WIDTH, HEIGHT, COLUMN, ROW, LANE = 2.3, 0.4, 3.1, 0.52, 0.12  # inches: a box, the grid, a lane for a passing arrow
 SWEEPS = 4  # of the barycentre method (Sugiyama, Tagawa and Toda 1981)
 COLOURS = {
     **dict.fromkeys((START, READY, ALIVE), "bad"),
@@ -37,7 +37,7 @@ Point = tuple[float, float]
 
 
 class Box(NamedTuple):
-    """The name of an object, the line below it, and its colour."""
+    """The label and fill colour of one object."""
 
     name: str
     detail: str
@@ -61,7 +61,7 @@ class Arrow(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Drawing:
-    """What both forms show."""
+    """The content of the graph, independent of the output format."""
 
     title: str
     boxes: Mapping[Vertex, Box]
@@ -69,12 +69,14 @@ class Drawing:
 
 
 def drawing_of(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
-    """The boxes and arrows of *answer*; a Service with one workload shares the box of that.
+    """Build the boxes and arrows for *answer*. A Service with one workload shares its box.
 
-    Only *verbose* shows Services apart, request paths, telemetry, and what follows from the objects.
+    *verbose* adds separate Services, request paths, telemetry, and implicit dependencies such as volumes.
     """
     backends = answer.graph.backends
-    shared = {} if verbose else {service: own[0] for service, own in backends.items() if len(own) == 1}
+    shared = (
+        {} if verbose else {service: workloads[0] for service, workloads in backends.items() if len(workloads) == 1}
+    )
     edges = [e for e in answer.edges if verbose or (e.origin != FROM_OBJECTS and e.source.kind != PATH)]
     removed = answer.graph.restrictions.removed
     edges = [edge for edge in edges if (verbose or edge.kind != TELEMETRY) and edge not in removed]
@@ -83,17 +85,22 @@ def drawing_of(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
         for e in edges
     ]
     services = [] if verbose else [arrow.target for arrow in arrows if arrow.target.kind == SERVICE]
-    arrows += [Arrow(service, own, "", False) for service in services for own in backends.get(service, ())]
+    arrows += [Arrow(service, backend, "", False) for service in services for backend in backends.get(service, ())]
     arrows = [arrow for arrow in dict.fromkeys(arrows) if arrow.source != arrow.target]
     vertices = dict.fromkeys([*(vertex for arrow in arrows for vertex in arrow[:2]), *answer.known])
-    several = len({vertex.namespace for vertex in vertices} - {""}) > 1
-    boxes = {vertex: _box(vertex, answer.graph.known.get(vertex, ""), several=several) for vertex in vertices}
-    return Drawing(summary(answer), boxes, arrows)
+    shows_namespace = len({vertex.namespace for vertex in vertices} - {""}) > 1
+    boxes = {
+        vertex: _box(vertex, answer.graph.known.get(vertex, ""), shows_namespace=shows_namespace) for vertex in vertices
+    }
+    return Drawing(graph_headline(answer).removesuffix("."), boxes, arrows)
 
 
-def _box(vertex: Vertex, needs: str, *, several: bool) -> Box:
-    detail = f"{vertex.kind} in {vertex.namespace}" if several and vertex.namespace else vertex.kind
-    fill = "starting" if needs == UNKNOWN else "whole" if needs else "paper" if vertex.kind in HOSTS else "line"
+def _box(vertex: Vertex, needs: str, *, shows_namespace: bool) -> Box:
+    detail = f"{vertex.kind} in {vertex.namespace}" if shows_namespace and vertex.namespace else vertex.kind
+    if needs:
+        fill = "starting" if needs == UNKNOWN else "whole"
+    else:
+        fill = "paper" if vertex.kind in HOSTS else "line"
     return Box(printable_line(vertex.name), printable_line(detail), LIGHT[fill])
 
 
@@ -101,7 +108,7 @@ def _box(vertex: Vertex, needs: str, *, several: bool) -> Box:
 
 
 def dot_lines(drawing: Drawing) -> Iterator[str]:
-    """*drawing* for Graphviz (graphviz.org/doc/info/lang.html)."""
+    """Yield *drawing* for Graphviz (graphviz.org/doc/info/lang.html)."""
     yield "digraph dependencies {"
     yield f"  graph [rankdir=LR, labelloc=t, label={_quoted(drawing.title)}];"
     yield '  node [shape=box, style="rounded,filled"];'
@@ -114,7 +121,7 @@ def dot_lines(drawing: Drawing) -> Iterator[str]:
 
 
 def _quoted(*lines: str) -> str:
-    """A string of DOT that shows *lines* as they are; Graphviz reads entities of HTML in any label."""
+    """Quote *lines* as one DOT string. Graphviz expands HTML entities in every label."""
     escaped = (printable_line(line).replace("\\", "\\\\").replace('"', '\\"').replace("&", "&amp;") for line in lines)
     return '"' + "\\n".join(escaped) + '"'
 
@@ -123,11 +130,11 @@ def _quoted(*lines: str) -> str:
 
 
 def figure(drawing: Drawing) -> ShownFigure:
-    """The picture; raises ScenarioError where it has too many boxes to be read."""
+    """Draw the graph. Raises ScenarioError if it has too many boxes to be legible."""
     from gxsim.report.charts.notebook import ShownFigure  # after the handler in picture_file
 
-    if len(drawing.boxes) > MOST_BOXES:
-        problem = f"{len(drawing.boxes)} objects are more than a picture shows ({MOST_BOXES})"
+    if len(drawing.boxes) > MAX_BOXES:
+        problem = f"{len(drawing.boxes)} objects are too many to draw (limit: {MAX_BOXES})"
         raise ScenarioError(Argument("plot", ""), f"{problem}; choose a namespace with -n, or use -o dot")
     places, routes = _layout(drawing)
     width = max((x for x, _ in places.values()), default=0.0) + WIDTH + 0.4
@@ -137,12 +144,12 @@ def figure(drawing: Drawing) -> ShownFigure:
     axes.set_axis_off()
     axes.text(0, -0.65, drawing.title, fontsize=11, color=LIGHT["ink"])
     _legend(axes, drawing)
-    # Each piece once, as dashes upon dashes look solid; what holds pods back on top.
+    # Draw each segment once, because overlapping dashes look solid. Dependencies that block pods go on top.
     arrows = sorted(drawing.arrows, key=lambda arrow: (arrow.kind != TELEMETRY, arrow.kind in (START, READY, ALIVE)))
     pieces = {(*piece, a.colour, a.inferred): a for a in arrows for piece in pairwise(routes[a])}
     for (start, end, *_), arrow in pieces.items():
         _draw_piece(axes, arrow, places[start], places[end], is_last=end == arrow.target)
-    for lane, arrow in {stop: own for own in arrows for stop in routes[own][1:-1]}.items():
+    for lane, arrow in {stop: routed for routed in arrows for stop in routes[routed][1:-1]}.items():
         x, y = places[lane]
         axes.plot((x - 0.05, x + WIDTH), (y, y), color=arrow.colour, linestyle=arrow.line_style, linewidth=1)
     for vertex, box in drawing.boxes.items():
@@ -151,9 +158,9 @@ def figure(drawing: Drawing) -> ShownFigure:
 
 
 def _layout(drawing: Drawing) -> tuple[dict[Hashable, Point], dict[Arrow, list[Hashable]]]:
-    """The left middle of each box and of each lane in which arrows pass a column, and the stops of each arrow.
+    """Return the left midpoint of each box and lane, and the waypoints of each arrow.
 
-    Parts that are connected stand below each other, and below them in rows the boxes without an arrow.
+    A lane carries arrows past a column. Connected components are stacked, with isolated boxes below them.
     """
     links: Any = nx.DiGraph([arrow[:2] for arrow in drawing.arrows])
     columns = _columns(links)
@@ -178,17 +185,17 @@ def _layout(drawing: Drawing) -> tuple[dict[Hashable, Point], dict[Arrow, list[H
 
 
 def _columns(links: Any) -> dict[Hashable, int]:
-    """The column of each vertex: right of all that need it. Those of a cycle share one."""
+    """Place each vertex to the right of its dependants. The vertices of a cycle share a column."""
     cycles = nx.condensation(links)
-    columns = {cycle: column for column, own in enumerate(nx.topological_generations(cycles)) for cycle in own}
+    columns = {cycle: column for column, layer in enumerate(nx.topological_generations(cycles)) for cycle in layer}
     for cycle in reversed(list(nx.topological_sort(cycles))):
-        if cycles.out_degree(cycle) > cycles.in_degree(cycle):  # nearer to what it needs, its arrows are shorter
+        if cycles.out_degree(cycle) > cycles.in_degree(cycle):  # moving right shortens its arrows
             columns[cycle] = min(columns[needed] for needed in cycles[cycle]) - 1
     return {vertex: columns[cycles.graph["mapping"][vertex]] for vertex in links}
 
 
 def _heights(stops: Sequence[Hashable], columns: Mapping[Hashable, int], passing: Any) -> dict[Hashable, float]:
-    """How far below the top each of *stops* is: in each column in the order of their neighbours."""
+    """Return the vertical offset of each of *stops*, ordering each column by the offsets of its neighbours."""
     by_column = defaultdict[int, list[Hashable]](list)
     for stop in stops:
         by_column[columns[stop]].append(stop)
@@ -197,16 +204,16 @@ def _heights(stops: Sequence[Hashable], columns: Mapping[Hashable, int], passing
         for column in sorted(by_column, reverse=bool(sweep % 2)):
             wanted = {stop: fmean(heights[other] for other in passing[stop]) for stop in by_column[column]}
             by_column[column].sort(key=wanted.__getitem__)
-            rooms = [ROW if isinstance(stop, Vertex) else LANE for stop in by_column[column]]
-            y = -sum(rooms) / 2
-            for stop, room in zip(by_column[column], rooms, strict=True):
-                heights[stop], y = y + room / 2, y + room
-    least = min(heights.values())
-    return {stop: y - least for stop, y in heights.items()}
+            spans = [ROW if isinstance(stop, Vertex) else LANE for stop in by_column[column]]
+            y = -sum(spans) / 2
+            for stop, span in zip(by_column[column], spans, strict=True):
+                heights[stop], y = y + span / 2, y + span
+    top = min(heights.values())
+    return {stop: y - top for stop, y in heights.items()}
 
 
 def _draw_piece(axes: Axes, arrow: Arrow, start: Point, end: Point, *, is_last: bool) -> None:
-    """The part of *arrow* from one column to the next."""
+    """Draw the segment of *arrow* between two adjacent columns."""
     from matplotlib.patches import PathPatch
     from matplotlib.path import Path
 
@@ -228,12 +235,12 @@ def _draw_box(axes: Axes, box: Box, place: Point) -> None:
         Rectangle((x, y - HEIGHT / 2), WIDTH, HEIGHT, facecolor=box.fill, edgecolor=LIGHT["faint"], lw=0.6, zorder=3)
     )
     axes.text(x + 0.07, y - 0.01, _short(box.name), fontsize=8, color=LIGHT["ink"], zorder=4)
-    axes.text(x + 0.07, y + 0.14, _short(box.detail, MOST_LETTERS + 8), fontsize=6.5, color=LIGHT["ink"], zorder=4)
+    axes.text(x + 0.07, y + 0.14, _short(box.detail, MAX_LETTERS + 8), fontsize=6.5, color=LIGHT["ink"], zorder=4)
 
 
-def _short(text: str, most: int = MOST_LETTERS) -> str:
-    """*text* without its middle where it is too long: names differ at both ends."""
-    return text if len(text) <= most else f"{text[: most // 2]}…{text[1 - most // 2 :]}"
+def _short(text: str, limit: int = MAX_LETTERS) -> str:
+    """Shorten *text* in the middle, because names differ at both ends."""
+    return text if len(text) <= limit else f"{text[: limit // 2]}…{text[1 - limit // 2 :]}"
 
 
 def _legend(axes: Axes, drawing: Drawing) -> None:
@@ -243,6 +250,6 @@ def _legend(axes: Axes, drawing: Drawing) -> None:
     used = {arrow.colour for arrow in drawing.arrows}
     handles: list[Any] = [Line2D([], [], color=LIGHT[c], label=text) for c, text in LEGEND.items() if LIGHT[c] in used]
     handles.append(Line2D([], [], color=LIGHT["faint"], linestyle="--", label="inferred"))
-    handles.append(Patch(facecolor=LIGHT["starting"], label="needs unknown"))
+    handles.append(Patch(facecolor=LIGHT["starting"], label="dependencies unknown"))
     place = {"bbox_to_anchor": (0, -0.42), "bbox_transform": axes.transData, "borderaxespad": 0, "borderpad": 0}
     axes.legend(handles=handles, loc="center left", ncols=len(handles), frameon=False, fontsize=8, **place)

@@ -1,4 +1,4 @@
-"""Pictures of traffic: latency by region, percentiles across a failure, where the time goes, load against latency."""
+"""Plot request latency: its distribution, its course over time, its share by step, and its growth with load."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ if TYPE_CHECKING:
     from gxsim.report.charts.notebook import ShownFigure
 
 HUES = ("answering", "warn", "good", "waiting", "bad", "arrived")
-PARTS = {"travel_s": ("on the way", "arrived"), "wait_s": ("waiting", "bad"), "service_s": ("served", "answering")}
+PARTS = {"travel_s": ("network", "arrived"), "wait_s": ("queueing", "bad"), "service_s": ("service", "answering")}
 
 
 def draw(traffic: Traffic, tables: Mapping[str, Table], file: Path) -> None:
-    """Draw what there is into *file*; raises ScenarioError where that cannot be."""
+    """Write the figure to *file*. Raises ScenarioError if that is not possible."""
     write_picture(lambda: figure(traffic, tables), file)
 
 
 def figure(traffic: Traffic, tables: Mapping[str, Table]) -> ShownFigure:
-    """Four panels; the last one only where the load has been raised."""
+    """Draw three panels, and a fourth if *tables* contain a load sweep."""
     from gxsim.report.charts.notebook import ShownFigure  # after the handler in picture_file
 
     drawn = ShownFigure(figsize=(13, 8.5), layout="constrained", facecolor=LIGHT["paper"])
@@ -47,7 +47,7 @@ def figure(traffic: Traffic, tables: Mapping[str, Table]) -> ShownFigure:
 
 
 def _distribution(axes: Axes, traffic: Traffic) -> None:
-    """Share of answers that have come by a time, by population, before anything goes wrong."""
+    """Draw the cumulative latency distribution of each population in the first phase."""
     populations = [population.name for population in traffic.plan.model.populations]
     first = traffic.slots.phase == traffic.slots.phase[0]
     shape = (len(populations), len(first), -1)
@@ -59,12 +59,12 @@ def _distribution(axes: Axes, traffic: Traffic) -> None:
             part = slice(max(seen[0] - 1, 0), seen[-1] + 1)
             share = np.cumsum(counts[number])[part] / total
             axes.step(1000 * edges_s()[1:][part], 100 * share, where="post", color=_hue(number), label=name)
-    axes.set(xlabel="latency in ms", ylabel="percent answered", ylim=(0, 101))
+    axes.set(xlabel="latency (ms)", ylabel="responses (%)", ylim=(0, 101))
     _finish(axes, f"Latency by users, {PHASES[traffic.slots.phase[0]]} a failure")
 
 
 def _over_time(axes: Axes, table: Table) -> None:
-    """p99 of each population over time, and in grey where fewer than half of the requests were answered."""
+    """Draw p50 and p99 of each population, shading intervals in which most requests fail."""
     frame = [interval for interval in table.rows() if interval["population"] != ALL]
     names = list(dict.fromkeys(interval["population"] for interval in frame))
     for number, name in enumerate(names):
@@ -78,18 +78,18 @@ def _over_time(axes: Axes, table: Table) -> None:
             linestyle=":",
             label=f"{name} p50",
         )
-    _again(
+    _retries(
         axes, [interval for interval in table.rows() if interval["population"] == (ALL if len(names) > 1 else names[0])]
     )
     for interval in (interval for interval in table.rows() if interval["population"] in (ALL, frame[0]["population"])):
         if interval["population"] == ALL and (interval["answered_percent"] or 0.0) < 50:
             axes.axvspan(interval["from_s"] / 3600, interval["to_s"] / 3600, color=LIGHT["line"], linewidth=0)
     axes.set(xlabel="hours", ylabel="ms")
-    _finish(axes, "Percentiles over time; grey: under half is answered")
+    _finish(axes, "Latency over time (grey: most requests fail)")
 
 
-def _again(axes: Axes, whole: list[dict[str, object]]) -> None:
-    """What is sent per second, where users send again and that is known."""
+def _retries(axes: Axes, whole: list[dict[str, object]]) -> None:
+    """Shade the request rate including retries, if users retry."""
     if any(interval["attempts_rate"] is None for interval in whole):
         return
     rows = [
@@ -102,7 +102,7 @@ def _again(axes: Axes, whole: list[dict[str, object]]) -> None:
     other.fill_between(
         hours, [interval["attempts_rate"] for interval in rows], color=LIGHT["faint"], alpha=0.2, linewidth=0
     )
-    other.set_ylabel("sent per second, again too (shaded)", fontsize=8)
+    other.set_ylabel("requests/s with retries (shaded)", fontsize=8)
     other.set_ylim(bottom=0)
 
 
@@ -111,12 +111,12 @@ def _ms(seconds: float | None) -> float:
 
 
 def _waterfall(axes: Axes, table: Table) -> None:
-    """Mean time of each step of each path, one after the other."""
+    """Draw the mean time of each step as stacked bars, one per path."""
     phases = list(dict.fromkeys(table.columns["phase"]))
     names = set(table.columns["population"])
     whole = {ALL} if ALL in names else names
     lines = [step for step in table.rows() if step["population"] in whole and step["phase"] == phases[0]]
-    paths = [path for path in dict.fromkeys(step["path"] for step in lines) if _answers(lines, path)]
+    paths = [path for path in dict.fromkeys(step["path"] for step in lines) if _has_responses(lines, path)]
     for place, path in enumerate(paths):
         left = 0.0
         for step in (step for step in lines if step["path"] == path):
@@ -129,10 +129,10 @@ def _waterfall(axes: Axes, table: Table) -> None:
     for label, colour in PARTS.values():
         axes.barh(0, 0, color=LIGHT[colour], label=label)
     axes.set(xlabel="ms", xlim=(0, 1.02 * axes.dataLim.x1))
-    _finish(axes, "Where the time goes; a tick ends each step, the last is the way back")
+    _finish(axes, "Latency by step (a tick ends each step; the last is the response)")
 
 
-def _answers(lines: list[dict[str, object]], path: str) -> bool:
+def _has_responses(lines: list[dict[str, object]], path: str) -> bool:
     return any(phase["path"] == path and phase["step"] == "answer" for phase in lines)
 
 
@@ -141,7 +141,7 @@ def _load(axes: Axes, table: Table) -> None:
     for number, (name, label) in enumerate({"p50_s": "p50", "mean_s": "mean", "p99_s": "p99"}.items()):
         axes.plot(rates, [_ms(value) for value in table.columns[name]], color=_hue(number), marker="o", label=label)
     axes.set(xlabel="requests per second", ylabel="ms")
-    _finish(axes, "Latency under load, up to 95 % of saturation")
+    _finish(axes, "Latency under load, up to 95% of saturation")
 
 
 def _hue(number: int) -> str:

@@ -277,7 +277,7 @@ class _Notice(event.Listener):
 
     def on_start(self, _: object) -> None:
         if not self.is_said:
-            logging.getLogger("gxsim").warning("compiling the event loop of requests takes some 30 s, this one time")
+            logging.getLogger("gxsim").warning("compiling the request simulator (about 30s, first run only)")
         self.is_said = True
 
     def on_end(self, _: object) -> None:

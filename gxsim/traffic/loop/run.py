@@ -90,7 +90,7 @@ class Loop:
     def _overflow(self) -> str:
         waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.replicas]
         return (
-            f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows for ever, and more than "
-            f"{self.world.most_calls:,} calls are under way; bound it with places or poolTimeout, or shorten the "
+            f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows without bound, and more than "
+            f"{self.world.most_calls:,} calls are in flight; limit it with places or poolTimeout, or shorten the "
             f"horizon{RAISE}"
         )

@@ -12,13 +12,18 @@ if TYPE_CHECKING:
 
 CACHES = TableSchema(
     "caches",
-    "Pods of caches that start in the run; they are warm once they have the pages of 99 % of their former hits",
+    "Cache pods that start during the run. A cache is warm once it holds the pages for 99% of its former hits",
     (
         Column("step", str, "Step of a request path: the cache", "Cache"),
         Column("pod", str, "Name of the pod", "Pod"),
-        Column("pages", int, "Pages that its hits come from; empty: unknown, and it is played as warm", "Pages"),
-        Column("empty_s", float, "When it starts, without any page", "Starts"),
-        Column("warm_s", float, "When it is warm; empty: not while it lives and the run lasts", "Warm"),
+        Column(
+            "pages",
+            int,
+            "Size of the working set in pages; empty: unknown, and the cache is assumed to be warm",
+            "Pages",
+        ),
+        Column("empty_s", float, "When the pod starts with an empty cache", "Starts"),
+        Column("warm_s", float, "When the cache is warm; empty: not before the pod or the run ends", "Warm"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )

@@ -16,16 +16,20 @@ from gxsim.util.kernels.intervals import at
 
 CONNECTIONS = TableSchema(
     "connections",
-    "Connections that the callers of a step keep open by the model's `pool`, against those that its pods accept",
+    "Pooled connections to each step (`pool` in the Model), compared with the number that its pods accept",
     (
         Column("step", str, "Step of a request path: the Service that is called", "Service"),
-        Column("callers", str, "What keeps connections to it open", "Callers"),
-        Column("at_start", int, "Connections that are open when the clock starts", "At the start"),
-        Column("most", int, "Most connections that its callers want open at a time", "Most"),
+        Column("callers", str, "Callers that keep connections open", "Callers"),
+        Column("at_start", int, "Connections that are open at the start", "At start"),
+        Column("most", int, "Peak number of connections that the callers need", "Peak"),
         Column("accepted", int, "Connections that its pods accept then", "Accepted"),
-        Column("by_default", bool, "Whether the database accepts so many by default, as neither model nor pod says it"),
-        Column("refused_from_s", float, "When the first is refused; empty: none is", "Refused from"),
-        Column("refused_for_s", float, "How long some are refused"),
+        Column(
+            "by_default",
+            bool,
+            "Whether the limit is the database's default, because neither the Model nor the pod sets it",
+        ),
+        Column("refused_from_s", float, "When the first connection is refused; empty: never", "Refused from"),
+        Column("refused_for_s", float, "How long connections are refused"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )

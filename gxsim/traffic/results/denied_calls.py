@@ -14,20 +14,20 @@ if TYPE_CHECKING:
 
 DENIED_CALLS = TableSchema(
     "denied_calls",
-    "Calls that network policies refuse, or may, on a request path or for the needs of its pods; absent where there "
+    "Calls on a request path, or to a dependency of its pods, that NetworkPolicies deny or may deny; absent if there "
     "are none",
     (
         Column("path", str, "Name of the request path", "Path"),
-        Column("step", str, "The step of the path that is called, or whose pods need the call"),
-        Column("caller", str, "Who calls: users, a step, or a workload with a stated need", "Caller"),
+        Column("step", str, "The step of the path that is called, or whose pods depend on the call"),
+        Column("caller", str, "Users, a step, or a workload with a configured dependency", "Caller"),
         Column("called", str, "The Service that is called", "Called"),
-        Column("lookup", bool, "Whether it is the name lookup before the call that is refused"),
-        Column("port", str, "Protocol and port at the called pod, or at that of DNS", "Port"),
-        Column("from_s", float, "From when", "From"),
-        Column("to_s", float, "To when", "To"),
-        Column("played", bool, "Whether the calls are played as refused; else the verdict lacks an address or a node"),
-        Column("certain", bool, "Whether it is played, and both the call and its two ends are known"),
-        Column("why", str, "The verdict", "Why"),
+        Column("lookup", bool, "Whether the DNS lookup before the call is denied"),
+        Column("port", str, "Protocol and port of the called pod or the DNS pod", "Port"),
+        Column("from_s", float, "Start of the denial", "From"),
+        Column("to_s", float, "End of the denial", "To"),
+        Column("played", bool, "Whether the calls are simulated as denied; false if an address or node is unknown"),
+        Column("certain", bool, "Whether the denial is simulated, and the call and both its ends are known"),
+        Column("why", str, "Why the call is denied", "Reason"),
         Column("source", str, "File and line of the policies that decide", "Source"),
     ),
     given_by=("gxsim run", "gxsim paths"),

@@ -27,19 +27,19 @@ OWN_WAIT = 0.25
 
 GROWING_QUEUES = TableSchema(
     "growing_queues",
-    "Pods that are sent more than they serve up to the end of a stretch of the run, fastest growth first; rates are "
-    "those of the second half of the stretch, which begins anew when the load changes steeply; the table is absent "
-    "where there is none",
+    "Pods that receive more requests than they serve at the end of an interval, fastest growth first. Rates cover "
+    "the second half of the interval; a steep change in load starts a new interval. The table is absent "
+    "if no queue grows",
     (
         Column("step", str, "Step of a request path; `A > B`: the connections of A to B"),
         Column("pod", str, "Pod, or host of an edge, at which the requests wait"),
         Column("limit", str, f"What they wait for: {', '.join(LIMITS)}"),
         Column("phase", str, f"Phase of the run: {', '.join(PHASES)}"),
-        Column("from_s", float, "When the stretch begins"),
-        Column("to_s", float, "When it ends"),
+        Column("from_s", float, "Start of the interval"),
+        Column("to_s", float, "End of the interval"),
         Column("offered_rate", float, "Visits per second that are sent to the pod"),
         Column("served_rate", float, "Visits per second that it serves"),
-        Column("growth_rate", float, "Requests per second by which its queue grows"),
+        Column("growth_rate", float, "Growth of the queue in requests per second"),
         Column("endless", bool, "Whether it grows at the end of the run, or from the start until the step fails"),
     ),
     given_by=("gxsim run", "gxsim paths"),

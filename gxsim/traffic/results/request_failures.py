@@ -26,21 +26,19 @@ if TYPE_CHECKING:
 
 REQUEST_FAILURES = TableSchema(
     "request_failures",
-    "Failed requests by path, cause and step, the most first. Where several steps of a path fail in one way at one "
-    "time, the requests are divided by the shares of their endpoints that do",
+    "Failed requests by path, cause and step, largest count first. If several steps fail in one way at the same "
+    "time, requests are attributed in proportion to their failing endpoints",
     (
         Column("path", str, "Name of the request path", "Path"),
-        Column("step", str, "Step at which they fail; empty: before the first, or it is not known", "Step"),
-        Column("cause", str, "Why, as the columns of the table `paths` name it", "Cause"),
+        Column("step", str, "Step at which they fail; empty: before the first, or unknown", "Step"),
+        Column("cause", str, "Cause, named as in the columns of the table `paths`", "Cause"),
         Column("failed", int, "Requests that fail", "Failed"),
-        Column("certain", bool, "Whether they fail for certain; else the call is inferred, or its name lookup assumed"),
         Column(
-            "from_start", bool, "Whether they fail from the start on; many more of them later have a row of their own"
+            "certain", bool, "Whether the failure is certain; false if the call is inferred or its DNS lookup assumed"
         ),
-        Column(
-            "from_s", float, "When the first interval with such failures begins; 0 for those from the start on", "From"
-        ),
-        Column("to_s", float, "When the last one ends", "To"),
+        Column("from_start", bool, "Whether they fail from the start; a later surge has its own row"),
+        Column("from_s", float, "Start of the first interval with such failures", "From"),
+        Column("to_s", float, "End of the last such interval", "To"),
     ),
     given_by=("gxsim paths",),
 )

@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 NEARLY_ALL = 0.9  # chosen: at the ends of an outage some requests are answered in any case
 BRIDGED = TableSchema(
     "bridged",
-    "Paths that fail by the dependency graph, while more than a tenth of the requests sent then are answered, or none "
-    "is sent; absent where there are none",
+    "Paths that are down in the dependency graph, although over 10% of their requests succeed or none "
+    "is sent; absent if there are none",
     (
         Column("path", str, "Name of the request path", "Path"),
-        Column("sent", int, "Requests that are sent while it fails", "Sent"),
-        Column("failed", int, "Those of them that fail", "Failed"),
-        Column("by", str, f"What the path has that answers the others: {RETRY}, {WAIT}, both or neither"),
+        Column("sent", int, "Requests sent while the path is down", "Sent"),
+        Column("failed", int, "Requests that fail in that time", "Failed"),
+        Column("by", str, f"What lets the other requests succeed: {RETRY}, {WAIT}, both or neither"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )

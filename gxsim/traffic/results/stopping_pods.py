@@ -27,22 +27,22 @@ ON_THE_WAY_S = 1.0  # chosen: requests are counted by when they were sent, and r
 IDLE_SHARE, FEWEST_VISITS = 0.05, 20  # chosen: a pod is idle below this share of the mean, if that is so many visits
 CALLERS = TableSchema(
     "callers",
-    "Requests that fail because callers know late of a pod's end, use pods that are not ready or may use local pods "
-    "only, and pods that kept connections leave idle; absent where there are none. Failures of one kind at one time "
+    "Requests that fail because of stale endpoints, unready pods or a Local traffic policy, and pods that "
+    "long-lived connections leave idle; absent if there are none. Simultaneous failures of one kind "
     "are shared among causes",
     (
         Column("step", str, "The Service that is called", "Step"),
         Column(
             "cause", str, ", ".join([STOPPING, NOT_READY, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"
         ),
-        Column("requests", int, "Requests of users that fail for it", "Requests"),
+        Column("requests", int, "User requests that fail for this cause", "Requests"),
         Column("requests_percent", float, "Their share of all requests"),
-        Column("where", str, "The pods that refuse or are idle, or the nodes that drop requests; with spaces between"),
-        Column("delay_s", float, "Until callers know of a pod's end, health checks included; empty: never"),
-        Column("pre_stop_s", float, "The shortest preStop sleep of the pods that stop, else of all"),
-        Column("grace_s", float, "The shortest grace period of those"),
-        Column("container", str, "The container whose sleep that is, where its pod has several"),
-        Column("new_pods", int, "How many of the idle pods are new; the others answer again after a fault"),
+        Column("where", str, "Space-separated pods that refuse or are idle, or nodes that drop requests"),
+        Column("delay_s", float, "Time until callers notice a stopped pod, including health checks; empty: never"),
+        Column("pre_stop_s", float, "Shortest preStop sleep of the stopping pods, or of all if none stops"),
+        Column("grace_s", float, "Shortest grace period of those pods"),
+        Column("container", str, "Container with that sleep, if the pod has several"),
+        Column("new_pods", int, "How many of the idle pods are new; the others have recovered from a fault"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )

@@ -34,135 +34,140 @@ T_975 = 2.365  # Student's t for BATCHES - 1 degrees of freedom
 FEWEST_BEYOND = 100  # observations above a quantile; with fewer it is noise
 
 FAILURES = {  # causes, by the columns that count them
-    "edge_down": "the users' node is out of reach",
-    "rate_limited": "over the rate limit",
-    "no_endpoint": "no endpoint",
-    "refused": "refused by a pod that has stopped",
-    "no_connection": "endpoint out of reach",
-    "no_answer": "endpoint that hangs",
-    "full": "refused by a full pod or pool",
-    "read_only": "refused by a store with a full disk",
-    "lost": "lost with a pod",
-    "timed_out": "no pod answered in time",
-    "too_late": "too late",
-    "needs_unmet": "error of a pod that lacks what it needs",
-    "no_lookup": "name lookup failed",
-    "denied": "refused by a network policy",
+    "edge_down": "entry node unreachable",
+    "rate_limited": "rate limited",
+    "no_endpoint": "no ready endpoint",
+    "refused": "connection refused",
+    "no_connection": "endpoint unreachable",
+    "no_answer": "endpoint hangs",
+    "full": "queue or pool full",
+    "read_only": "disk full",
+    "lost": "pod stopped mid-request",
+    "timed_out": "upstream timeout",
+    "too_late": "client timeout",
+    "needs_unmet": "dependency down",
+    "no_lookup": "DNS lookup failed",
+    "denied": "denied by a NetworkPolicy",
 }
 PATH = Column("path", str, "Name of the request path; all: every path together", "Path")
-POPULATION = Column("population", str, "Name of the users in the model; all: all users together", "Users")
+POPULATION = Column("population", str, "Name of the population in the Model; all: all users together", "Users")
 PHASE = Column("phase", str, f"Phase of the run: {', '.join(PHASES)}", "Phase")
 PHASE_OF_USERS = Column(
     "phase",
     str,
-    f"Phase of the run: {', '.join(PHASES)}; or stopped: the part of one in which these requests get no answers",
+    f"Phase of the run: {', '.join(PHASES)}; or stopped: the part of a phase without responses",
     "Phase",
 )
 STEP = Column("step", str, "Step of a request path: the name of what is called", "Step")
 
 PATHS = TableSchema(
     "paths",
-    "Requests of each path and population by phase: how many, what became of them, and how long answers took, with "
-    "95 % intervals from eight batches of the phase; empty where there are not enough data. The intervals tell "
-    "chance among requests, on the one course of events that this run took",
+    "Count, outcome and latency of requests by path, population and phase. The 95% confidence intervals come from "
+    "eight batches per phase, and are empty if there are too few requests. They cover "
+    "variation between requests in this run, not between runs",
     (
         PATH,
         POPULATION,
         PHASE_OF_USERS,
         Column("lasts_s", float, "How long the phase lasts"),
-        Column("sent", int, "Requests sent, without those sent again"),
+        Column("sent", int, "Requests sent, excluding retries"),
         Column("rate", float, "Requests sent per second", "Rate"),
-        Column("attempts", int, "Requests sent, with those sent again; only for all paths together"),
-        Column("answered", int, "Requests that were answered"),
+        Column("attempts", int, "Requests sent, including retries; only for all paths together"),
+        Column("answered", int, "Requests that succeeded"),
         *(Column(cause, int, f"Requests that failed: {words}") for cause, words in FAILURES.items()),
-        Column("answered_percent", float, "Share of requests that were answered", "Answered"),
-        Column("answered_low_percent", float, "Lower end of its 95 % interval"),
-        Column("answered_high_percent", float, "Upper end of its 95 % interval"),
-        Column("mean_s", float, "Mean latency of the answers"),
+        Column("answered_percent", float, "Share of requests that succeeded", "Success"),
+        Column("answered_low_percent", float, "Lower bound of its 95% confidence interval"),
+        Column("answered_high_percent", float, "Upper bound of its 95% confidence interval"),
+        Column("mean_s", float, "Mean latency of successful requests"),
         *(
             Column(f"{name}{side}_s", float, meaning.format(f"{100 * probability:g}"), name.replace("_", "."))
             for name, probability in QUANTILES.items()
             for side, meaning in (
-                ("", "Latency that {} % of the answers do not exceed"),
-                ("_low", "Lower end of its 95 % interval"),
-                ("_high", "Upper end of its 95 % interval"),
+                ("", "p{} latency of successful requests"),
+                ("_low", "Lower bound of its 95% confidence interval"),
+                ("_high", "Upper bound of its 95% confidence interval"),
             )
         ),
         Column(
             "endless_queue_percent",
             float,
-            "Share of requests whose latency grows with the horizon, as they wait in a queue that grows without end",
+            "Share of requests that wait in a queue that grows without bound",
         ),
-        Column("observed_p99_s", float, "p99 of the answers of this run, also where they are too few for an estimate"),
+        Column("observed_p99_s", float, "p99 observed in this run, even if there are too few requests for an estimate"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
 WATERFALL = TableSchema(
     "waterfall",
-    "Mean times of the visits of each step, in order: on the way there, waiting for a server, being served",
+    "Mean network, queueing and service time of each step, in call order",
     (
         PATH,
         POPULATION,
         PHASE,
-        Column("step", str, "What is called; answer: the way back to the user", "Step"),
-        Column("visits", int, "Requests that came there"),
-        Column("travel_s", float, "Mean time on the way there", "On the way"),
-        Column("wait_s", float, "Mean time in its queue", "Waiting"),
-        Column("service_s", float, "Mean time of service", "Served"),
+        Column("step", str, "What is called; answer: the response to the user", "Step"),
+        Column("visits", int, "Calls to the step"),
+        Column("travel_s", float, "Mean network time from the caller", "Network"),
+        Column("wait_s", float, "Mean time in its queue", "Queueing"),
+        Column("service_s", float, "Mean service time", "Service"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
 STATIONS = TableSchema(
     "stations",
-    "Work of the pods behind each step; theory is the mean wait of M/M/c (M/G/1, or Allen and Cunneen's "
+    "Utilisation of the pods behind each step. The theoretical wait is that of M/M/c (M/G/1, or Allen and Cunneen's "
     "approximation for other service times) at each pod's own rate; busiest over mean is the imbalance of visits; "
     "pods whose visits share a processor have its cores as servers",
     (
         STEP,
         PHASE,
         Column("pods", int, "Pods behind the step at a time, on average"),
-        Column("servers_per_pod", float, "Requests that a pod serves at once"),
-        Column("visits_per_second", float, "Requests that come there per second", "Visits"),
+        Column("servers_per_pod", float, "Concurrent requests that a pod can serve"),
+        Column("visits_per_second", float, "Calls per second", "Calls"),
         Column("utilisation_percent", float, "Share of the phase for which its servers are busy", "Utilisation"),
-        Column("busiest_percent", float, "The same of the busiest pod", "Busiest pod"),
+        Column("busiest_percent", float, "Utilisation of the busiest pod", "Busiest pod"),
         Column("busiest_over_mean", float, "Requests of the busiest pod over the mean of all pods"),
         Column("wait_s", float, "Mean time in the queue", "Mean wait"),
-        Column("theory_wait_s", float, "The same by queueing theory; empty where no formula applies", "Theory"),
-        Column(
-            "unserved_per_second", float, "Further calls that find a pod which hangs, refuses or is away", "Unserved"
-        ),
-        Column("no_endpoint_per_second", float, "Further calls that find no endpoint"),
+        Column("theory_wait_s", float, "Mean wait by queueing theory; empty where no formula applies", "Theory"),
+        Column("unserved_per_second", float, "Additional calls to pods that hang, refuse or are down", "Unserved"),
+        Column("no_endpoint_per_second", float, "Additional calls that find no endpoint"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
 NO_VISITS = dict.fromkeys(column.name for column in STATIONS.columns) | {"visits_per_second": 0.0}
 TRAFFIC_NODES = TableSchema(
     "traffic_nodes",
-    "Cores that requests keep busy on each node if serving is computing, beside the documented load of the node",
+    "Cores that requests use on each node if all service time is CPU time, compared with its documented load",
     (
         Column("node", str, "Name of the node", "Node"),
         PHASE,
-        Column("visits_per_second", float, "Requests that come to its pods per second", "Visits"),
+        Column("visits_per_second", float, "Calls per second to its pods", "Calls"),
         Column("busy_cores", float, "Cores that they keep busy, as a mean over the phase", "Busy cores"),
-        Column("cores", float, "Cores that the node can give to pods"),
+        Column("cores", float, "Allocatable cores"),
         Column("busy_percent", float, "Share of the cores that are busy"),
-        Column("documented_percent", float, "The same by the model's `nodeUsage`; empty: not documented", "Documented"),
+        Column(
+            "documented_percent",
+            float,
+            "CPU utilisation from `nodeUsage` in the Model; empty: not documented",
+            "Documented",
+        ),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
 TRAFFIC_OVER_TIME = TableSchema(
     "traffic_over_time",
-    "Rate, success and latency of all paths together over time; each figure is of a whole interval, not a peak",
+    "Rate, success and latency of all paths together over time; each value covers a whole interval and is not a peak",
     (
         POPULATION,
         PHASE_OF_USERS,
         Column("from_s", float, "When the interval begins"),
         Column("to_s", float, "When it ends"),
-        Column("rate", float, "Requests sent per second, without those sent again"),
-        Column("attempts_rate", float, "Requests sent per second, with those sent again; empty: only some paths count"),
-        Column("answered_percent", float, "Share of requests that were answered"),
+        Column("rate", float, "Requests sent per second, excluding retries"),
+        Column(
+            "attempts_rate", float, "Requests sent per second, including retries; empty: only some paths are counted"
+        ),
+        Column("answered_percent", float, "Share of requests that succeeded"),
         *(
-            Column(f"{name}_s", float, f"Latency that {100 * probability:g} % of the answers do not exceed")
+            Column(f"{name}_s", float, f"p{100 * probability:g} latency of successful requests")
             for name, probability in QUANTILES.items()
         ),
     ),
@@ -170,12 +175,12 @@ TRAFFIC_OVER_TIME = TableSchema(
 )
 DELAYS = TableSchema(
     "delays",
-    "Latency under several hypotheses of delay",
+    "Latency under each model of network delay",
     (
         PATH,
         POPULATION,
-        Column("HYPOTHESIS_p50_s", float, "Median latency with the delays of each hypothesis: distance, links"),
-        Column("HYPOTHESIS_p99_s", float, "Latency that 99 % of the answers do not exceed"),
+        Column("HYPOTHESIS_p50_s", float, "Median latency under each delay model: distance, links"),
+        Column("HYPOTHESIS_p99_s", float, "p99 latency of successful requests"),
     ),
     given_by=("gxsim paths",),
 )
@@ -185,10 +190,10 @@ LOAD_LATENCY = TableSchema(
     (
         Column("rate", float, "Requests of all users per second", "Rate"),
         Column("saturation_percent", float, "Share of the rate at which the bottleneck saturates", "Of saturation"),
-        Column("answered", int, "Requests that were answered"),
+        Column("answered", int, "Requests that succeeded"),
         Column("mean_s", float, "Mean latency", "Mean"),
         Column("p50_s", float, "Median latency", "p50"),
-        Column("p99_s", float, "Latency that 99 % of the answers do not exceed", "p99"),
+        Column("p99_s", float, "p99 latency of successful requests", "p99"),
     ),
     given_by=("gxsim paths",),
 )

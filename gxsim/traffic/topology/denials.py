@@ -199,7 +199,7 @@ def _has_no_rule(verdict: Verdict) -> bool:
 def _of_unknown_caller(verdict: Verdict) -> Verdict:
     """In place of the *verdict* on a host outside, where policies admit only some and the input names no caller."""
     titles = listed([policy.title for policy in verdict.policies], 2)
-    why = f"the input does not say through what they reach a cluster IP, and only some callers pass {titles}"
+    why = f"the route to the cluster IP is unknown, and only some callers pass {titles}"
     return replace(verdict, allowed=True, is_certain=False, clause=(why,))
 
 
@@ -321,7 +321,7 @@ class _Judge:
             port, verdict = max(verdicts, key=lambda one: one[1].allowed)
             is_assumed = servers[0] is USUAL_DNS and not _has_no_rule(verdict)
             if is_assumed:
-                verdict = replace(verdict, clause=(*verdict.clause, ", if the pods of DNS are the usual ones"))
+                verdict = replace(verdict, clause=(*verdict.clause, ", assuming the standard DNS pods"))
             yield self._denial(port, verdict, span_s, is_assumed=is_assumed, is_lookup=True)
 
     def _unresolved(self, pod: int, dns: Steps) -> Steps:

@@ -377,7 +377,7 @@ def _with_pools(path: Path, calls: Sequence[Call], known: dict[str, Stop]) -> li
         called, caller = known[call.step].station, places[call.caller]
         if called.pool and caller != USER:
             if call.together is not None:
-                problem = f"{call.step} is called together with others; leave its pool out"
+                problem = f"{call.step} is called in parallel with other steps; remove its pool"
                 raise ScenarioError("paths", f"{path.name}: {problem}")
             name = f"{way[caller].step} > {call.step}"
             known.setdefault(name, _pool(name, known[way[caller].step], called))

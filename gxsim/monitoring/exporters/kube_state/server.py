@@ -152,10 +152,10 @@ OBJECTS = Exporter(
     metrics={name: _metric(name, family) for kind in KINDS for name, family in kind.FAMILIES.items()},
     not_simulated={
         "kube_pod_init_container_*": "init containers that run or fail by themselves",
-        "kube_horizontalpodautoscaler_status_condition": "the conditions of an autoscaler",
-        "kube_horizontalpodautoscaler_status_target_metric": "the values that an autoscaler has read",
-        "kube_horizontalpodautoscaler_status_desired_replicas": "an autoscaler that fails to scale its target",
-        "kube_persistentvolume_status_phase": "a volume whose deletion or recycling fails",
+        "kube_horizontalpodautoscaler_status_condition": "the conditions of an HPA",
+        "kube_horizontalpodautoscaler_status_target_metric": "the values that an HPA has read",
+        "kube_horizontalpodautoscaler_status_desired_replicas": "an HPA that fails to scale its target",
+        "kube_persistentvolume_status_phase": "a PV whose deletion or recycling fails",
         "kube_endpointslice_*": "the division of endpoints into slices",
         "kube_*_annotations": "annotations as labels",
     },
@@ -165,9 +165,9 @@ OBJECTS = Exporter(
         "that it needs is in CrashLoopBackOff without further restarts",
         "kube_cronjob_status_last_*": "a CronJob of a manifest has succeeded when it was last due before the run",
         "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",
-        "kube_endpoint_address_*": "it ended with 2.14, and an image without a version is taken to be later",
-        "kube_endpoint_*": "2.18 and later need --resources for it; an image without a version is taken to have it",
-        "kube_*_labels": "2.10 and later need an allowlist of labels; an image without a version is taken to have it",
+        "kube_endpoint_address_*": "it ended with 2.14, and an image without a version is assumed to be later",
+        "kube_endpoint_*": "2.18 and later need --resources for it; an image without a version is assumed to have it",
+        "kube_*_labels": "2.10 and later need an allowlist of labels; an image without a version is assumed to have it",
         "kube_resourcequota": "objects that the input lacks use what the quota's status shows, or nothing",
     },
 )
@@ -181,7 +181,7 @@ TELEMETRY = Exporter(
         "kube_state_metrics_total_shards": lambda *_: [Exposed({}, ALWAYS)],
     },
     not_simulated={
-        "kube_state_metrics_*shard*": "shards of kube-state-metrics, each of which is taken to see all objects"
+        "kube_state_metrics_*shard*": "shards of kube-state-metrics, each of which is assumed to see all objects"
     },
     assumptions={
         "kube_state_metrics_*_total": "requests come at the pace of client-go, and fail only without the API server"

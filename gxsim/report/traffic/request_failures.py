@@ -1,0 +1,158 @@
+"""Failed requests of ``gxsim paths``: how many, for how long, and why."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.scenario.paths import PathsAnswer
+from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.traffic.problems import LOAD_RISES, POOL_SEPARATOR, Row, step_name, table_rows
+from gxsim.traffic.results.failure_causes import Rise, failure_causes
+from gxsim.traffic.results.stopping_pods import NO_POD_AT_CALLER
+from gxsim.traffic.results.tables import FAILURES
+
+OUTAGE_SHARE = 0.5  # a path that fails this share of its requests is down, not degraded
+MIN_OUTAGE_FAILURES = 10  # per path and time slot; fewer do not show that a path is down
+
+
+class FailureGroup(NamedTuple):
+    """The requests that fail at one step for one cause, over all paths."""
+
+    step: str
+    cause: str
+    is_certain: bool
+    failed: int
+    paths: tuple[str, ...]
+    from_s: float
+    to_s: float
+
+
+def group_failures(result: PathsAnswer) -> list[FailureGroup]:
+    """Group the failed requests by step and cause, the largest group first."""
+    grouped = defaultdict[tuple[str, str, bool], list[Row]](list)
+    for failure in result.tables["request_failures"].rows():
+        grouped[failure["step"], failure["cause"], failure["certain"]].append(failure)
+    groups = [
+        FailureGroup(
+            *key,
+            failed=sum(failure["failed"] for failure in failures),
+            paths=tuple(dict.fromkeys(failure["path"] for failure in failures)),
+            from_s=min(failure["from_s"] for failure in failures),
+            to_s=max(failure["to_s"] for failure in failures),
+        )
+        for key, failures in grouped.items()
+    ]
+    return sorted(groups, key=lambda group: -group.failed)
+
+
+def judge_failures(result: PathsAnswer, groups: Sequence[FailureGroup]) -> tuple[Verdict, str]:
+    """Return the verdict and the headline for a run with failed requests."""
+    sent = int(result.traffic.tally.sent.sum())
+    certain = sum(group.failed for group in groups if group.is_certain)
+    possible = sum(group.failed for group in groups) - certain
+    if not certain:
+        return Verdict.AT_RISK, f"{possible:,} of {sent:,} requests ({format_share(possible, sent)}) may fail."
+    text = f"{certain:,} of {sent:,} requests ({format_share(certain, sent)}) {plural(certain, 'fails', 'fail')}"
+    if possible:
+        text += f" and {possible:,} more may"
+    if not (down := _count_down_paths(result)):
+        return Verdict.DEGRADED, f"{text}."
+    paths = len(result.traffic.plan.routes)
+    subject = f"{down} of {paths} paths" if paths > 1 else "the path"
+    return Verdict.OUTAGE, f"{text}; {subject} {plural(down, 'goes', 'go')} down."
+
+
+def _count_down_paths(result: PathsAnswer) -> int:
+    """Count the paths with certain failures on which most requests fail, in some time slot or overall."""
+    failures, routes = result.failures, len(result.traffic.plan.routes)
+    failed = np.zeros((routes, len(failures.slots.phase)))
+    for key, counts in failures.counts.items():
+        failed[key.route] += counts
+    certain = {failure["path"] for failure in result.tables["request_failures"].rows() if failure["certain"]}
+    failed[[route.path.name not in certain for route in result.traffic.plan.routes]] = 0
+    sent = result.traffic.tally.sent.reshape(routes, -1, failed.shape[1]).sum(axis=1)
+    is_down = (failed > 0) & (failed >= OUTAGE_SHARE * sent)
+    is_mostly_down = failed.sum(axis=1) > OUTAGE_SHARE * sent.sum(axis=1)
+    return int((is_mostly_down | ((failed * is_down).sum(axis=1) >= MIN_OUTAGE_FAILURES)).sum())
+
+
+def describe_incident(result: PathsAnswer) -> Iterator[str]:
+    """Yield a sentence on the failures that begin during the run: when, for how long, and after which fault."""
+    failures = result.failures
+    later = [counts for key, counts in failures.counts.items() if not key.from_start]
+    if not later or not (counts := np.sum(later, axis=0)).any():
+        return
+    lasts_s = float(failures.slots.lengths_s[failures.failing(counts)].sum())
+    begin = time_of_day(failures.span_s(counts)[0], result.case.scenario.clock_s)
+    when = f"for {approximate_duration(lasts_s)} from {begin}" if lasts_s else f"at {begin}"
+    triggers = list(dict.fromkeys(find_triggers(result)))
+    yield f"Requests fail {when}{f', after {listed(triggers, 2)}' if triggers else ''}."
+
+
+def find_triggers(result: PathsAnswer) -> Iterator[str]:
+    """Name the faults and load peaks that can have caused failed requests."""
+    for cause in failure_causes(result.failures, result.fault_events, result.tables.get("overloads")):
+        if isinstance(cause, Rise):
+            yield LOAD_RISES[cause.kind].format(cause.population)
+        else:
+            yield f"{cause.action} of {listed(cause.targets, 2)}" if cause.targets else cause.action
+
+
+def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
+    """Tabulate the failure *groups*. Steps lose their namespace if they share one."""
+    namespaces = {group.step.partition("/")[0] for group in groups if "/" in group.step}
+    namespace = namespaces.pop() if len(namespaces) == 1 and not result.scope.namespace else ""
+    sent, clock_s = int(result.traffic.tally.sent.sum()), result.case.scenario.clock_s
+    rows = tuple(
+        row(
+            step_name(group.step.replace(f"{namespace}/", "") if namespace else group.step) or "–",
+            Cell(f"{group.failed:,}", "bad" if group.is_certain else "warn"),
+            format_share(group.failed, sent),
+            time_of_day(group.from_s, clock_s) if group.from_s else "start",
+            group.paths[0] if len(group.paths) == 1 else counted(len(group.paths), "path"),
+            describe_cause(result, group),
+        )
+        for group in groups
+    )
+    columns = (
+        Heading(f"Step ({namespace})" if namespace else "Step"),
+        Heading("Failed", numeric=True),
+        Heading("Share", numeric=True),
+        Heading("From", least_width=110),
+        Heading("Path", least_width=130),
+        Heading("Cause"),
+    )
+    return Grid(name="request_failures", title="Failed requests", columns=columns, rows=rows)
+
+
+def describe_cause(result: PathsAnswer, group: FailureGroup) -> str:
+    """Return the cause of a failure *group* in a few words."""
+    text = FAILURES[group.cause]
+    databases = result.beginning.separate_databases if result.beginning else ()
+    if group.cause == "full" and POOL_SEPARATOR in group.step:
+        text = "connection pool exhausted"
+    elif group.cause == "needs_unmet" and any(
+        split.service == group.step and split.without_data for split in databases
+    ):
+        text = "some replicas lack the data"
+    elif group.cause == "no_connection":
+        for caller in table_rows(result.tables, "callers"):
+            if (caller["step"], caller["cause"]) == (group.step, NO_POD_AT_CALLER) and 2 * caller[
+                "requests"
+            ] > group.failed:
+                text = "no endpoint on the caller's node"
+    if group.is_certain:
+        return text
+    return f"{text} ({'if not cached' if group.cause == 'no_lookup' else 'inferred call'})"
+
+
+def format_share(part: float, whole: float) -> str:
+    """Format a share without rounding it to 0% or 100%."""
+    share = 100 * part / whole
+    if 99.5 <= share < 100:
+        return ">99%"
+    return percent(share) if share >= 0.1 else "<0.1%"
