@@ -56,14 +56,14 @@ PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
 OBSTACLES = TableSchema(
     "obstacles",
-    "Pods that block the drain or stay away with the node, and what helps",
+    "Pods that block the drain or are harmed by it, with fixes",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod; empty: the cause is none of a pod"),
-        Column("cause", str, "What blocks it, in a word or two", "Cause"),
+        Column("pod", str, "Namespace and name of the pod; empty: no pod is the cause"),
+        Column("cause", str, "Category of the cause", "Cause"),
         Column("why", str, "The cause in a sentence", "Why"),
-        Column("remedy", str, "What to do", "What to do"),
-        Column("blocks", bool, "Whether the drain of the node does not end because of it"),
+        Column("remedy", str, "How to fix it", "Fix"),
+        Column("blocks", bool, "Whether it blocks the drain"),
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )

@@ -19,24 +19,24 @@ from gxsim.util.kernels.intervals import at
 
 EVICTIONS = TableSchema(
     "evictions",
-    "Pods in the order they are evicted, and where their successors answer",
+    "Evicted pods in order, with their replacement pods",
     (
         Column("node", str, "Node that is drained"),
         Column("pod", str, "Namespace and name of the pod", "Pod"),
         Column("evicted_s", float, "When it is evicted, since the start of the plan", "Evicted"),
-        Column("successor_node", str, "Node of the pod that takes its place; empty: none", "Goes to"),
-        Column("serving_s", float, "When that pod answers; empty: not while the plan lasts"),
+        Column("successor_node", str, "Node of the replacement pod; empty: none", "New node"),
+        Column("serving_s", float, "When the replacement serves; empty: not during the plan"),
         Column(
             "without_s",
             float,
-            "How long no pod answers in its place; empty: it lasts, or it was not Ready before",
-            "Without a pod",
+            "Time until the replacement serves; empty: never, or the pod was not Ready before",
+            "Unavailable",
         ),
         Column("outcome", str, "What became of it, as in the table pods of a run; or not Ready before, or new node"),
-        Column("cause", str, "What keeps its place empty; empty: nothing"),
-        Column("until", str, "Until when: uncordon, longer or never; empty: another pod answers"),
-        Column("slowest_without_s", float, "The largest without_s of all times and seeds played; empty: not known"),
-        Column("fastest_without_s", float, "The least"),
+        Column("cause", str, "Why no replacement runs; empty: one does"),
+        Column("until", str, "When it recovers: uncordon, longer or never; empty: during the plan"),
+        Column("slowest_without_s", float, "Maximum without_s over all timings and seeds; empty: unknown"),
+        Column("fastest_without_s", float, "Minimum without_s"),
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )

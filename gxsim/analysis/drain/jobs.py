@@ -13,13 +13,13 @@ from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, has_failed
 
 DRAIN_JOBS = TableSchema(
     "drain_jobs",
-    "Jobs that fail for good, and would not without the drains; those of a CronJob have one row",
+    "Jobs that fail permanently because of the drain, with one row per CronJob",
     (
         Column("object", str, "Namespace and name of the Job, or of its CronJob"),
         Column("kind", str, "Job or CronJob"),
         Column("failed", int, "Jobs that fail in the first run"),
-        Column("fewest_failed", int, "The fewest with any times of pods and any seed that are played"),
-        Column("most_failed", int, "The most"),
+        Column("fewest_failed", int, "Minimum over all simulated pod timings and seeds"),
+        Column("most_failed", int, "Maximum"),
         Column("runs_failed", int, "Runs in which one fails"),
         ASSUMED_RUN,
     ),

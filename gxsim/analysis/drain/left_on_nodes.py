@@ -100,13 +100,13 @@ def running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[s
 def lesser_costs(state: ClusterState, names: Collection[str]) -> Iterator[str]:
     """What else it costs or takes that the nodes *names* go."""
     if jobs := sorted({job for own in running_jobs(state, names).values() for job in own}):
-        yield f"running pods of {listed(jobs, 2)} lose their work unless they end first"
+        yield f"running pods of {listed(jobs, 2)} lose their work unless they finish first"
     needs = {workload_of(state, pod): paths for pod in _moving(state, names) if (paths := required_paths(state, pod))}
     if needs:
         paths = sorted({path for own in needs.values() for path in own})
         yield f"only if the other nodes have {listed(paths, 2)} for {listed(sorted(needs), 2)}"
     if kept := [f"{name} ({why})" for name in sorted(names) if (why := keeps_node(state, state.node_index[name]))]:
-        yield f"an autoscaler of nodes would keep {listed(kept, 2)}"
+        yield f"a node autoscaler would keep {listed(kept, 2)}"
 
 
 def _moving(state: ClusterState, names: Collection[str]) -> list[int]:

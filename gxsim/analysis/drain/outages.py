@@ -39,41 +39,39 @@ GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 API_SERVER = "API server"
 BUDGET, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both a drain waits for the members of a group
 OUTAGES = (
-    Column("away_s", float, "How long in all, without outages that last, and the waits for blocked drains", "For"),
-    Column("fastest_away_s", float, "The least of all times of pods and seeds that are played; empty: it always lasts"),
-    Column("slowest_away_s", float, "The largest; empty: it lasts in one of them"),
+    Column("away_s", float, "Total downtime, without permanent outages and waits for blocked drains", "Downtime"),
+    Column("fastest_away_s", float, "Minimum away_s over all pod timings and seeds; empty: it never recovers"),
+    Column("slowest_away_s", float, "Maximum away_s; empty: it may not recover"),
     Column("runs_away", int, "Runs that have an outage"),
-    Column("outages", int, "How many outages there are", "Outages"),
-    Column("nodes", tuple, "Nodes in whose turns of an upgrade they begin", "In the turn of"),
-    Column("all_nodes", tuple, "The same with any times and seed"),
-    Column("blocked_nodes", tuple, "Nodes whose drains make one longer for as long as they are blocked"),
-    Column("lasts", bool, "Whether one lasts at the end"),
+    Column("outages", int, "Number of outages", "Outages"),
+    Column("nodes", tuple, "Nodes being upgraded when the outages start", "While upgrading"),
+    Column("all_nodes", tuple, "The same over all pod timings and seeds"),
+    Column("blocked_nodes", tuple, "Nodes whose blocked drains prolong an outage"),
+    Column("lasts", bool, "Whether it is still down at the end"),
 )
 SERVICES_AWAY = TableSchema(
     "services_away",
-    "Services that fail or may fail during the drains or the upgrade, by themselves or by what they need",
+    "Services that are down or at risk during the drain or upgrade, directly or through a dependency",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("state", str, "The worse of its states: may fail or fails", "State"),
+        Column("state", str, "Its worst state: may fail or fails", "State"),
         *OUTAGES,
         *(FAILING[name] for name in ("needs", "why", "first_cause")),
-        Column("may_fail_s", float, "How long one that fails may fail beside that, at most; empty: it lasts"),
+        Column("may_fail_s", float, "Maximum time at risk, beyond its downtime; empty: it stays at risk"),
     ),
     given_by=GIVEN_BY,
 )
 QUORUMS = TableSchema(
     "upgrade_quorums",
-    "Consensus groups and stores, and how long they have no majority; the API server, if it is away",
+    "Time without quorum of each consensus group and datastore, and any downtime of the API server",
     (
         Column("group", str, "Name of the group, namespace and name of the store, or API server", "Group"),
-        Column("members", int, "Members with a vote; empty for the API server", "Members"),
-        Column("needed", int, "Members that make a majority", "Needed"),
-        Column("fewest_up", int, "The fewest members that are up at one time", "Fewest up"),
-        Column("lowest_up", int, "The same with any times and seed"),
+        Column("members", int, "Voting members; empty for the API server", "Members"),
+        Column("needed", int, "Members needed for quorum", "Needed"),
+        Column("fewest_up", int, "Minimum number of members up", "Fewest up"),
+        Column("lowest_up", int, "The same over all pod timings and seeds"),
         *OUTAGES,
-        Column(
-            "never_had_majority", bool, "Whether it has none from the start to the end, which is no effect of drains"
-        ),
+        Column("never_had_majority", bool, "Whether it had no quorum even before the drain"),
     ),
     given_by=GIVEN_BY,
 )

@@ -44,17 +44,17 @@ class Extremes:
                 category=ASSUMED,
                 subject=f"stop time of {listed(self.stopping, 3)}",
                 value=f"{human_duration(Kubelet().stop_s)} to the whole grace period",
-                reason="stop in the podTimings of a Model states it",
+                reason="set podTimings.stop in a Model",
             )
         if self.starting:
             yield Note(
                 category=ASSUMED,
                 subject=f"start time of {listed(self.starting, 3)}",
-                value="at once to what the probes allow",
-                reason="ready in the podTimings of a Model states it",
+                value="immediate to the limit of the probes",
+                reason="set podTimings.ready in a Model",
             )
         if self.drawn:
-            reason = "each run has one draw from the ranges in podTimings; their ends are played, too"
+            reason = "each run samples the ranges in podTimings; both ends are simulated too"
             yield Note(category=ASSUMED, subject=f"times of {listed(self.drawn, 3)}", reason=reason)
 
 

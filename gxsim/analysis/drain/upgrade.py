@@ -77,25 +77,25 @@ AFTERWARDS_S = 1800.0  # for which the clock goes on after the last node; what i
 SOON_S = 10.0  # for which a pod may be Pending without a word: the longest back-off of the scheduler
 NOT_READY = "not Ready"
 LOST_VOLUME = Reason(ReasonCode.VOLUME_LOST_WITH_NODE)
-KEEP_VOLUME = "move the data first, or reboot the nodes in place: without --surge"
+KEEP_VOLUME = "move the data first, or reboot in place without --surge"
 UPGRADES = TableSchema(
     "upgrades",
-    "Nodes in the order of the upgrade; times count from its start, without the waits for blocked drains",
+    "Nodes in upgrade order; times count from the start and exclude waits for blocked drains",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("role", str, "server or worker", "Role"),
+        Column("role", str, "server (a control-plane node) or worker", "Role"),
         Column("outcome", str, "rebooted, replaced, not back, no API server; not Ready: left out", "Outcome"),
-        Column("blocked", bool, "Whether its drain does not end in time; the pods that block it are deleted then"),
-        Column("slowest_blocked", bool, "The same with any of the times of pods and seeds that are played"),
+        Column("blocked", bool, "Whether its drain times out; the blocking pods are then deleted"),
+        Column("slowest_blocked", bool, "The same with any simulated pod timing or seed"),
         Column("stays_cordoned", bool, "Whether it was cordoned before, and is not uncordoned"),
         Column("evicted", int, "Pods that are evicted", "Evicted"),
-        Column("starts_s", float, "When its turn begins; in a surge with the start of the new node", "Starts"),
-        Column("drain_s", float, "How long its drain takes; empty: it does not end", "Drain"),
-        Column("ends_s", float, "When it is uncordoned or deleted; empty: it is not upgraded", "Ends"),
-        Column("fastest_drain_s", float, "The least drain_s of all times and seeds; empty: it never ends"),
-        Column("slowest_drain_s", float, "The largest; empty: it does not end in one of them"),
-        Column("fastest_ends_s", float, "The least ends_s"),
-        Column("slowest_ends_s", float, "The largest"),
+        Column("starts_s", float, "When its upgrade starts; with a surge, when the new node starts", "Starts"),
+        Column("drain_s", float, "Duration of its drain; empty: blocked", "Drain"),
+        Column("ends_s", float, "When it is uncordoned or deleted; empty: it is not upgraded", "Done after"),
+        Column("fastest_drain_s", float, "Minimum drain_s over all timings and seeds; empty: always blocked"),
+        Column("slowest_drain_s", float, "Maximum drain_s; empty: it can be blocked"),
+        Column("fastest_ends_s", float, "Minimum ends_s"),
+        Column("slowest_ends_s", float, "Maximum ends_s"),
         Column("obstacles", int, "Its rows in the table obstacles", "Obstacles"),
     ),
     given_by=("gxsim drain --all",),
@@ -483,16 +483,16 @@ def _since_begin_s(time_s: float, turns: Sequence[Turn]) -> float:
 def _notes(order: Order, assumed_s: float | None) -> Iterator[Note]:
     """What is assumed of the procedure; *assumed_s* is the time of a node where it is not given."""
     if assumed_s is not None:
-        subject = "time for a new node to join, or for a reboot" if order.replacements else "time that a node is away"
-        yield Note(category=ASSUMED, subject=subject, value=human_duration(assumed_s), reason="--for states it")
+        subject = "time for a new node to join, or for a reboot" if order.replacements else "reboot time"
+        yield Note(category=ASSUMED, subject=subject, value=human_duration(assumed_s), reason="set it with --for")
     reason = (
-        "each goes down once its volumes are detached; the next follows as soon as it is Ready or deleted, and only "
-        "PodDisruptionBudgets wait for pods"
+        "a node goes down once its volumes are detached; the next starts when it is Ready or deleted; "
+        "only PDBs wait for pods"
     )
-    yield Note(category=ASSUMED, subject="nodes go by name", reason=reason)
+    yield Note(category=ASSUMED, subject="upgrade in name order", reason=reason)
     if order.replacements:
         reason = (
-            "each has the size, zone, labels and taints of the one that it replaces, and the provider has it; the old "
-            "one is deleted, and local volumes with it; servers are rebooted in place"
+            "each matches the node that it replaces and is available from the provider; the old "
+            "node is deleted with its local volumes; control-plane nodes reboot in place"
         )
-        yield Note(category=ASSUMED, subject="new nodes of the surge", reason=reason)
+        yield Note(category=ASSUMED, subject="surge nodes", reason=reason)

@@ -135,7 +135,7 @@ def _beside_autoscaler(autoscaler: Autoscaler, replicas: int) -> str:
     """What is assumed of a workload that is scaled by hand to *replicas* although it has an *autoscaler*."""
     name, bounded = f"{KIND} {autoscaler.name}", autoscaler.replicas(replicas, 0)
     if bounded == replicas:
-        return f"{name} is taken to leave it at {replicas} replicas"
+        return f"{name} is assumed to leave it at {replicas} replicas"
     bound = f"{'minimum' if bounded > replicas else 'maximum'} of {counted(bounded, 'replica')}"
     return f"{name} sets it back from {replicas} to its {bound}"
 

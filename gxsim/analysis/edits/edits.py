@@ -177,7 +177,7 @@ def _grow(text: str, documents: Documents, cluster: Cluster) -> Documents:
         raise ScenarioError(where, "expected a growth such as 20%, 1.5x or shop=20%")
     factor = 1 + Fraction(match[1]) / 100 if match[2] == "%" else Fraction(match[1])
     if factor <= 0:
-        raise ScenarioError(where, "that leaves no replica; expected more than -100%")
+        raise ScenarioError(where, "this leaves no replicas; expected more than -100%")
     known = _indexes(documents, "Deployment")
     chosen = [one for one in known if (one.namespace == name if name else one.namespace != SYSTEM)]
     if name and not chosen:
@@ -311,7 +311,7 @@ def _key(document: Document, holder: Any, field: str | None, item: str | None, p
             return int(item)
         near = nearest_name(item, [name for name in names if isinstance(name, str)])
         hint = f"; did you mean [{near}]?" if near else ""
-        raise document.error(path, f"there is no item [{item}] among {len(holder)}{hint}")
+        raise document.error(path, f"no item [{item}] among {len(holder)}{hint}")
     raise document.error(path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{item}]'}")
 
 

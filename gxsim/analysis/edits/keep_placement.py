@@ -136,7 +136,7 @@ def _notes_on_smaller_nodes(state: ClusterState, cluster: Cluster) -> Iterator[N
         for name, before in state.nodes[row].allocatable.items():
             now, column = node.allocatable.get(name, 0), state.resource_index.get(name)
             if column is not None and now < min(before, state.requested[row, column]):
-                reason = f"its pods request more {name} than it has now, and stay; a kubelet that restarts rejects some"
+                reason = f"its pods request more {name} than it now has; a kubelet restart would reject some"
                 yield Note(category=ASSUMED, subject=f"Node {node.name}", reason=reason, first=True)
 
 

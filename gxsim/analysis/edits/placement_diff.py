@@ -36,13 +36,13 @@ NOWHERE = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 MOVES = TableSchema(
     "moves",
-    "Pods on other nodes, and pods that are new or gone (no node on the other side)",
+    "Pods that are moved, created or deleted",
     (
         Column("workload", str, "Namespace and name of the workload"),
         Column("kind", str, "Kind of the workload"),
         Column("pod", str, "Name of the pod; empty where pods are interchangeable"),
-        Column("old", str, "Node in the old placement, or Pending; empty: the pod is new", "Old"),
-        Column("new", str, "Node in the new placement, or Pending; empty: the pod is gone", "New"),
+        Column("old", str, "Node in the old placement, or Pending; empty: the pod is created", "From"),
+        Column("new", str, "Node in the new placement, or Pending; empty: the pod is deleted", "To"),
         Column("pods", int, "Number of such pods", "Pods"),
     ),
     GIVEN_BY,
@@ -62,9 +62,9 @@ NODES_BEFORE_AND_AFTER = TableSchema(
 )
 SURVIVAL_BEFORE_AND_AFTER = TableSchema(
     "survival",
-    "Pods that no other node could take if this one were lost",
+    "Pods that no other node could take if this node failed",
     (
-        Column("node_lost", str, "Node that is lost"),
+        Column("node_lost", str, "Node that fails"),
         Column("old_pending", int, "Pods that are Pending then, in the old placement; empty: no such node"),
         Column("new_pending", int, "Pods that are Pending then, in the new placement; empty: no such node"),
     ),
@@ -113,7 +113,7 @@ class Difference(Answer):
     @property
     def notes_on_outages(self) -> list[Note]:
         """A note on each Service that is ``interrupted_anyway``."""
-        reason = "it has no ready endpoint at times also if nothing is changed; only a longer outage counts"
+        reason = "down at times even without the change"
         subjects = (f"Service {name}" for name in self.interrupted_anyway)
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True) for subject in subjects]
 

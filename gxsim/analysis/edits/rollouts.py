@@ -30,25 +30,25 @@ from gxsim.simulation.upgrade import Turn, blocked_s
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(
     "refused_updates",
-    "Changes and new objects that the API server refuses",
+    "Changes and new objects that the API server rejects",
     (
         Column("object", str, "Kind, namespace and name", "Object"),
         Column("why", str, "Message of the API server", "Why"),
-        Column("exists", bool, "Whether the object is there, and stays as it is"),
+        Column("exists", bool, "Whether the object exists and stays unchanged"),
     ),
     GIVEN_BY,
 )
 UNREADY_ROLLOUTS = TableSchema(
     "unready_rollouts",
-    "Workloads with pods that do not get ready after the change",
+    "Workloads with pods that do not become Ready after the change",
     (
         Column("workload", str, "Kind, namespace and name", "Workload"),
-        Column("stuck", bool, "Whether new pods of a changed template wait, so that old ones go on"),
+        Column("stuck", bool, "Whether the rollout is stuck, so old pods keep running"),
         Column("unready", int, "Pods that are not ready in the end", "Not ready"),
         Column(
             "why",
             str,
-            "Why no node fits, what refuses them, or that they lack an image or memory",
+            "Why they are Pending, rejected or failing",
             "Why",
         ),
     ),
@@ -56,11 +56,11 @@ UNREADY_ROLLOUTS = TableSchema(
 )
 STILL_WAITING = TableSchema(
     "still_waiting",
-    "Workloads with pods that are Pending or refused both before and after the change",
+    "Workloads with pods that are Pending or rejected both before and after the change",
     (
         Column("workload", str, "Kind, namespace and name", "Workload"),
         Column("pods", int, "Number of such pods", "Pods"),
-        Column("why", str, "Why the scheduler finds no node for them, or who refuses them", "Why"),
+        Column("why", str, "Why they are Pending or rejected", "Why"),
     ),
     GIVEN_BY,
 )
@@ -75,7 +75,7 @@ HELD_ROLLOUTS = TableSchema(
 )
 PREEMPTED = TableSchema(
     "preempted",
-    "Pods that are deleted to make room for new ones of higher priority",
+    "Pods that are preempted by new pods of higher priority",
     (
         Column("workload", str, "Kind, namespace and name of the workload, or of a pod without one", "Workload"),
         Column("pods", int, "Number of such pods", "Pods"),
@@ -87,19 +87,19 @@ INTERRUPTED = TableSchema(
     "Services that are down during or after the change: they have no ready endpoint, or a dependency is down",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("none_s", float, "How long no endpoint answers; empty: for good, or until a later change", "None"),
-        Column("for_good", bool, "Whether that lasts"),
+        Column("none_s", float, "Time without a ready endpoint; empty: permanent, or until a later change", "Downtime"),
+        Column("for_good", bool, "Whether the outage is permanent"),
     ),
     GIVEN_BY,
 )
 DRAIN_OBSTACLES = TableSchema(
     "drain_obstacles",
-    "What blocks the drain of a node that goes, and what it costs: data, Jobs, voters, majorities, webhooks, memory",
+    "Blockers and side effects of draining the removed nodes",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod; empty: the cause is none of a pod", "Pod"),
+        Column("pod", str, "Namespace and name of the pod; empty: no pod is the cause", "Pod"),
         Column("why", str, "What becomes of it", "Why"),
-        Column("blocks", bool, "Whether the drain does not end because of it"),
+        Column("blocks", bool, "Whether it blocks the drain"),
         Column("cause", str, "The cause in a word or two, as in the table obstacles of gxsim drain"),
     ),
     GIVEN_BY,
@@ -109,7 +109,7 @@ DRAIN_GAPS = TableSchema(
     "Services that are down temporarily while removed nodes are drained",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("none_s", float, "How long no endpoint answers", "None"),
+        Column("none_s", float, "Time without a ready endpoint", "Downtime"),
     ),
     GIVEN_BY,
 )

@@ -19,11 +19,11 @@ from gxsim.model.base.table import Column, Table, TableSchema
 
 EXPLAIN = TableSchema(
     "explain",
-    "What the scheduler says of each node for a pod; scores carry their weights",
+    "The scheduler's filter result and weighted scores for each node",
     (
         Column("node", str, "Name of the node", "Node"),
         Column("fits", bool, "Whether the pod fits"),
-        Column("plugin", str, "First plugin that refuses the node; empty: none"),
+        Column("plugin", str, "First plugin that rejects the node; empty: none"),
         Column("reasons", str, "Its reasons"),
         Column("total", int, "Sum of the scores; empty: the pod does not fit", "Total"),
         Column("PLUGIN", int, "Score by each plugin, times its weight; empty: the pod does not fit"),
@@ -106,5 +106,5 @@ def _table(state: ClusterState, framework: Framework, pod: int, only: int | None
                 **{plugin: int(answer.scores[plugin][index]) if fits else None for plugin in plugins},
             }
         )
-    about = f"What the scheduler says of each node for {state.pod_key(pod)}; scores carry their weights"
+    about = f"The scheduler's filter result and weighted scores of each node for {state.pod_key(pod)}"
     return replace(EXPLAIN.for_each("PLUGIN", plugins), about=about).table(rows)

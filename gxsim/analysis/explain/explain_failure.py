@@ -42,13 +42,13 @@ ALONE = {"dns": DNS, "controlplane": CONTROL_PLANE}  # what has no name but its 
 JUST_AFTER_S = 1e-3  # a run does not play what is due at its horizon
 CAUSES = TableSchema(
     "causes",
-    "The chain from the object that was asked about to the first cause",
+    "The chain of causes from the object to the root cause",
     (
         Column("object", str, "Kind/name of the object, after its namespace", "Object"),
         Column("state", str, "works, degraded, may fail or fails", "State"),
         Column("since_s", float, "Since when it has that state", "Since"),
         Column("why", str, "Why, in a sentence", "Why"),
-        Column("until_s", float, "When that state ended; empty: it holds at the time that was asked for", "Until"),
+        Column("until_s", float, "When that state ended; empty: it still holds at the requested time", "Until"),
     ),
     given_by=("gxsim explain",),
 )
@@ -175,4 +175,4 @@ def _find(health: Health, name: str) -> Vertex:
         target.written if name.count("/") > 1 else target.written.removeprefix(f"{target.namespace}/")
         for target in targets
     ]
-    raise ScenarioError(name, f"there is no such object in the input; {unknown_name(name, dict.fromkeys(names))}")
+    raise ScenarioError(name, f"no such object in the input; {unknown_name(name, dict.fromkeys(names))}")

@@ -19,15 +19,15 @@ from gxsim.simulation.dependencies.states import DEGRADED, FAILS, MAY_FAIL
 
 DEPENDENCIES = TableSchema(
     "dependencies",
-    "What each workload, Service, group, channel and path needs",
+    "The dependencies of each workload, Service, group, channel and path",
     (
-        Column("namespace", str, "Namespace of what has the need; empty: it is in none", "Namespace"),
-        Column("from", str, "Kind and name of what has the need", "From"),
-        Column("to", str, "Kind and name of what it needs", "To"),
-        Column("to_namespace", str, "Namespace of what it needs; empty: it is in none"),
-        Column("kind", str, "What it is needed for, as in the needs of a Model", "Kind"),
+        Column("namespace", str, "Namespace of the dependant; empty: it is in none", "Namespace"),
+        Column("from", str, "Kind and name of the dependant", "From"),
+        Column("to", str, "Kind and name of the dependency", "To"),
+        Column("to_namespace", str, "Namespace of the dependency; empty: it is in none"),
+        Column("kind", str, "Kind of dependency, as under needs in a Model", "Kind"),
         Column("start", bool, "Whether pods wait for it before they start"),
-        Column("group", str, "Needs of one object with the same group stand in for each other; empty: none"),
+        Column("group", str, "Dependencies of one object in the same group are alternatives; empty: none"),
         Column("enough", int, "How many of the group are enough"),
         Column("older_than_s", float, "For how long the target may fail before the probe does; empty: not at all"),
         Column("source", str, "Where it comes from: model, paths, channels, inferred or objects", "Source"),
@@ -35,7 +35,7 @@ DEPENDENCIES = TableSchema(
         Column(
             "refused",
             str,
-            "Whether network policies refuse it: yes, in part, perhaps, or removed for an inferred one; empty: no",
+            "Whether NetworkPolicies deny it: yes, in part, perhaps, or removed for an inferred one; empty: no",
             "Refused",
         ),
         Column("refused_by", str, "Which policy does so, in a sentence", "By"),
@@ -46,12 +46,12 @@ REFUSED = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
 REMOVED = "removed"
 KNOWN_NEEDS = TableSchema(
     "workloads",
-    "What is known of the needs of each workload",
+    "How much is known about the dependencies of each workload",
     (
         Column("namespace", str, "Its namespace", "Namespace"),
         Column("workload", str, "Its kind and name", "Workload"),
         Column("needs", str, "all stated, model, inferred, none found or unknown", "Needs"),
-        Column("dependencies", int, "Its dependencies that are stated or inferred", "Edges"),
+        Column("dependencies", int, "Number of configured or inferred dependencies", "Edges"),
     ),
     given_by=("gxsim graph",),
 )

@@ -34,8 +34,7 @@ QUANTILE_NAMES = tuple(f"p{100 * quantile:.0f}" for quantile in QUANTILES)
 def _by_quantile(name: str, meaning: str) -> list[Column]:
     """A column for each quantile over the draws of the model's ranges."""
     return [
-        Column(f"{quantile}_{name}", float, f"{meaning}; not more in {quantile[1:]} % of the draws")
-        for quantile in QUANTILE_NAMES
+        Column(f"{quantile}_{name}", float, f"{meaning}; {quantile[1:]}th percentile") for quantile in QUANTILE_NAMES
     ]
 
 
@@ -50,12 +49,12 @@ DISK = (  # what a row of the forecast is about
     Column("node", str, "Name of its node"),
     Column("size_bytes", float, "Its size; inf: it has none of its own; empty: unknown"),
 )
-LEAST_AWAY = Column("least_away_s", float, "How long the pod is away meanwhile, at least")
-MOST_AWAY = Column("most_away_s", float, "How long the pod is away meanwhile, at most")
+LEAST_AWAY = Column("least_away_s", float, "Minimum downtime of the pod")
+MOST_AWAY = Column("most_away_s", float, "Maximum downtime of the pod")
 EXPOSURE_S = {
     "lost_s": "How far back acknowledged writes are lost",
     "outage_s": "How long the data is not served",
-    "exposed_s": "How long there is a copy less than before",
+    "exposed_s": "How long the data is under-replicated",
 }
 DISKS = TableSchema(
     "disks",
@@ -65,16 +64,16 @@ DISKS = TableSchema(
         *DISK,
         Column("promised_bytes", float, "Sizes of the volumes on it"),
         Column("holds", str, "What is on it"),
-        Column("assumes", str, "Inputs that decide the date, of the disk and the claim that are full first"),
+        Column("assumes", str, "Inputs that decide the date, for the disk and the PVC that fill up first"),
         *_by_quantile("alert_days", "Days until 85 % are used"),
         *_by_quantile("full_days", "Days until it is full"),
-        Column("full_probability", float, "Share of the draws in which it is full within the horizon, 0 to 1"),
+        Column("full_probability", float, "Share of the samples in which it is full within the horizon, 0 to 1"),
     ),
     GIVEN_BY,
 )
 ROWS = TableSchema(
     "rows",
-    "Older name and form of `disks`: the list `rows` of the document, with all quantiles of a figure in one value",
+    "Older name and form of `disks`: the list `rows` of the document, with all quantiles of a metric in one cell",
     (
         *DISK,
         Column("alert_days", dict, "Days until 85 % are used, by p10, p50 and p90"),
@@ -94,10 +93,10 @@ LEVELS = TableSchema(
 )
 PURCHASES = TableSchema(
     "purchases",
-    "Disks and volumes that have to be larger, and by which day; the pod is away while its volume is moved",
+    "Disks and volumes to resize, with deadlines; a pod is down while its volume is moved",
     (
         *DISK,
-        Column("by_days", float, "Day by which it has to be larger", "Resize by"),
+        Column("by_days", float, "Day by which to resize it", "Resize by"),
         Column("needed_bytes", float, "Size that it needs", "Size needed"),
         Column("why", str, "Why"),
         LEAST_AWAY,
@@ -109,7 +108,7 @@ MOVES = TableSchema(
     "moves",
     "What it takes to move each volume that cannot be expanded, a year ahead",
     (
-        Column("claim", str, "Namespace and name of the PersistentVolumeClaim", "Claim"),
+        Column("claim", str, "Namespace and name of the PersistentVolumeClaim", "PVC"),
         Column("level_bytes", float, "Data to copy", "Data"),
         Column("least_copy_s", float, "Time to copy it, at least"),
         Column("most_copy_s", float, "Time to copy it, at most"),
@@ -121,15 +120,15 @@ MOVES = TableSchema(
 )
 EXPOSURES = TableSchema(
     "exposures",
-    "What each kind of loss costs each stateful workload, as it is run (in_force) and under its other variants: "
-    "writes that are lost, time until the data is served again, time with one copy less",
+    "RPO, RTO and under-replicated time of each stateful workload for each kind of failure, "
+    "as deployed (in_force) and under its other variants",
     (
         Column("workload", str, "Namespace and name of the workload"),
         Column("variant", str, "Name of the variant of its storage", "Variant"),
-        Column("in_force", bool, "Whether it is run so"),
-        Column("loss", str, "What is lost", "Failure"),
+        Column("in_force", bool, "Whether this variant is deployed"),
+        Column("loss", str, "What fails", "Failure"),
         *(column for name, meaning in EXPOSURE_S.items() for column in _by_quantile(name, meaning)),
-        Column("how", str, "How the data comes back", "Recovery"),
+        Column("how", str, "How the data is recovered", "Recovery"),
     ),
     GIVEN_BY,
 )
@@ -141,21 +140,21 @@ SECOND_LOSSES = TableSchema(
         Column("second", str, "Node whose disk fails then"),
         Column("probability", float, "Probability of the second failure in that time, 0 to 1", "Probability"),
         Column("exposed_s", float, "How long the data of the first is being restored", "Restore time"),
-        Column("gone_together", str, "Workloads whose data is lost because both fail", "Lost because both fail"),
+        Column("gone_together", str, "Workloads whose data is lost because both fail", "Lost with both"),
         Column("gone_with_first", str, "Workloads whose data is lost with the first alone"),
         Column("gone_with_second", str, "Workloads whose data is lost with the second alone"),
-        Column("quorums", str, "Consensus groups without a majority then", "Groups without a majority"),
+        Column("quorums", str, "Consensus groups that lose quorum", "Quorum lost"),
         Column("perhaps_gone", str, "Workloads with data on these disks alone, whose backups are unknown"),
     ),
     GIVEN_BY,
 )
 FAILING_SERVICES = TableSchema(
     "failing_services",
-    "Services that fail or may fail with a disk, or with claims that grow alike, when these are full",
+    "Services that are down or at risk when a disk or a group of PVCs is full",
     (
-        Column("name", str, "Name of the disk or volume", "Disk or claim"),
+        Column("name", str, "Name of the disk or volume", "Disk or PVC"),
         Column("service", str, "Namespace and name of the Service"),
-        Column("state", str, "fails, or may fail: by an inferred need, with refused writes, or with a claim"),
+        Column("state", str, "fails, or may fail: through an inferred dependency, rejected writes or a full PVC"),
         Column("what", str, "What happens to the programs there", "What happens"),
     ),
     GIVEN_BY,
@@ -169,19 +168,19 @@ LOST_STANDBYS = TableSchema(
         Column("node", str, "Node with that volume; empty for a network volume", "Node"),
         Column("least_wal_bytes", float, "WAL of a day, at least"),
         Column("most_wal_bytes", float, "WAL of a day, at most"),
-        *_by_quantile("claim_full_days", "Days until the claim is full"),
+        *_by_quantile("claim_full_days", "Days until the PVC is full"),
         *_by_quantile("disk_full_days", "Days until the node's disk is full"),
     ),
     GIVEN_BY,
 )
 STATEMENTS = TableSchema(
     "statements",
-    "Documented figures, and what follows from the model instead",
+    "Documented values, compared with those derived from the Model",
     (
         Column("text", str, "What is documented", "Statement"),
         Column("source", str, "Where", "Source"),
-        Column("stated", str, "The documented figure"),
-        Column("derived", str, "The figure that follows from the model"),
+        Column("stated", str, "The documented value"),
+        Column("derived", str, "The value derived from the Model"),
         Column("arithmetic", str, "How it follows", "Calculation"),
         Column("verdict", str, "Whether the two agree", "Verdict"),
     ),
@@ -189,15 +188,15 @@ STATEMENTS = TableSchema(
 )
 GROWTH_BY_TRAFFIC = TableSchema(
     "growth_by_traffic",
-    "Growth a day as it is stated, and as the writes of the request paths make it",
+    "Daily growth as configured, and as derived from the writes of the request paths",
     (
         Column("name", str, "Name of the growth in the model", "Data"),
         Column("workload", str, "Namespace and name of the workload"),
         Column("writes_per_day", float, "Writes of the request paths"),
-        Column("least_stated_bytes", float, "Growth a day as stated, at least"),
-        Column("most_stated_bytes", float, "Growth a day as stated, at most"),
-        Column("least_by_traffic_bytes", float, "Growth a day by these writes, at least"),
-        Column("most_by_traffic_bytes", float, "Growth a day by these writes, at most"),
+        Column("least_stated_bytes", float, "Configured daily growth, at least"),
+        Column("most_stated_bytes", float, "Configured daily growth, at most"),
+        Column("least_by_traffic_bytes", float, "Daily growth from these writes, at least"),
+        Column("most_by_traffic_bytes", float, "Daily growth from these writes, at most"),
     ),
     GIVEN_BY,
 )

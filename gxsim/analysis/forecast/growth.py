@@ -48,17 +48,24 @@ _RATE = re.compile(r"(?:(?P<name>[^=]+?) ?= ?)?\+?(?P<percent>\d{1,9}(?:\.\d{1,9
 GIVEN_BY = ("gxsim forecast",)
 MONTHS = TableSchema(
     "months",
-    "With --growth: the first month in which pods stay Pending or are refused, a row for each workload that lacks "
-    "pods then; one row without a workload where none does within the horizon",
+    "With --growth: the first month in which pods are Pending or rejected, with a row per workload; "
+    "a row without a workload means that all pods fit within the horizon",
     (
-        Column("situation", str, "now (with all nodes) or n-1 (after the worst loss of one); no row: no such loss"),
+        Column("situation", str, "now (with all nodes) or n-1 (after the worst node failure, if one applies)"),
         Column("month", int, "Months from today, which is 0; empty: not within the horizon"),
         Column("grow", str, "Growth until that month, else until the horizon, as --grow of whatif takes it"),
         Column("grow_before", str, "The same until the month before; empty: there is none"),
-        Column("worst_loss", str, "Node whose loss leaves most pods Pending; empty: they lack room with all nodes"),
+        Column(
+            "worst_loss", str, "Node whose failure leaves most pods Pending; empty: they do not fit with all nodes up"
+        ),
         Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("pods", int, "Its pods that are Pending or refused", "Pods"),
-        Column("limited_by", str, "The scheduler's reasons with their numbers of nodes, or what refuses", "Limited by"),
+        Column("pods", int, "Its pods that are Pending or rejected", "Pods"),
+        Column(
+            "limited_by",
+            str,
+            "The scheduler's reasons with their numbers of nodes, or what rejects the pods",
+            "Limited by",
+        ),
     ),
     GIVEN_BY,
 )
@@ -68,7 +75,7 @@ AUTOSCALER_CAPS = TableSchema(
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("replicas", int, "Its replicas today", "Replicas"),
-        Column("max_replicas", int, "maxReplicas of its autoscaler", "Maximum"),
+        Column("max_replicas", int, "maxReplicas of its HPA", "maxReplicas"),
         Column("month", int, "First month in which growth asks for more"),
     ),
     GIVEN_BY,

@@ -71,61 +71,59 @@ PREEMPTION = "preemption"
 GIVEN_BY = ("gxsim headroom",)
 FITS = TableSchema(
     "headroom",
-    "Copies that fit by what pods count for and in each situation, or that quotas let in; the worst loss, what "
-    "then binds first, and pods that found no place even before; how many losses were looked at, of how many",
+    "Copies that fit by each measure in each situation, with the worst node failure and the limiting constraint",
     (
         Column(
             "counting",
             str,
-            "What is counted: requests, limits, usage, volumes or quota; with --usage also p95; "
+            "Measure: requests, limits, usage, volumes or quota; with --usage also p95; "
             "preemption (now and n-1) is by requests if pods of lower priority are preempted",
         ),
-        Column("situation", str, "now, peak, n-1 (without one node) or n-2 (without two)", "Situation"),
-        Column("fits", int, "Copies that fit; empty: unknown, as no usage or no size of a disk is known"),
-        Column("limited", bool, "Whether more may fit, as the search ended there"),
-        Column("worst_loss", str, "Nodes whose loss leaves the fewest copies; any: all are equal", "Worst loss"),
+        Column("situation", str, "now, peak, n-1 (one node down) or n-2 (two nodes down)", "Situation"),
+        Column("fits", int, "Copies that fit; empty: usage or a disk size is unknown"),
+        Column("limited", bool, "Whether the search stopped at its limit, so more may fit"),
+        Column("worst_loss", str, "Nodes whose failure leaves the fewest copies; any: all are equal", "Worst failure"),
         Column("pending", int, "Pods without a node before any copy is added"),
-        Column("binds", str, "What keeps the next copy out", "Limited by"),
+        Column("binds", str, "Constraint that rejects the next copy", "Limited by"),
         Column("quota", str, "ResourceQuota that has too little left for the next copy; empty: none"),
         Column("quota_resources", str, "Resources of which that quota has too little left"),
-        Column("losses_asked", int, "Losses that were looked at"),
-        Column("losses", int, "Losses that there are"),
-        Column("losses_of_control_plane", int, "Losses looked at that take the control plane: nothing is scheduled"),
-        Column("other_fits", int, "Copies that fit after the worst of the other losses; empty: none such, or unknown"),
-        Column("other_worst_loss", str, "Nodes of that loss; any: all are equal"),
-        Column("other_binds", str, "What keeps the next copy out after it"),
-        Column("losses_of_webhooks", int, "Further losses looked at after which a webhook refuses the copies"),
+        Column("losses_asked", int, "Node failures that were checked"),
+        Column("losses", int, "Possible node failures"),
+        Column("losses_of_control_plane", int, "Checked failures that take down the control plane"),
+        Column("other_fits", int, "Copies that fit after the worst other failure; empty: there is none, or unknown"),
+        Column("other_worst_loss", str, "Nodes of that failure; any: all are equal"),
+        Column("other_binds", str, "Constraint that rejects the next copy after that failure"),
+        Column("losses_of_webhooks", int, "Other checked failures after which a webhook rejects the copies"),
     ),
     GIVEN_BY,
 )
 FREE_ON_NODES = TableSchema(
     "nodes",
-    "What each node has left, less than nothing where it has promised more than it has; the pods it takes of the "
-    "copies that fit now, and why it does not take the next",
+    "Free capacity of each node (negative if overcommitted), and the new pods that fit on it",
     (
         Column("node", str, "Name of the node", "Node"),
         *(
-            Column(f"{name}_{amount}", int, f"{resource} left, counting {name}" + "; empty: unknown" * (name == USAGE))
+            Column(f"{name}_{amount}", int, f"Free {resource} by {name}; empty: unknown")
             for name in ("requests", "limits", "usage")
-            for amount, resource in (("cpu_milli", "CPU"), ("memory_bytes", "Memory"))
+            for amount, resource in (("cpu_milli", "CPU"), ("memory_bytes", "memory"))
         ),
-        Column("disk_bytes", int, "Disk left behind volumes; empty: its size is unknown", "Disk"),
-        Column("pods", int, "Further pods that the node can have", "Pods"),
-        Column("takes", int, "Copies that it takes of those that fit now", "Takes"),
-        Column("binds", str, "Why it does not take the next", "Limited by"),
+        Column("disk_bytes", int, "Free disk after volumes; empty: the disk size is unknown", "Disk"),
+        Column("pods", int, "Free pod slots", "Pods"),
+        Column("takes", int, "Pods of the copies that are placed on it", "New pods"),
+        Column("binds", str, "Why the next pod does not fit", "Limited by"),
     ),
     GIVEN_BY,
 )
 DOMAINS = TableSchema(
     "domains",
-    "Pods of the copies that fit now, and what is left without them, by a label of the nodes",
+    "Free capacity and new pods, grouped by a node label",
     (
         Column("label", str, "Key of the label"),
         Column("value", str, "Value of the label", "Value"),
-        Column("nodes", int, "Nodes with it", "Nodes"),
-        Column("pods", int, "Pods of the copies that go there", "New pods"),
-        Column("requests_cpu_milli", int, "CPU that is not requested there, without the copies", "Free CPU"),
-        Column("requests_memory_bytes", int, "Memory that is not requested there, without the copies", "Free memory"),
+        Column("nodes", int, "Nodes with that value", "Nodes"),
+        Column("pods", int, "Pods of the copies that are placed there", "New pods"),
+        Column("requests_cpu_milli", int, "Unrequested CPU before the copies", "Free CPU"),
+        Column("requests_memory_bytes", int, "Unrequested memory before the copies", "Free memory"),
     ),
     GIVEN_BY,
 )
@@ -248,7 +246,7 @@ def headroom(
     classes = (*case.cluster.storage_classes, *objects.storage_classes)
     placed = place(replace(case, cluster=replace(case.cluster, storage_classes=classes)))
     if tenant and (podspec or workload or mix):
-        raise ScenarioError(Argument("tenant"), "says already what to copy; leave out the pod, workload or mix")
+        raise ScenarioError(Argument("tenant"), "cannot be combined with a podspec, workload or mix")
     if tenant:
         objects, size = own_tenant(placed, items_of(tenant))
         objects, of_classes = with_lacking_classes(objects, placed.state.cluster)
@@ -274,7 +272,7 @@ def headroom(
     if stranded := _stranded_pods(placed.state):
         nodes = listed([placed.state.nodes[node].name for node in _nodes_of(placed.state, stranded)])
         subject = f"{counted(len(stranded), 'pod')} of {nodes}"
-        reason = "not Ready, so that their successors take their room on other nodes first"
+        reason = "not Ready; rescheduled first"
         notes = (*notes, Note(category=ASSUMED, subject=subject, reason=reason, first=True))
     return replace(answer, beginning=started.with_notes((*notes, *new_volumes, *notes_on_images(with_copy))))
 
@@ -476,7 +474,7 @@ def _warn_of_quota(state: ClusterState, increment: Increment, search: Search) ->
     """Warn where so many plain pods fit that asking a wide quota for each of them takes long."""
     fits = room(state, increment, REQUESTS, replace(search, quotas=False)).fits
     if fits * ADMITTED_POD_S >= LONG_S and (let_in := admitted(state, increment)) is not None and let_in.limited:
-        warn_of_cost(f"a quota is asked for each of up to {fits:,} copies that fit", fits * ADMITTED_POD_S)
+        warn_of_cost(f"checking quotas for up to {fits:,} copies", fits * ADMITTED_POD_S)
 
 
 def _fits_table(

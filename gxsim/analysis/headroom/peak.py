@@ -22,14 +22,14 @@ from gxsim.model.k8s.hpa import Autoscaler
 
 AUTOSCALERS = TableSchema(
     "autoscalers",
-    "How many replicas of each HorizontalPodAutoscaler fit when all of them scale up at once, a pod each in turn",
+    "Replicas that fit for each HPA when all HPAs scale up at once",
     (
-        Column("autoscaler", str, "Namespace and name of the HorizontalPodAutoscaler", "Autoscaler"),
-        Column("workload", str, "Kind and name of what it scales", "Scales"),
+        Column("autoscaler", str, "Namespace and name of the HPA", "HPA"),
+        Column("workload", str, "Kind and name of its target", "Target"),
         Column("replicas", int, "Pods that have a node now", "Now"),
         Column("max_replicas", int, "Its maxReplicas", "maxReplicas"),
         Column("fit", int, "Pods that have a node at peak", "Fit"),
-        Column("limited_by", str, "Why the next pod is refused or cannot start; empty: all fit", "Limited by"),
+        Column("limited_by", str, "Why the next pod is rejected or cannot start; empty: all fit", "Limited by"),
     ),
     ("gxsim headroom",),
 )

@@ -18,8 +18,8 @@ RAISE, LOWER = "raise", "lower"
 RESOURCES = {"cpu_milli": (CPU, "cpu", "CPU"), "memory_bytes": (MEMORY, "memory", "memory")}
 REQUESTS_AND_USAGE = TableSchema(
     "usage",
-    "What the pods of each workload request and use, where that is measured or stated; first those that use more "
-    "memory than they request, then by the share of the cluster that is requested and not used",
+    "Requests and usage of each workload with known usage; those that exceed their memory request "
+    "come first, then the most wasteful",
     (
         Column("workload", str, "Namespace and name of the workload, or of a pod without one", "Workload"),
         Column("pods", int, "Its running pods", "Pods"),
@@ -27,12 +27,12 @@ REQUESTS_AND_USAGE = TableSchema(
             column
             for amount, (_, name, words) in RESOURCES.items()
             for column in (
-                Column(f"requests_{amount}", int, f"The most {words} that one of them requests"),
-                Column(f"usage_{amount}", int, f"The most {words} that one of them uses"),
-                Column(f"{name}_advice", str, f"What to do with the request for {words}: raise, lower; empty: nothing"),
+                Column(f"requests_{amount}", int, f"Highest {words} request of a pod"),
+                Column(f"usage_{amount}", int, f"Highest {words} usage of a pod"),
+                Column(f"{name}_advice", str, f"Fix for the {words} request: raise or lower; empty: none"),
             )
         ),
-        Column("source", str, "When the usage was measured, or where the Model has it from"),
+        Column("source", str, "When the usage was measured, or its source in the Model"),
         *(
             Column(
                 f"p95_{amount}", int, f"95th percentile of the {words} of a pod, which advice follows; empty: unknown"

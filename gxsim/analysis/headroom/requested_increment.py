@@ -51,7 +51,7 @@ def requested_objects(
     notes += admission
     if not objects.workloads and not objects.pods:
         refuse_left_out(notes)
-        raise ScenarioError(" ".join(map(str, paths)), "holds no workload and no pod")
+        raise ScenarioError(" ".join(map(str, paths)), "contains no workload or pod")
     return objects, tuple(notes)
 
 
@@ -134,7 +134,7 @@ def replica_of(state: ClusterState, name: str) -> OneReplica:
     owner = find_workload(state, name)
     controller = state.owners[owner]
     if controller.kind == "DaemonSet":
-        raise ScenarioError(name, "a DaemonSet has one pod per node, and cannot have more")
+        raise ScenarioError(name, "a DaemonSet runs one pod per node and cannot be scaled")
     return OneReplica(
         name=f"{controller.kind} {controller.key}",
         kind=controller.kind,
@@ -150,7 +150,7 @@ def find_workload(state: ClusterState, name: str) -> int:
     target = choose(name, known)
     if target is None:
         names = [target.written for target in known]
-        raise ScenarioError(name, f"there is no such workload; {unknown_name(name, names)}")
+        raise ScenarioError(name, f"no such workload; {unknown_name(name, names)}")
     return target.owners[0]
 
 

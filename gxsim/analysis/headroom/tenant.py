@@ -26,7 +26,7 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
     pods += placed.case.removed.pods
     known = sorted({one.namespace for one in workloads} | {pod.template.namespace for pod in pods})
     if absent := next((name for name in namespaces if name not in known), None):
-        problem = "no such namespace has pods but static ones and those of DaemonSets and Jobs"
+        problem = "no such namespace has pods to copy (static, DaemonSet and Job pods do not count)"
         raise ScenarioError(Argument("tenant", absent), f"{problem}; {unknown_name(absent, known)}")
     workloads = [one for one in workloads if one.namespace in namespaces]
     pods = [_unbound(pod) for pod in pods if pod.template.namespace in namespaces]

@@ -42,7 +42,7 @@ MOST_PLANS = 4  # that are played, each without the workloads at which those bef
 GIVEN_BY = ("gxsim optimise",)
 GOALS_TABLE = TableSchema(
     "goals",
-    "For each goal alone: how far the placement is from the best one; lower figures are better",
+    "How far the placement is from the optimum for each goal; lower values are better",
     (
         Column(
             "goal",
@@ -50,13 +50,13 @@ GOALS_TABLE = TableSchema(
             "nodes: those in use; pending: Pending pods; load: percent requested on the fullest node",
             "Goal",
         ),
-        Column("now", int, "The figure of the present placement", "Now"),
-        Column("reached", int, "The figure after the moves", "After moves"),
+        Column("now", int, "Value of the current placement", "Now"),
+        Column("reached", int, "Value after the moves", "After"),
         Column("moves", int, "How many moves these are", "Moves"),
-        Column("fewest_moves", int, "No plan reaches that figure in fewer", "At least"),
-        Column("best", int, "The best figure found, if all pods may move at the same time", "Best found"),
-        Column("bound", int, "No placement has a lower figure", "Bound"),
-        Column("covers_rules", bool, "Whether the bound knows affinity, spread and host ports, or needs not to"),
+        Column("fewest_moves", int, "Lower bound on the moves to reach that value", "At least"),
+        Column("best", int, "Best value found if all pods may move at once", "Best"),
+        Column("bound", int, "Lower bound on the value of any placement", "Bound"),
+        Column("covers_rules", bool, "Whether the bound covers all affinity, spread and host port rules"),
     ),
     given_by=GIVEN_BY,
 )
@@ -65,13 +65,15 @@ PLANNED_MOVES = TableSchema(
     "The evictions for the chosen goal, in their order",
     (
         Column("step", int, "Its number, from 1", "Step"),
-        Column("pod", str, "Namespace and name of the pod at the start; in a later step its successor is meant", "Pod"),
+        Column(
+            "pod", str, "Namespace and name of the pod at the start; in a later step this means its replacement", "Pod"
+        ),
         Column("workload", str, "Namespace and name of its workload"),
         Column("from_node", str, "The node that it leaves", "From"),
-        Column("to_node", str, "The node of its successor", "To"),
-        Column("evicted_s", float, "When it is evicted; empty: the move was not played", "Evicted"),
+        Column("to_node", str, "The node of its replacement", "To"),
+        Column("evicted_s", float, "When it is evicted; empty: the move was not simulated", "Evicted"),
         Column(
-            "without_s", float, "How long until its successor is ready; empty: not played, or not Ready before", "Takes"
+            "without_s", float, "Time until its replacement is Ready; empty: not simulated, or not Ready before", "Gap"
         ),
         Column("loses_files", bool, "Whether it leaves an emptyDir or a hostPath behind"),
     ),
@@ -82,7 +84,7 @@ NODE_LOADS = TableSchema(
     "What is requested on each node before and after the moves",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("is_emptied", bool, "Whether it may go, and ends with no pods but its own", "Emptied"),
+        Column("is_emptied", bool, "Whether it ends up empty and can be removed", "Emptied"),
         Column("cpu_percent", float, "Share of its CPU that is requested now", "CPU"),
         Column("new_cpu_percent", float, "The same after the moves", "CPU after"),
         Column("memory_percent", float, "Share of its memory that is requested now", "Memory"),
@@ -164,7 +166,7 @@ def optimise(
     The other arguments are as for ``place``. Raises ScenarioError.
     """
     if goal and goal not in GOALS:
-        raise ScenarioError(Argument("goal", goal), f"there is no such goal; {unknown_name(goal, GOALS)}")
+        raise ScenarioError(Argument("goal", goal), f"no such goal; {unknown_name(goal, GOALS)}")
     placed = place(paths, node_shapes=node_shapes, scheduler=scheduler, variables=variables, strict=strict)
     if not placed.state.pod_active.any():
         raise ScenarioError("optimise", "the input has no pods; give manifests or a snapshot")
@@ -259,7 +261,7 @@ def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Not
         if any(template.requests.get(name, 0) != amount for name, amount in owner.template.requests.items())
     )
     if names := sorted({workload_of(state, pod) for pod in other}):
-        reason = "they differ from the template; new pods are taken to get them, as by a webhook, not by a resize"
+        reason = "set by a webhook, not by a resize"
         yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
 
 

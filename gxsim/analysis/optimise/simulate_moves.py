@@ -20,13 +20,13 @@ MOVES_BY_NODES = 10_000  # moves that are played times the nodes, which each cor
 FEWEST_PLAYED = 10
 DISRUPTED = TableSchema(
     "disrupted",
-    "What has fewer ready pods during the moves that were played",
+    "What has fewer ready pods during the simulated moves",
     (
         Column("kind", str, "Service, workload for one without a Service, or majority of a consensus group", "Kind"),
         Column("name", str, "Namespace and name", "Name"),
         Column("ready", int, "Ready pods before the moves; 1 for a majority", "Ready"),
         Column("fewest_ready", int, "The fewest during them", "Fewest"),
-        Column("without_s", float, "How long it has none; empty: that lasts", "None for"),
+        Column("without_s", float, "Time without a ready pod; empty: permanent", "Downtime"),
     ),
     given_by=("gxsim optimise",),
 )

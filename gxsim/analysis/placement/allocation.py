@@ -13,7 +13,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 
 ALLOCATION = TableSchema(
     "allocation",
-    "What each namespace takes of each node by requests, limits, usage, and disk behind volumes",
+    "Each namespace's share of each node by requests, limits, usage and volumes",
     (
         Column("node", str, "Name of the node"),
         Column("namespace", str, "Name of the namespace; (the node itself): what no pod accounts for"),

@@ -15,7 +15,7 @@ COST = TableSchema(
         Column("which", str, "The nodes before the change, those that it adds or removes, and those after it", "Nodes"),
         Column("nodes", int, "How many these are", "Number"),
         Column("without_price", int, "How many of them have no price", "Without a price"),
-        Column("cost_per_month", float, "What they cost; empty: unknown, or in several currencies", "A month"),
+        Column("cost_per_month", float, "What they cost; empty: unknown, or in several currencies", "Cost/month"),
         Column("currency", str, "Currency of the cost; empty: the prices name none"),
     ),
     given_by=("gxsim diff", "gxsim whatif"),

@@ -24,8 +24,8 @@ def notes_on_images(state: ClusterState, templates: Iterable[PodTemplate] | None
     if not lacking:
         return []
     names = listed(sorted(set().union(*lacking.values())), 3)
-    subject = f"that {listed(sorted(lacking), 2)} cannot be pulled"
-    reason = f"a place on {names} counts, though a pod does not start without its image; gxsim survive plays that"
+    subject = f"pull failures of {listed(sorted(lacking), 2)}"
+    reason = f"capacity on {names} still counts; gxsim survive simulates pulls"
     return [Note(category=NOT_MODELLED, subject=subject, reason=reason, first=True)]
 
 

@@ -142,7 +142,7 @@ class Tenant:
     def notes(self) -> Iterator[Note]:
         """What is assumed of its namespaces that the cluster has already."""
         for name in sorted(self._namespaces() & self.taken):
-            reason = "each copy has a new namespace with the same LimitRanges and quotas, of which nothing is used yet"
+            reason = "each copy has a new namespace with the same LimitRanges and unused quotas"
             yield Note(category=ASSUMED, subject=f"Namespace {name}", reason=reason)
 
     def at_peak(self) -> "Tenant":

@@ -20,8 +20,8 @@ GIVEN_BY = ("gxsim.cluster",)
 AMOUNTS = (
     Column("requests_cpu_milli", int, "CPU that is requested"),
     Column("requests_memory_bytes", int, "Memory that is requested"),
-    Column("usage_cpu_milli", int, "CPU that is used, as measured or stated; empty: unknown"),
-    Column("usage_memory_bytes", int, "Memory that is used, as measured or stated; empty: unknown"),
+    Column("usage_cpu_milli", int, "CPU that is used, as measured or configured; empty: unknown"),
+    Column("usage_memory_bytes", int, "Memory that is used, as measured or configured; empty: unknown"),
 )
 NODES = TableSchema(
     "nodes",
@@ -36,7 +36,7 @@ NODES = TableSchema(
         *NODE_REQUESTS.columns[1:],
         Column("free_cpu_milli", int, "CPU that no pod requests"),
         Column("free_memory_bytes", int, "Memory that no pod requests"),
-        Column("free_pods", int, "Further pods that it can have"),
+        Column("free_pods", int, "Free pod slots"),
         COST["cost_per_month"],
         COST["currency"],
     ),
@@ -82,7 +82,7 @@ VOLUMES = TableSchema(
         Column("claim", str, "Namespace and name"),
         Column("volume", str, "Name of its volume; empty: it is not bound"),
         Column("storage_class", str, "Its StorageClass; empty: it has none"),
-        Column("size_bytes", int, "Size of the volume, else what the claim requests; empty: unknown"),
+        Column("size_bytes", int, "Size of the volume, else what the PVC requests; empty: unknown"),
         Column("access_modes", str, "Its access modes"),
         Column("only_on", str, "The nodes that reach the volume; empty: all, or it is not in the input"),
         Column("pods", str, "Pods that use it"),

@@ -40,14 +40,14 @@ PODS_PLACED = TableSchema(
 )
 NODE_REQUESTS = TableSchema(
     "nodes",
-    "Requests of each node's pods against what it offers",
+    "Requested and allocatable resources of each node",
     (
         Column("node", str, "Name of the node", "Node"),
         Column("pods", int, "Pods on it", "Pods"),
         Column("requests_cpu_milli", int, "CPU that they request", "CPU requests"),
-        Column("allocatable_cpu_milli", int, "CPU that the node can give to pods"),
+        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
         Column("requests_memory_bytes", int, "Memory that they request", "Memory requests"),
-        Column("allocatable_memory_bytes", int, "Memory that the node can give to pods"),
+        Column("allocatable_memory_bytes", int, "Allocatable memory"),
     ),
     given_by=("gxsim place",),
 )

@@ -74,7 +74,7 @@ class SuccessorPlaces:
     def _of_kubelet(self, template: PodTemplate) -> NoPlace | None:
         node = self._state.node_index.get(template.node_name)
         reason = "there is no such node" if node is None else rejection(self._state, template, node)
-        return NoPlace(f"its nodeName {template.node_name} takes no such pod: {reason}", KUBELET) if reason else None
+        return NoPlace(f"its nodeName {template.node_name} rejects the pod: {reason}", KUBELET) if reason else None
 
     def _of_scheduler(self, pod: int, template: PodTemplate) -> NoPlace | None:
         state = self._state

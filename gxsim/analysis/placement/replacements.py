@@ -22,11 +22,11 @@ from gxsim.model.k8s.pod import PodTemplate
 
 REFUSED_REPLACEMENTS = TableSchema(
     "refused_replacements",
-    "Workloads whose pods go on running, and whose new pods admission refuses after the change",
+    "Workloads that keep running after the change, but whose new pods admission rejects",
     (
         Column("workload", str, "Kind, namespace and name", "Workload"),
         Column("pods", int, "Pods that run and would not be replaced", "Pods"),
-        Column("why", str, "What refuses new ones", "Why"),
+        Column("why", str, "What rejects new pods", "Why"),
     ),
     ("gxsim diff", "gxsim whatif"),
 )

@@ -14,7 +14,7 @@ POD = Column("pod", str, "Namespace and name of the running pod", "Pod")
 WORKLOAD = Column("workload", str, "Namespace and name of its workload", "Workload")
 NOT_RESTARTABLE = TableSchema(
     "not_restartable",
-    "Running pods that could not be created again as they are, each judged alone; of a loss those that it takes",
+    "Running pods that could not be recreated, each checked alone; for a failure, the affected pods",
     (
         POD,
         WORKLOAD,
@@ -22,7 +22,7 @@ NOT_RESTARTABLE = TableSchema(
         Column("node", str, "The node on which it runs"),
         Column("stage", str, "controller, admission, scheduler, volume or kubelet: the first obstacle", "Stage"),
         Column("stops", bool, "Whether the controller's new pod does not start; else this is a warning"),
-        Column("reason", str, "The words of the API server, the scheduler or the kubelet", "Reason"),
+        Column("reason", str, "Message of the API server, the scheduler or the kubelet", "Reason"),
         Column("field", str, "The field to change, and its object", "Field"),
         Column("file", str, "The file of that object; empty: it is not in the input", "File"),
         Column("line", int, "The line of that field, or of its nearest parent", "Line"),
@@ -31,7 +31,7 @@ NOT_RESTARTABLE = TableSchema(
 )
 RESTART_UNKNOWN = TableSchema(
     "restart_unknown",
-    "What the successor of a running pod needs, and the input does not show",
+    "What the replacement of a running pod needs but the input does not show",
     (
         POD,
         WORKLOAD,

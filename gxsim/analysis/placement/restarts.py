@@ -151,7 +151,7 @@ class _Judge:
         obstacles |= self._refused(pods, new, stored, key)
         admitted = [pod for pod in pods if pod not in obstacles]
         doubts = self._placement_doubts(stored)
-        doubts += [Unknown("new volume", f"a volume for the new claim {claim.key}") for claim in new.claims]
+        doubts += [Unknown("new volume", f"a volume for the new PVC {claim.key}") for claim in new.claims]
         if admitted and not doubts:
             unplaced = dict(self._unplaced(admitted, stored, key))
             if self.cluster.pods_of_absent_nodes and any(one.stage == SCHEDULER for one in unplaced.values()):
@@ -260,7 +260,7 @@ class _Judge:
         own = (f"{claim.name}-{self.state.pod_names[pod]}" for claim in owner.workload.claim_templates)
         for name in own if self.cluster.lists(CLAIM, namespace) else ():
             if f"{namespace}/{name}" not in self.claims:
-                reason = f'persistentvolumeclaim "{name}" not found; the StatefulSet makes a new one, without the data'
+                reason = f'persistentvolumeclaim "{name}" not found; the StatefulSet creates an empty one'
                 return Obstacle(VOLUME, reason, Place(key, ("spec", "volumeClaimTemplates")), stops=False)
         references = (stored.manifest.get("spec") or {}).get("imagePullSecrets") or ()
         for index, reference in enumerate(references if ("Secret", namespace) in self.cluster.whole_lists else ()):

@@ -29,7 +29,7 @@ SYSTEM = "kube-system"
 LOCAL = "with an emptyDir or hostPath"
 MARKED = "marked as not safe to evict"
 UNDISRUPTED = f"with {DO_NOT_DISRUPT}"
-UNGUARDED = f"of {SYSTEM} without a disruption budget"
+UNGUARDED = f"of {SYSTEM} without a PDB"
 
 
 def keeps_node(state: ClusterState, node: int) -> str:

@@ -17,7 +17,7 @@ from gxsim.util.units import human_cpu, listed
 def without_volume(before: Start, after: Start) -> str:
     """That more pods cannot attach their volume *after* a change; empty: no more do."""
     if names := sorted(_unattached(after.state) - _unattached(before.state)):
-        return f"a new pod of {listed(names, 2)} does not get ready, as its volume is attached to another node"
+        return f"a new pod of {listed(names, 2)} does not become Ready because its volume is attached to another node"
     return ""
 
 

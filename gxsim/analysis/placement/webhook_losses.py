@@ -45,7 +45,7 @@ class WebhookLosses:
         refusing = self._refusing(self._failing_for_good(lost, gone), self._templates)
         if not refusing:
             return ""
-        return f"webhook {refusing[0].name} refuses new pods: its Service {refusing[0].service} does not come back"
+        return f"webhook {refusing[0].name} rejects new pods: its Service {refusing[0].service} stays down"
 
     def _failing_for_good(self, lost: Nodes, gone: set[Vertex]) -> list[Webhook]:
         """The webhooks that fail once those workloads of *gone* are back that have a node and are admitted."""

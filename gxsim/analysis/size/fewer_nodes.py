@@ -74,10 +74,10 @@ def removal(
     new_search = partial(_Emptying, case, state, costs, survive, left_out, unsafe=unsafe, simulates=simulates)
     emptying = new_search()
     found = None
-    with step(SIMULATE, "nodes that can go", lambda: min(1.0, emptying.saved / (packings.bound or 1))) as shown:
+    with step(SIMULATE, "removable nodes", lambda: min(1.0, emptying.saved / (packings.bound or 1))) as shown:
         try:
             for _ in emptying.take_out(free_nodes, packings.bound):
-                shown.subject = f"nodes that can go, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
+                shown.subject = f"removable nodes, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
             found = emptying.checked()
             packing = None if found.refusal else packings.packing(float(costs[found.nodes].sum()))
             if packing and unsafe.keys().isdisjoint(packing.gone) and not overuse(packing.state, case.model.usage):
@@ -233,7 +233,7 @@ class _Successors:
         state = self._state
         for pod in pods_on(state, [node]):
             if not belongs_to_node(state, pod) and (denial := self._denial(pod)):
-                return f"admission refuses a pod of {workload_of(state, pod)} ({denial})"
+                return f"admission rejects a pod of {workload_of(state, pod)} ({denial})"
         return ""
 
     def _denial(self, pod: int) -> Denial | None:
@@ -255,14 +255,14 @@ def _newly_unattached(before: ClusterState, after: ClusterState) -> str:
     """That more pods wait for the volume of another node *after* than *before*; empty: no more do."""
     new = Counter(workload_of(after, pod) for pod in unattached_pods(after))
     more = new and new - Counter(workload_of(before, pod) for pod in unattached_pods(before))
-    return f"a pod of {min(more)} does not start, as its volume is attached to another node" if more else ""
+    return f"a pod of {min(more)} cannot start because its volume is attached to another node" if more else ""
 
 
 def _newly_refused(before: ClusterState, after: ClusterState) -> str:
     """That admission refuses a pod *after* that it did not refuse *before*; empty: it does not."""
     missing = {row["workload"]: row["missing"] for row in refused_pods(before).rows()}
     rows = (row for row in refused_pods(after).rows() if row["missing"] > missing.get(row["workload"], 0))
-    return next((f"admission refuses a pod of {row['workload']} ({row['why']})" for row in rows), "")
+    return next((f"admission rejects a pod of {row['workload']} ({row['why']})" for row in rows), "")
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:

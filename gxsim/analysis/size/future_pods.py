@@ -55,7 +55,7 @@ class LaterPods:
         """What has room here, and not in the *changed* cluster."""
         for name, why in changed.refusals.items():
             if why and self.refusals.get(name) == "":
-                yield f"the next pod of {name} finds no node ({why})"
+                yield f"the next pod of {name} fits no node ({why})"
         yield from self.lost_maxima(changed)
 
     def lost_maxima(self, changed: LaterPods) -> list[str]:
@@ -65,9 +65,9 @@ class LaterPods:
     def caveats(self, changed: LaterPods) -> Iterator[str]:
         """What is short here already and shorter in the *changed* cluster, or only short when all comes at once."""
         if rows := self._with_less_room(changed):
-            yield _fewer(*rows[0]) + f" (it is one of {len(rows)} with less)" * bool(rows[1:])
+            yield _fewer(*rows[0]) + (f" ({len(rows)} HPAs are affected)" if rows[1:] else "")
         elif (more := changed.peak.pending - self.peak.pending) > 0:
-            yield f"if all rollouts and Jobs run at once, there is no node for {counted(more, 'more pod')}"
+            yield f"if all rollouts and Jobs run at once, no node fits {counted(more, 'more pod')}"
 
     def _with_less_room(self, changed: LaterPods) -> list[tuple[dict[str, Any], dict[str, Any]]]:
         """The rows of each autoscaler for which fewer pods fit in the *changed* cluster: here and there."""
@@ -77,5 +77,5 @@ class LaterPods:
 
 
 def _fewer(old: dict[str, Any], new: dict[str, Any]) -> str:
-    room = f"{new['fit']} of its {new['max_replicas']} pods in place of {old['fit']}"
-    return f"the autoscaler {new['autoscaler']} has room for {room}"
+    room = f"{new['fit']} of its {new['max_replicas']} pods instead of {old['fit']}"
+    return f"HPA {new['autoscaler']} has capacity for {room}"

@@ -14,18 +14,20 @@ Rows = Sequence[Mapping[str, Any]]
 LEVELS = {"none": Survive(), "node": Survive(1), "node=2": Survive(2), "zone": Survive(zone=True)}
 RESILIENCE = TableSchema(
     "resilience",
-    "With --resilience: the cheapest nodes for each loss, as --survive gives them; empty where none were found",
+    "With --resilience: the cheapest nodes that survive each failure; empty where none were found",
     (
-        Column("survive", str, "The loss after which every pod has a node: none, node, node=2 or zone", "Survives"),
-        Column("nodes", int, "All nodes then, with those of the input that stay", "Nodes"),
-        Column("cost_per_month", float, "What all of them cost in 730 hours; empty: unknown", "A month"),
-        Column("nodes_added", int, "Nodes to add; negative: so many can go"),
-        Column("cost_added_per_month", float, "What those cost; negative: what is saved", "Change a month"),
+        Column("survive", str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"),
+        Column("nodes", int, "Total nodes, including existing ones", "Nodes"),
+        Column("cost_per_month", float, "What all of them cost in 730 hours; empty: unknown", "Cost/month"),
+        Column("nodes_added", int, "Nodes to add; negative: nodes to remove"),
+        Column("cost_added_per_month", float, "What those cost; negative: what is saved", "Change"),
         Column("currency", str, "Of both costs; empty where the prices name none"),
-        Column("mix", str, "The shapes to add with their zones, or the names of the nodes that can go", "What"),
-        Column("proven", bool, "Whether no packing does with cheaper nodes; empty: none was sought", "Proven"),
-        Column("limited_by", str, "Why fewer do not do: a resource, a filter of the scheduler, loss, nodes that stay"),
-        Column("why_not", str, "Where no nodes were found: the loss, a workload that stays Pending, and why"),
+        Column("mix", str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"),
+        Column("proven", bool, "Whether no cheaper packing exists; empty: not searched", "Proven"),
+        Column(
+            "limited_by", str, "What prevents fewer nodes: a resource, a scheduler filter, loss, or nodes that stay"
+        ),
+        Column("why_not", str, "If no plan was found: the failure, a workload that stays Pending, and why"),
     ),
     given_by=("gxsim size",),
 )

@@ -87,7 +87,7 @@ class MixSearch:
     def findings(self) -> Findings:
         """Ctrl-C ends the search with the best answer so far, if there is one."""
         found = Findings()
-        with step(SIMULATE, "mixes of nodes") as self._step:
+        with step(SIMULATE, "node mixes") as self._step:
             try:
                 self._search(found)
             except KeyboardInterrupt:
@@ -144,7 +144,7 @@ class MixSearch:
 
     def _take(self, found: Findings, counts: Counts) -> None:
         found.scheduled, found.placed, found.shortage = counts, self._placed[counts], None
-        self._step.subject = f"mixes of nodes, gap {max(0, 1 - found.bound / (self._cost(counts) or 1)):.1%}"
+        self._step.subject = f"node mixes, gap {max(0, 1 - found.bound / (self._cost(counts) or 1)):.1%}"
 
     def _grow(self, found: Findings, counts: Counts) -> None:
         """Add nodes for the Pending pods: of the cheapest pool for them, then of all, until more do not help."""

@@ -89,7 +89,7 @@ def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list
         raise ScenarioError(str(file), f"has no row with {listed(NEEDED)}")
     notes = list[Note]()
     if unknown:
-        reason = f"{file} does not say what they leave for pods: {listed([row['type'] for row in unknown], 3)}"
+        reason = f"{file} gives no allocatable resources for {listed([row['type'] for row in unknown], 3)}"
         notes.append(Note(category=LEFT_OUT, subject=counted(len(unknown), "shape"), reason=reason, first=True))
     if dates := sorted({row["price_date"] for row in used if row["price_per_hour"]} - {""}):
         notes.append(Note(category=ASSUMED, subject="prices", reason=f"those of {listed(dates)} in {file}", first=True))
@@ -144,8 +144,8 @@ def pools_of(
     pools = [pool for shape in shapes or _own_shapes(cluster) for pool in _pools(shape, present, zones)]
     pools = [*{pool.shape: pool for pool in pools}.values()]
     if not any(pool.most for pool in pools):
-        raise ScenarioError("size", "every shape has max=0, so that no node can be bought")
-    assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; zone= in a shape names one", first=True)
+        raise ScenarioError("size", "every shape has max=0, so no node can be added")
+    assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; set zone= in a shape", first=True)
     priced, notes = in_one_currency([pool.node for pool in pools])
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
     notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
@@ -306,7 +306,7 @@ def without_nodes(case: Case) -> Case:
         claims=tuple(claims),
         volumes=tuple(volume for volume in cluster.volumes if volume.name not in local),
     )
-    reason = "on the disks of nodes, and taken to be made anew; their data has to be copied"
+    reason = "local volumes are recreated; copy their data"
     notes = [Note(category=ASSUMED, subject=counted(len(local), "volume"), reason=reason, first=True)] * bool(local)
     return replace(case, cluster=cluster, placement=None, notes=(*case.notes, *notes))
 

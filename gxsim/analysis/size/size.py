@@ -52,7 +52,9 @@ from gxsim.util.units import counted, listed
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
 REMOVED_IF_PACKED = "remove if packed"
-NO_PREEMPTION = Note(category=ASSUMED, subject="further replicas", reason="they wait for new nodes and preempt no pod")
+NO_PREEMPTION = Note(
+    category=ASSUMED, subject="additional replicas", reason="they wait for new nodes and do not preempt"
+)
 NO_ZONE = "no node and no shape has a zone"
 MIXES = TableSchema(
     "mixes",
@@ -68,11 +70,11 @@ MIXES = TableSchema(
         Column("shape", str, "Machine type, name or CPU of the shape; for remove the name of the node", "Shape"),
         Column("zone", str, "Its zone; empty: it has none", "Zone"),
         Column("nodes", int, "How many", "Nodes"),
-        Column("cpu_milli", int, "CPU that each can give to pods", "CPU"),
-        Column("memory_bytes", int, "Memory that each can give to pods", "Memory"),
+        Column("cpu_milli", int, "Allocatable CPU of each", "CPU"),
+        Column("memory_bytes", int, "Allocatable memory of each", "Memory"),
         COST["cost_per_month"],
         COST["currency"],
-        Column("option", str, "The option with which place and whatif show it", "Option"),
+        Column("option", str, "The flag that applies it in place and whatif", "Option"),
     ),
     given_by=("gxsim size",),
 )
@@ -202,12 +204,10 @@ def size(
     notes += [NO_PREEMPTION] * bool(case.cluster.nodes and changed is not case)
     case = _daemon_sets_first(changed)
     if not (texts or case.cluster.nodes):
-        raise ScenarioError(
-            "size", "the input has no node; name what to buy, such as ", Argument("shape", "m6i.xlarge")
-        )
+        raise ScenarioError("size", "the input has no node; give a shape, such as ", Argument("shape", "m6i.xlarge"))
     if max_replicas and not case.cluster.autoscalers:
-        reason = "the input has no HorizontalPodAutoscaler, so that replicas stay as they are"
-        notes.append(Note(category=NO_EFFECT, subject="maximum of autoscalers", reason=reason, first=True))
+        reason = "the input has no HPA"
+        notes.append(Note(category=NO_EFFECT, subject="scaling to maxReplicas", reason=reason, first=True))
     question = _Question(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
     if (answer := question.answer(loss)) is None:
         raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
@@ -317,7 +317,7 @@ def _notes_on_disks(pools: Sequence[Pool], probe: Waiting) -> list[Note]:
     is_asked = any(group.template.requests.get("ephemeral-storage") for group in probe.groups)
     if not (is_asked and any(not pool.like and "storage" not in dict(written_fields(pool.shape)) for pool in pools)):
         return []
-    reason = f"{DEFAULTS['storage']} for pods; storage= in a shape gives another size"
+    reason = f"{DEFAULTS['storage']}; set storage= in a shape"
     return [Note(category=ASSUMED, subject="disks of new nodes", reason=reason, first=True)]
 
 
@@ -348,7 +348,7 @@ def _with_levels(answer: Sizing, question: _Question) -> Sizing:
 def _level_row(name: str, level: Sizing) -> dict[str, object]:
     state, shortage, limit = level.state, level.shortage, level.limit
     if state is None:
-        return unreached_row(name, _why_not(shortage) if shortage else "no node has room beside its DaemonSets")
+        return unreached_row(name, _why_not(shortage) if shortage else "DaemonSet pods leave no capacity on any node")
     return level_row(
         name,
         [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],
@@ -366,7 +366,7 @@ def _why_not(shortage: Shortage) -> str:
 
 def _nodes_without_zone(case: Case, loss: Survive) -> list[Note]:
     names = [node.name for node in case.cluster.nodes if loss.zone and not zone_of(node)]
-    reason = f"without the label {ZONE}, and taken to outlast the loss of any zone: {listed(names, 3)}"
+    reason = f"no {ZONE} label, so they survive any zone failure: {listed(names, 3)}"
     return [Note(category=ASSUMED, subject=counted(len(names), "node"), reason=reason, first=True)] * bool(names)
 
 
@@ -458,11 +458,11 @@ def _probe(market: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[st
             group.allowed[state.pod_ordinal[pod]] = False
     if not waiting.groups and (refused := next(refused_pods(state).rows(), None)):
         raise ScenarioError(
-            "size", f"admission refuses all pods, such as those of {refused['workload']}: {refused['why']}"
+            "size", f"admission rejects all pods, such as those of {refused['workload']}: {refused['why']}"
         )
     if not waiting.groups:
         raise ScenarioError("size", "the input has no pods that could run on other nodes; give manifests or a snapshot")
-    subject, reason = counted(len(names), "pod"), f"Pending for a reason that no such node ends: {listed(names, 3)}"
+    subject, reason = counted(len(names), "pod"), f"these nodes would not help: {listed(names, 3)}"
     return (
         waiting,
         frozenset(names),
@@ -479,7 +479,9 @@ def _costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[Price
     if known:
         why = "they are all 0" if per_month(prices) is not None else "they are in several currencies"
         why = why if len(known) == len(prices) else "some shapes have none"
-        notes.append(Note(category=UNKNOWN, subject="prices", reason=f"{why}, so that nodes are counted", first=True))
+        notes.append(
+            Note(category=UNKNOWN, subject="prices", reason=f"{why}, so the node count is minimised", first=True)
+        )
     return np.ones(len(nodes)), []
 
 
@@ -565,7 +567,7 @@ def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
     running = {workload_of(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
     jobs = (one for one in placed.case.cluster.workloads if one.kind in TO_AN_END and not one.finished)
     names = sorted({one.key for one in jobs if one.owner is None} - running)
-    reason = f"no node is planned for pods that run to an end and do not run now: {listed(names, 3)}"
+    reason = f"not running now: {listed(names, 3)}"
     of_jobs = [Note(category=LEFT_OUT, subject="Jobs and CronJobs", reason=reason, first=True)] * bool(names)
     beginning = placed.beginning.with_external_controllers(placed.state, ())
     return beginning.with_notes([*notes, *of_jobs, *notes_on_images(placed.state)])

@@ -48,9 +48,9 @@ from gxsim.model.spec.model import Model
 
 FIGURES_BY_CHANGE = TableSchema(
     "figures",
-    "Figures before and after each change",
+    "Metrics before and after each change",
     (
-        Column("figure", str, "What is counted", "Figure"),
+        Column("figure", str, "Name of the metric", "Metric"),
         Column("CHANGE", float, "Its value before all changes, and after each; empty: there is none"),
     ),
     given_by=("gxsim whatif",),
@@ -61,15 +61,15 @@ STEPS = TableSchema(
     (
         Column("change", str, "The change", "Change"),
         Column("moved", int, "Pods that run on another node than before", "Moved"),
-        Column("new", int, "Pods that are new", "New"),
-        Column("gone", int, "Pods that are gone", "Gone"),
+        Column("new", int, "Pods that are created", "Created"),
+        Column("gone", int, "Pods that are deleted", "Deleted"),
         Column("newly_pending", int, "Pods that are Pending and were not", "Newly Pending"),
     ),
     given_by=("gxsim whatif",),
 )
 EMPTYING = TableSchema(
     "emptying",
-    "Whether each node can be emptied: its pods, those that nothing moves, and what the others have no room for",
+    "Whether each node can be emptied, and which pods prevent it",
     (
         Column("node", str, "Name of the node", "Node"),
         Column("pods", int, "Pods on it", "Pods"),
@@ -78,9 +78,9 @@ EMPTYING = TableSchema(
         Column("on_volumes", int, "Pods whose volume only this node reaches"),
         Column("to_move", int, "The other pods, which need a new node", "To move"),
         Column("pending", int, "Pods for which no other node fits"),
-        Column("refused", int, "Pods whose replacements admission refuses"),
-        Column("out_of_memory", str, "Nodes whose memory its pods would exceed, by what pods use; null: unknown"),
-        Column("held_by_budgets", int, "Pods that a disruption budget does not let go now"),
+        Column("refused", int, "Pods whose replacements admission rejects"),
+        Column("out_of_memory", str, "Nodes that would run out of memory at actual usage; null: unknown"),
+        Column("held_by_budgets", int, "Pods whose eviction a PDB currently blocks"),
         Column("keep_autoscaler", str, "Annotations and pods for which an autoscaler keeps the node; empty: none"),
         Column("can", bool, "Whether the node can be emptied alone"),
         Column("together", bool, "Whether it can be emptied with all others marked so"),
@@ -191,7 +191,7 @@ def compared_revisions(first: Revision, last: Revision) -> WhatIf:
     rows: dict[str, list[float | None]] = {FIGURES[name][1]: [q.figures[name] for q in qualities] for name in FIGURES}
     groups = dict.fromkeys(group for q in qualities for group in q.quorum)
     rows |= {f"nodes {group} may lose": [q.quorum.get(group) for q in qualities] for group in groups}
-    about = f"Figures before and after each change; headroom is for {typical.name}"
+    about = f"Metrics before and after each change; headroom is for {typical.name}"
     return WhatIf(
         before=placed[0],
         after=placed[-1],

@@ -11,11 +11,11 @@ from gxsim.analysis.headroom.peak import AUTOSCALERS
 from gxsim.analysis.headroom.request_advice import RAISE, REQUESTS_AND_USAGE, needed
 from gxsim.analysis.headroom.shapes import SHAPES, SMALLEST
 from gxsim.loader.nodes.prices import money
-from gxsim.report.capacity.names import shorten
+from gxsim.report.capacity.names import join_nodes
 from gxsim.report.common.scheduler_reasons import short_limits, violation_labels
 from gxsim.report.common.unknown import UNKNOWN_CELL, disk_cell
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
-from gxsim.util.units import counted, human_bytes, human_cpu
+from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
 SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "1 node down", "n-2": "2 nodes down"}
@@ -58,7 +58,7 @@ def free_capacity_grid(result: Headroom) -> Grid:
     nodes = [node for node in result.nodes.rows() if node["node"] in result.candidate_nodes]
     rows = tuple(
         row(
-            shorten(node["node"], 48),
+            join_nodes([node["node"]], 46),
             human_cpu(node["requests_cpu_milli"]),
             human_bytes(node["requests_memory_bytes"]),
             Cell(str(node["takes"]), "" if node["takes"] else "warn"),
@@ -66,8 +66,7 @@ def free_capacity_grid(result: Headroom) -> Grid:
         )
         for node in sorted(nodes or result.nodes.rows(), key=lambda node: node["takes"])
     )
-    amounts = (Heading(title, numeric=True) for title in ("Free CPU", "Free memory", "New pods"))
-    columns = (Heading("Node"), *amounts, Heading("Limited by"))
+    columns = tuple(map(Heading, ("Node", "Free CPU", "Free memory", "New pods", "Limited by")))
     return Grid(name=FREE_ON_NODES.name, title="Free capacity", columns=columns, rows=rows)
 
 
@@ -215,12 +214,12 @@ def shapes_grid(result: Headroom) -> Grid:
         names += ["machine_type", "cost_per_month"]
     rows = tuple(row(*(shape[name] for name in names)) for shape in cells)
     columns = tuple(heading(SHAPES[name])._replace(stays=name == "more") for name in names)
-    return Grid(name=SHAPES.name, title=f"With {counted(1, 'more node')}", columns=columns, rows=rows)
+    return Grid(name=SHAPES.name, title="With one more node", columns=columns, rows=rows)
 
 
 def _shape_cells(shape: Row) -> dict[str, str | Cell]:
     return {
-        "like": shape["like"],
+        "like": "smallest that fits" if shape["like"] == SMALLEST else join_nodes([shape["like"]], 28),
         "cpu_milli": human_cpu(shape["cpu_milli"]),
         "memory_bytes": human_bytes(shape["memory_bytes"]),
         "disk_bytes": disk_cell(shape["disk_bytes"]),

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from gxsim.model.k8s.names import namespace_in
-from gxsim.util.units import counted
+from gxsim.report.text.short_names import fit_names
 
 MAX_HEADLINE_LENGTH = 88
 
@@ -19,23 +19,17 @@ def title_with_namespace(title: str, namespace: str) -> str:
     return f"{title} ({namespace})" if namespace else title
 
 
-def shorten(name: str, max_length: int) -> str:
-    """Cut the middle out of a long *name*. Generated names differ at their end."""
-    if len(name) <= max_length:
-        return name
-    tail = max_length // 3
-    return f"{name[: max_length - tail - 1]}…{name[-tail:]}"
-
-
 def join_names(names: Sequence[str], max_length: int, namespace: str = "") -> str:
-    """List as many *names* as fit, without *namespace*: ``postgres, redis, 4 others``."""
-    names = [name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)]
-    for count in range(min(len(names), max_length // 3), 0, -1):
-        others = [counted(len(names) - count, "other")] if names[count:] else []
-        if len(text := ", ".join([*names[:count], *others])) <= max_length:
-            return text
-    others_text = f", {counted(len(names) - 1, 'other')}" if names[1:] else ""
-    return shorten(names[0], max_length - len(others_text)) + others_text if names else ""
+    """List as many distinct *names* as fit, without *namespace*: ``postgres, redis, 4 others``."""
+    return fit_names([name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)], max_length)
+
+
+def join_nodes(names: Sequence[str], max_length: int) -> str:
+    """List node *names* like ``join_names``, without their DNS domain if they are too long with it."""
+    names = list(dict.fromkeys(names))
+    hosts = [name.partition(".")[0] for name in names]
+    are_hosts_usable = len(set(hosts)) == len(names) and not any(host.isdigit() for host in hosts)
+    return fit_names(hosts if are_hosts_usable and len(", ".join(names)) > max_length else names, max_length)
 
 
 def first_that_fits(*sentences: str, max_length: int = MAX_HEADLINE_LENGTH) -> str:

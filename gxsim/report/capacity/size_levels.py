@@ -10,7 +10,7 @@ from gxsim.analysis.size.limit import LOSS, RESOURCE, Limit, nodes_left
 from gxsim.analysis.size.size import REMOVED, Sizing
 from gxsim.errors import ScenarioError
 from gxsim.loader.nodes.prices import money
-from gxsim.report.capacity.names import join_names
+from gxsim.report.capacity.names import join_nodes
 from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import Key, Paper, Sheet
@@ -31,7 +31,7 @@ def limit_label(limit: Limit) -> str:
         return resource_label(limit.name)
     if limit.violation:
         return constraint_label(limit.violation)
-    return "the failure to survive" if limit.kind == LOSS else "control-plane nodes and pinned pods"
+    return "the need for spare nodes" if limit.kind == LOSS else "control-plane nodes and pinned pods"
 
 
 def resilience_grid(result: Sizing) -> Grid:
@@ -101,7 +101,7 @@ def _plan(result: Sizing, level: Level) -> str:
     if level["nodes_added"] > 0:
         return f"add {level['mix']}" if result.present else str(level["mix"])
     nodes = [node["shape"] for node in result.levels[level["survive"]].rows_of(REMOVED)]
-    return f"remove {join_names(nodes, 36)}" if nodes else "keep the nodes"
+    return f"remove {join_nodes(nodes, 36)}" if nodes else "keep the nodes"
 
 
 def _why_unreachable(result: Sizing, level: Level) -> str:

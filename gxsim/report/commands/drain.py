@@ -10,13 +10,14 @@ from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.outages import API_SERVER, BUDGET, PROBE, is_ever_away
 from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
 from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
-from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.drain import detail_grids
 from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, time_range
 from gxsim.report.text.formatting import counted, duration, listed, plural
+from gxsim.report.text.wrapping import is_command
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
@@ -32,7 +33,9 @@ def drain_answer(
     """Report a drain. *command* is repeated to try each fix. Without *with_fixes*, no fixes are simulated."""
     impacts = find_impacts(plan, namespace)
     names = plan.nodes.columns["node"]
-    subjects = [f"Draining {listed(names, 2)}"] if len(names) <= 2 else []
+    subjects = [f"Draining {listed(names)}"] if len(names) <= 2 else []
+    if len(names) == 1:
+        subjects.append(f"Draining {join_nodes(names, 24)}")
     subjects.append(plural(len(names), "The drain", f"Draining {len(names)} nodes"))
     outcome = _outcome(plan, impacts, namespace)
     fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
@@ -78,11 +81,15 @@ def _answer(
 ) -> Answer:
     advice = plan.advice if with_fixes else {}
     verdicts = [derive_verdict(is_blocked=plan.done_runs < plan.runs), *(impact.verdict for impact in impacts)]
+    down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
+    endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
+    # The row of a Service that stays down already names the cause of its Pending pods.
+    shown = [impact for impact in impacts if not (impact.verdict is Verdict.DEGRADED and impact.pod in endpoints)]
     urgent = [impact for impact in impacts if impact.verdict >= Verdict.BLOCKED]
     others = [impact for impact in impacts if impact.verdict < Verdict.BLOCKED]
     return Answer(
         verdict=max(verdicts if namespace else [plan.verdict, *verdicts]),
-        table=impacts_grid(impacts),
+        table=impacts_grid(shown),
         fixes=[*_remedies(urgent), *_quorum_fixes(plan), *advice_fixes(advice, command), *_remedies(others)],
         caveats=[*_caveats(plan), *advice_caveats(advice)],
         details=lambda: [*detail_grids(plan), *advice_grids(advice)],
@@ -152,9 +159,9 @@ def _total_time(plan: Plan) -> str:
 def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
     names = plan.nodes.columns["node"]
     if len(names) > 1:
-        yield f"Order: {join_names(names, 90)}."
+        yield f"Order: {join_nodes(names, 90)}."
         if blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]:
-            yield f"Blocked: {join_names(blocked, 88)}."
+            yield f"Blocked: {join_nodes(blocked, 88)}."
     if plan.helped_s is not None:
         yield f"Once unblocked, the drain takes {time_range([plan.fastest_helped_s, plan.slowest_helped_s])}."
     elif plan.fastest_duration_s is not None:
@@ -171,13 +178,14 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
         first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "its drain is blocked")
         yield f"It stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
     if stops[1:]:
-        yield f"It would stop again at {join_names([node['node'] for node in stops[1:]], 70)}."
+        yield f"It would stop again at {join_nodes([node['node'] for node in stops[1:]], 70)}."
     if not nodes or any(node["ends_s"] is None for node in nodes):
         return
     slowest_s = [node["slowest_ends_s"] for node in nodes]
     times_s = [max(node["fastest_ends_s"] for node in nodes), None if None in slowest_s else max(slowest_s)]
     pace = f"replacing {plan.surge} at a time" if plan.surge else "one at a time"
-    yield f"{'Once unblocked, upgrading' if stops else 'Upgrading'} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
+    subject = "Once unblocked, upgrading" if stops else "Upgrading"
+    yield f"{subject} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
 
 
 def _quorum_summary(plan: UpgradePlan) -> str:
@@ -195,6 +203,9 @@ def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
         if impact.remedy and impact.remedy not in NO_ACTION and impact.verdict is not Verdict.OK:
             workloads[impact.remedy].append(impact.name)
     for remedy, names in workloads.items():
+        if is_command(remedy):
+            yield Fix(f"Run {remedy}.")
+            continue
         max_length = max(30, MAX_FIX_LENGTH - len(f"For , {remedy}."))
         yield Fix(f"For {join_names(names, max_length, shared_namespace(names))}, {remedy}.")
 
@@ -221,7 +232,7 @@ def _caveats(plan: Plan) -> Iterator[str]:
         yield "A drain times out if pods stop or start as slowly as they may."
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
-            yield f"Not Ready, so not upgraded: {join_names(skipped, 60)}."
+            yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."
         if plan.is_away_assumed:
             yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
     if plan.assumed:

@@ -8,7 +8,7 @@ from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.explain.explain import EXPLAIN, Explained
 from gxsim.analysis.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.model.base.notes import ABOUT_OUTAGES
-from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, time_of_day
@@ -17,6 +17,7 @@ from gxsim.simulation.reasons.causes import REMEDIES, Cause, text_of_cause
 from gxsim.simulation.results.health import HEALTH
 
 Row = Mapping[str, Any]
+MAX_PLUGINS = 2  # named per node; -v has all
 STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "at risk", "fails": "down"}
 STATE_VERDICTS = {
     "works": Verdict.OK,
@@ -68,22 +69,27 @@ def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequen
     if (ties := sum(node["total"] == best["total"] for node in fitting)) > 1:
         yield f"{ties} nodes have the top score. kube-scheduler picks one of them at random."
         return
-    leads = {plugin: (best[plugin] or 0) - (runner_up[plugin] or 0) for plugin in plugins}
-    reasons = ", ".join(f"{plugin} {lead:+d}" for plugin, lead in leads.items() if lead)
-    yield f"It leads by {counted(best['total'] - runner_up['total'], 'point')}: {reasons}."
+    lead = counted(best["total"] - runner_up["total"], "point")
+    yield f"It leads by {lead}: {_score_differences(best, runner_up, plugins)}."
+
+
+def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
+    """Name the plugins that score *node* differently from *other*, largest difference first."""
+    differences = {plugin: (node[plugin] or 0) - (other[plugin] or 0) for plugin in plugins}
+    ranked = sorted(filter(differences.get, plugins), key=lambda plugin: -abs(differences[plugin]))
+    return ", ".join(f"{plugin} {differences[plugin]:+d}" for plugin in ranked[:MAX_PLUGINS])
 
 
 def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
-    """Group nodes with the same outcome, and show only the scores that tell them apart."""
-    fitting = [node for node in nodes if node["fits"]]
-    deciding = [plugin for plugin in plugins if len({node[plugin] for node in fitting}) > 1]
+    """Group nodes with the same outcome, and show how their scores differ from the best."""
     groups = defaultdict(list)
     for node in nodes:
         if node["fits"]:
-            groups[str(node["total"]), Cell(_scores(node, deciding) or "fits")].append(node["node"])
+            reason = _score_differences(node, nodes[0], plugins) or "top score"
+            groups[str(node["total"]), Cell(reason)].append(node["node"])
         else:
             groups["–", Cell(node["reasons"], "bad")].append(node["node"])
-    rows = tuple(row(join_names(names, 32), score, reason) for (score, reason), names in groups.items())
+    rows = tuple(row(join_nodes(names, 32), score, reason) for (score, reason), names in groups.items())
     columns = (Heading("Node"), Heading("Score", numeric=True), Heading("Reason"))
     return Grid(name=EXPLAIN.name, title="Nodes", columns=columns, rows=rows)
 

@@ -21,7 +21,7 @@ from gxsim.report.capacity.forecast import (
     urgency_tone,
 )
 from gxsim.report.capacity.forecast_document import forecast_document
-from gxsim.report.capacity.names import first_that_fits, join_names, shorten
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.common.view import Answer, Fix
@@ -120,7 +120,8 @@ def _not_full_headline(levels: Forecast, is_known: bool) -> str:
     limits = [index for index, disk in enumerate(levels.rows) if has_hard_limit(disk)]
     is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(_has_date(levels, i) for i in limits)
     disks = "No disk with known growth" if is_partial else "No disk"
-    return f"{disks} {'is likely to fill' if np.nansum(levels.reached[FULL, limits]) else 'fills'} up within {horizon(levels)}."
+    verb = "is likely to fill" if np.nansum(levels.reached[FULL, limits]) else "fills"
+    return f"{disks} {verb} up within {horizon(levels)}."
 
 
 def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
@@ -133,10 +134,10 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
     for group in groups:
         disk, days = levels.rows[group[0]], levels.dates[FULL, group[0]]
         tone = urgency_tone(days) if has_hard_limit(disk) else "quiet"
-        name = group_name(f"{NOUNS[disk.kind]} {shorten(disk.name, 32)}", group)
+        name = group_name(f"{NOUNS[disk.kind]} {join_names([disk.name], 36)}", group)
         dates = (Cell(format_day(days[quantile], start), tone) for quantile in (P50, P10))
         rows.append(row(name, decimal(disk.size_bytes), *dates, _impact(result, group[0])))
-    amounts = (Heading(title, numeric=True) for title in ("Size", "Full (p50)", "Full (p10)"))
+    amounts = map(Heading, ("Size", "Full (p50)", "Full (p10)"))
     return Grid(
         name="disks", title="Storage", columns=(Heading("Storage"), *amounts, Heading("Then")), rows=tuple(rows)
     )
@@ -166,17 +167,18 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
     ]
     if filled := [(day, standby) for day, standby in days if np.isfinite(day)]:
         day, standby = min(filled, key=lambda pair: pair[0])
-        yield f"If a standby of {standby.workload} fails today, WAL fills its {'disk' if standby.node else 'PVC'} {_when(day, start)}."
+        storage = "disk" if standby.node else "PVC"
+        yield f"If a standby of {standby.workload} fails, WAL fills its {storage} {_when(day, start)}."
     if wrong := sum(finding.verdict == "contradicted" for finding in result.statements):
         yield f"The Model contradicts {wrong} of {counted(len(result.statements), 'documented value')}."
 
 
 def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
     levels, purchases = result.levels, [purchase for purchase in result.purchases if has_hard_limit(purchase.row)]
+    full = [levels.rows[index] for index in levels.first_full()]
     if purchases and purchases[0].row.unused_images:  # reaching 85% only triggers image garbage collection
-        full = [levels.rows[index] for index in levels.first_full()]
         purchases.sort(key=lambda purchase: full.index(purchase.row) if purchase.row in full else len(full))
-    for purchase in purchases:
+    for purchase in [purchase for purchase in purchases if purchase.row in full] or purchases[:1]:
         disk, deadline = purchase.row, _when(purchase.by_days, start, is_deadline=True)
         if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:
             deadline = "before it is full"
@@ -199,7 +201,7 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
     if not any(disk.holds for disk in disks):
         return
     if sizeless := [disk.name for disk in disks if disk.kind == "node" and np.isnan(disk.size_bytes)]:
-        yield f"The disk size of {join_names(sizeless, 50)} is unknown."
+        yield f"The disk size of {join_nodes(sizeless, 50)} is unknown."
     if volumes := [disk.name for disk in disks if disk.kind == "volume" and disk.is_growth_unknown]:
         yield f"Not counted: {join_names(volumes, 50)} (no growth in the Model)."
     if hosts := [disk.name for disk in disks if disk.kind == "node" and disk.has_unknown_host]:
@@ -265,9 +267,9 @@ def _growth_caveats(growth: Growth) -> Iterator[str]:
 def _shortages_grid(growth: Growth, start: date | None) -> Grid:
     rows = tuple(
         row(
-            "all up" if situation == NOW else f"{shorten(shortage.worst_loss, 22) or 'one'} down",
+            "all up" if situation == NOW else f"{join_nodes([shortage.worst_loss], 22) or 'one'} down",
             _month_text(shortage.month or 0, start),
-            shorten(lack.workload, 36),
+            join_names([lack.workload], 36),
             str(lack.pods),
             short_limits(lack.limited_by),
         )

@@ -12,7 +12,7 @@ from gxsim.analysis.optimise.optimise import GOALS_TABLE, NODE_LOADS, PLANNED_MO
 from gxsim.analysis.optimise.simulate_moves import DISRUPTED
 from gxsim.loader.nodes.prices import money
 from gxsim.model.base.notes import ABOUT_OUTAGES
-from gxsim.report.capacity.names import join_names, shared_namespace, shorten, title_with_namespace
+from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.common.view import Answer, Fix
@@ -86,7 +86,8 @@ def _risks(result: Optimised) -> Iterator[str]:
     if down:
         yield _downtime("Downtime during the moves", down)
     if failure := result.worst_loss:
-        yield f"Afterwards, losing {failure.node} leaves {counted(failure.pending, 'pod')} Pending (was {failure.before})."
+        pending = f"{counted(failure.pending, 'pod')} Pending (was {failure.before})"
+        yield f"Afterwards, losing {failure.node} leaves {pending}."
     if result.together:
         yield f"Afterwards, all replicas of {join_names(result.together, 50)} share one node."
     if workloads := sorted({move["workload"] for move in result.planned_moves.rows() if move["loses_files"]}):
@@ -123,7 +124,7 @@ def _steps(result: Optimised) -> Iterator[Fix]:
         return
     if result.goal == NODES:
         emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
-        yield Fix(f"Cordon {join_names(emptied, 80)}.")
+        yield Fix(f"Cordon {join_nodes(emptied, 80)}.")
     yield Fix("Evict the pods in this order. Wait for each replacement to be Ready and the old pod to go.")
     if result.are_steered:
         yield Fix("During each move, cordon all nodes except its target; the scheduler prefers others.")
@@ -158,8 +159,8 @@ def _moves_grid(result: Optimised) -> Grid:
         row(
             str(move["step"]),
             move["pod"].removeprefix(f"{namespace}/"),
-            shorten(move["from_node"], 21),
-            shorten(move["to_node"], 21),
+            join_nodes([move["from_node"]], 21),
+            join_nodes([move["to_node"]], 21),
             "–" if move["without_s"] is None else approximate_duration(move["without_s"]),
         )
         for move in result.planned_moves.rows()

@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.analysis.core.verdict import derive_verdict
 from gxsim.analysis.placement.place import Placed
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
+from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.capacity.placement import node_requests_grid, pods_grid, rejected_grid
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
@@ -74,7 +74,7 @@ def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
     entries = [
         *((name, count, Cell(f"Pending: {why}", "bad")) for (name, why), count in pending.most_common()),
         *((entry["workload"], entry["missing"], Cell(f"Rejected: {entry['why']}", "bad")) for entry in rejected),
-        *((name, len(names), Cell(join_names(sorted(names), 48))) for name, names in nodes.items()),
+        *((name, len(names), Cell(join_nodes(sorted(names), 46))) for name, names in nodes.items()),
     ]
     namespace = shared_namespace(name for name, _, _ in entries)
     rows = tuple(row(join_names([name], 42, namespace), str(count), where) for name, count, where in entries)
@@ -100,4 +100,4 @@ def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[Fix]:
     if placed.unattached_in(namespace):
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if overfull := list(placed.overfull):
-        yield Fix(f"Move pods off {join_names(overfull, 50)}; the kubelet would reject them.")
+        yield Fix(f"Move pods off {join_nodes(overfull, 50)}; the kubelet would reject them.")

@@ -161,9 +161,9 @@ def _limit_fact(result: Sizing, state: ClusterState) -> str:
     if limit and limit.kind == RESOURCE:
         is_subset = limit.nodes < np.count_nonzero(state.node_exists)
         where = f" on {counted(limit.nodes, 'eligible node')}" if is_subset else ""
-        return f"Limited by {limit_label(limit)}: {limit.share:.0%} is requested{where}."
+        return f"Limited by {limit_label(limit)} ({limit.share:.0%} requested{where})."
     shares = requested_shares(state, state.node_exists)
-    fullest = f"{shares.max():.0%} of {resource_label(state.resources[int(shares.argmax())])} is requested."
+    fullest = f"Fullest resource: {resource_label(state.resources[int(shares.argmax())])} ({shares.max():.0%})."
     if limit is None:
         return fullest
     workload = f" of {join_names([limit.workload], 36)}" if limit.kind == RULE else ""
@@ -294,7 +294,7 @@ def _main_table(result: Sizing) -> Grid | None:
 
 
 def _amount_headings() -> tuple[Heading, ...]:
-    return headings(MIXES, "zone", "nodes", "cpu_milli", "memory_bytes", "cost_per_month")
+    return (*headings(MIXES, "zone", "nodes", "cpu_milli", "memory_bytes"), Heading("Cost/month", numeric=True))
 
 
 def _amount_cells(entry: Mapping[str, Any]) -> tuple[str, ...]:

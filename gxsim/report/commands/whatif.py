@@ -11,7 +11,7 @@ from gxsim.analysis.review.diff import Review
 from gxsim.analysis.review.findings import ERROR, FINDINGS, WARNING
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace, title_with_namespace
+from gxsim.report.capacity.names import first_that_fits, join_names
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.whatif import (
     effects_grid,
@@ -28,6 +28,8 @@ from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 
+MAX_SIMILAR_FINDINGS = 2
+SEVERITY_LABELS = {WARNING: "WARN"}
 SEVERITY_TONES: dict[str, Tone] = {ERROR: "bad", WARNING: "warn"}
 
 
@@ -88,7 +90,7 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
         yield "takes down the control plane"
     outages = difference.interrupted_services.columns["for_good"]
     if permanent := sum(outages):
-        yield f"leaves {counted(permanent, 'Service')} down"
+        yield f"takes down {counted(permanent, 'Service')} permanently"
     elif interrupted := len(
         {*difference.interrupted_services.columns["service"], *difference.drain_gaps.columns["service"]}
     ):
@@ -106,24 +108,19 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
 
 
 def _findings_grid(review: Review) -> Grid:
-    """Tabulate the findings, with one row for those that differ only in their object."""
+    """Tabulate the findings. Many of the same rule and effect share the row of the worst."""
+    effects = {(finding.rule, finding.summary): finding.verdict for finding in review.all_findings}
     groups = defaultdict(list)
     for finding in review.findings.rows():
-        groups[finding["severity"], finding["rule"], finding["summary"].replace(finding["object"], "")].append(finding)
-    namespace = shared_namespace(review.findings.columns["object"])
+        groups[finding["severity"], finding["rule"], effects.get((finding["rule"], finding["summary"]))].append(finding)
     rows = []
     for (severity, rule, _), findings in groups.items():
-        first = findings[0]
-        length = max(24, 72 - len(first["summary"]) + len(first["object"]))
-        names = join_names([finding["object"] for finding in findings], length, namespace)
-        rows.append(
-            row(
-                Cell(severity.upper(), SEVERITY_TONES.get(severity, "")),
-                rule,
-                first["summary"].replace(first["object"], names, 1),
-            )
-        )
-    columns = (Heading("Severity"), Heading("Rule"), Heading(title_with_namespace("Finding", namespace)))
+        summaries = [finding["summary"] for finding in findings]
+        if len(summaries) > MAX_SIMILAR_FINDINGS:
+            summaries = [f"{summaries[0]} (+{len(summaries) - 1} more)"]
+        label = Cell(SEVERITY_LABELS.get(severity, severity.upper()), SEVERITY_TONES.get(severity, ""))
+        rows += [row(label, rule, summary) for summary in summaries]
+    columns = (Heading("Level"), Heading("Rule"), Heading("Finding"))
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
 
 

@@ -8,7 +8,7 @@ from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, Fit
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.util.units import listed
 
-RESOURCE_LABELS = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pods per node"}
+RESOURCE_LABELS = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pod slots"}
 CONSTRAINT_LABELS = {
     Constraint.POD_COUNT: "pods per node",
     Constraint.POD_ANTI_AFFINITY: "anti-affinity",

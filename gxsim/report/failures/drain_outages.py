@@ -38,6 +38,8 @@ from gxsim.simulation.reasons.causes import text_of_cause
 Plan = DrainPlan | UpgradePlan
 Row = Mapping[str, Any]
 
+TABLE_TEXT_WIDTH = 94  # 100 columns less two gaps
+MIN_NAME_WIDTH = 28
 UNTIL = {UNCORDON: "until uncordon", LONGER: "even after uncordon", NEVER: "permanently"}
 CAUSE_LABELS = {
     Cause.PDB: "PDB allows no eviction",
@@ -97,6 +99,7 @@ class Impact:
     cause: str
     downtimes_s: tuple[float, ...] = ()
     dependency: str = ""
+    pod: str = ""
     remedy: str = ""
 
 
@@ -178,8 +181,8 @@ def _traffic_impacts(plan: Plan) -> Iterator[Impact]:
     for entry in plan.failing.rows():
         if entry["state"] != STATES[FAILS] or entry["kind"] not in (PATH, CHANNEL, DNS.kind):
             continue
-        name = "cluster DNS" if entry["kind"] == DNS.kind else f"{entry['kind']} {entry['object']}"
-        dependency = entry["first_cause"]
+        name = "cluster DNS" if entry["kind"] == DNS.kind else f"{entry['kind'].lower()} {entry['object']}"
+        dependency = entry["needs"] or entry["first_cause"]
         if entry["to_s"] is not None:
             yield Impact(Verdict.OUTAGE, Kind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency)
         else:
@@ -240,7 +243,7 @@ def _pod_impacts(plan: Plan) -> Iterator[Impact]:
             state = "Pending" if cause in (NO_ROOM, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE) else "not running"
             verdict, effect = Verdict.DEGRADED, f"{state} {UNTIL[ends.get(pod) or UNCORDON]}"
         name = plan.affected_pods.workloads.get(pod) or pod or obstacle["node"]
-        yield Impact(verdict, Kind.POD, name, effect, obstacle_cause(obstacle), remedy=obstacle["remedy"])
+        yield Impact(verdict, Kind.POD, name, effect, obstacle_cause(obstacle), pod=pod, remedy=obstacle["remedy"])
 
 
 def _job_impacts(plan: Plan, namespace: str) -> Iterator[Impact]:
@@ -258,20 +261,23 @@ def impacts_grid(impacts: Sequence[Impact]) -> Grid:
         if impact.verdict is not Verdict.OK:
             groups[impact.verdict, impact.kind is Kind.TRAFFIC, impact.effect, impact.cause].append(impact)
     namespace = shared_namespace(impact.name for group in groups.values() for impact in group)
-    rows = []
+    entries = []
     for (verdict, _, effect, cause), group in groups.items():
         if downtimes_s := [downtime_s for impact in group for downtime_s in impact.downtimes_s]:
             effect = f"{effect} {time_range(downtimes_s)}"
         if not cause:
             cause = f"depends on {join_names([_last_name(impact.dependency) for impact in group], 23)}"
-        names = join_names([impact.name for impact in group], 36, namespace)
-        rows.append(row(names, Cell(effect, verdict_tone(verdict)), cause))
+        entries.append(([impact.name for impact in group], Cell(effect, verdict_tone(verdict)), cause))
+    effect_width = max((len(effect.text) for _, effect, _ in entries), default=0)
+    cause_width = max((len(cause) for _, _, cause in entries), default=0)
+    name_width = max(MIN_NAME_WIDTH, TABLE_TEXT_WIDTH - effect_width - cause_width)
+    rows = [row(join_names(names, name_width, namespace), effect, cause) for names, effect, cause in entries]
     columns = (Heading(title_with_namespace("Affected", namespace)), Heading("Impact"), Heading("Cause"))
     return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
 
 
 def _last_name(dependency: str) -> str:
-    return dependency.rpartition("/")[2]
+    return "cluster DNS" if dependency == DNS.written else dependency.rpartition("/")[2]
 
 
 def time_range(times_s: Sequence[float | None]) -> str:
