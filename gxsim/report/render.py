@@ -32,7 +32,7 @@ REPORTERS = {
     "Placed": "commands.place:place_answer",
     "QuorumAnswer": "commands.quorum:quorum_answer",
     "Reach": "commands.reach:reach_answer",
-    "Result": "run.terminal:run_answer",
+    "Result": "commands.run:run_answer",
     "Review": "commands.diff:diff_answer",
     "RuleTests": "commands.rule_tests:rule_tests_answer",
     "Sizing": "commands.size:size_answer",

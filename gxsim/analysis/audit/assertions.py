@@ -124,7 +124,7 @@ def _assertions(value: Part, measure: _Written, label: tuple[str, ...]) -> Itera
         own = measure.entries()
         values = value.entries() if isinstance(value.value, list) else [value] * len(own)
         if len(values) != len(own):
-            raise value.error(f"expected {len(own)} values, as its measure at {measure.part.source} has")
+            raise value.error(f"expected {len(own)} values, to match the measure at {measure.part.source}")
         for one, other in zip(values, own, strict=True):
             yield from _assertions(one, other, label)
     else:
@@ -153,7 +153,7 @@ def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) ->
         allowed = "nothing" if kind in (TEXT, TRUTH) else f"{ABOUT}, {AT_MOST} or {AT_LEAST}"
         raise place.error(f"{bound!r} cannot follow {call.name}; {allowed} can")
     if bool(match["operator"]) == (value is not None) and not (value is None and kind is TRUTH):
-        misplaced = f"a condition stands below the words that mean it, as in {{WORDS: {text}}}"
+        misplaced = f"nest a condition under the words that it defines, as in {{WORDS: {text}}}"
         raise place.error(misplaced if value else f"expected a condition, such as '{call} == VALUE'")
     if unit:
         place.parsed(lambda _: size_of_unit(kind, unit))

@@ -123,7 +123,7 @@ def audit(
 def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Note]:
     """That statements are not about *cluster*, as their scenarios name manifests."""
     ids = [one.claim.id for one in claims if one.subject.paths[:-1] != cluster.paths and one.subject is not cluster]
-    reason = "they are judged on the manifests that their scenario names"
+    reason = "their scenario has its own manifests"
     return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)] * bool(ids)
 
 
@@ -135,11 +135,11 @@ def _list_and_inputs(paths: Sequence[str | Path], other: str | Path | None) -> t
         own += [read_claims(file)] if file else []
         inputs += own[-1].inputs if file and (own[-1].inputs or Path(path).is_file()) else [path]
     if own[1:] or not (own or other):
-        problem = f"{own[0].file} and {own[1].file} are two lists" if own else "the input has no list of statements"
+        problem = f"{own[0].file} and {own[1].file} are both Claims files" if own else "the input has no Claims file"
         raise ScenarioError(Argument("claims"), f"{problem}; name one, such as ", Argument("claims", LIST_IN_FOLDER))
     taken = read_claims(other) if other else own[0]
     if not (inputs := inputs or [*taken.inputs]):
-        raise ScenarioError(taken.file, "it names no cluster; add spec.input, or give the files of one")
+        raise ScenarioError(taken.file, "no cluster to audit; add spec.input, or pass the cluster's files")
     if own and not taken.record:
         taken = replace(taken, record=own[0].record, record_note=own[0].record_note)
     return replace(taken, claims=with_measures_of(taken.claims, own[0].claims if own else ())), inputs

@@ -25,7 +25,7 @@ def open_delays(network: Network) -> str:
     linked = {frozenset(link.between) for link in links}
     if any(frozenset((one.name, other.name)) not in linked for one, other in combinations(network.regions, 2)):
         return CABLES
-    return "the chosen delays" if is_chosen(network.source, *(link.source for link in links)) else ""
+    return "the assumed delays" if is_chosen(network.source, *(link.source for link in links)) else ""
 
 
 def straight(network: Network) -> Network:

@@ -2,7 +2,7 @@
 
 import re
 
-AS_GIVEN = "which is chosen; the command takes it as given"
+AS_GIVEN = "which is an assumption that the command treats as fact"
 
 
 def is_chosen(*sources: str) -> bool:

@@ -77,7 +77,7 @@ def read_claims(path: str | Path) -> Claims:
     for entry in entries:
         claim = _claim(entry)
         if claims.setdefault(claim.id, claim) is not claim:
-            raise entry["id"].error(f"{claim.id!r} is the id of the statement at {claims[claim.id].source} already")
+            raise entry["id"].error(f"duplicate id {claim.id!r}, first used at {claims[claim.id].source}")
     if not claims:
         raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
     for other in (other for claim in claims.values() for other in claim.follows_from.entries()):

@@ -57,5 +57,5 @@ def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
         for other, _, key in (name.partition(OF_KEY) for name in one.claim.follows_from.texts()):
             parts = by_id[other].parts if other in by_id else ()
             if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
-                why = f"The input is as the second says, and {assertion.call} is {value}"
+                why = f"The input matches the second statement, and {assertion.call} is {value}"
                 yield Contradiction(one.claim.id, other, f"{why}; the first states {assertion.text}.")

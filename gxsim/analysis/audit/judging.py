@@ -44,7 +44,7 @@ def _with_choice(part: Judged, choices: Mapping[str, str]) -> Judged:
     """What was chosen for the input in place of a fact neither proves nor contradicts."""
     if not (chosen := choices.get(part.assertion.label) or choices.get("")):
         return part
-    depends_on = f"{chosen}, {AS_GIVEN if part.measured.command else 'which is chosen'}"
+    depends_on = f"{chosen}, {AS_GIVEN if part.measured.command else 'which is assumed'}"
     return judged(part.assertion, replace(part.measured, depends_on=depends_on, bounds=None))
 
 
@@ -52,7 +52,7 @@ def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
     """A name that matches nothing proves nothing; it contradicts only where the documentation itself gives it."""
     if not measured.unmatched:
         return measured
-    what = f"what is meant: {measured.unmatched}"
+    what = f"the intended name: {measured.unmatched}"
     if assertion.names_from_value:
         return replace(measured, holding_depends_on=what)
     least = measured.bounds[0] if measured.bounds else measured.value
@@ -63,7 +63,7 @@ def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
 def measured_on(assertion: Assertion, subject: Subject) -> Measured:
     """What the measure of *assertion* gives on *subject*; raises ScenarioError."""
     if assertion.call is None:
-        return not_measured("It is not judged.", lacking="a measure for it, which the list lacks")
+        return not_measured("Not checked.", lacking="a measure, which the Claims file lacks")
     try:
         return _with_unmatched(assertion, subject.once(_called, assertion.call))
     except ScenarioError as error:
@@ -72,9 +72,7 @@ def measured_on(assertion: Assertion, subject: Subject) -> Measured:
         raise assertion.place.error(f"{assertion.call}: {error}") from error
     except ValueError as error:
         if assertion.names_from_value:  # the documentation may name what the cluster lacks
-            return not_measured(
-                f"{assertion.call}: {error}.", lacking="what the statement names, which the input lacks"
-            )
+            return not_measured(f"{assertion.call}: {error}.", lacking="the named object, which the input lacks")
         raise assertion.place.error(f"{assertion.call}: {error}") from error
 
 

@@ -50,7 +50,7 @@ def size_of_unit(kind: Kind, unit: str) -> float:
         return read_amount(kind, unit.removeprefix(SHARE_OF)) / 100
     if unit not in kind.units:
         known = ", ".join(filter(None, kind.units)) or "none"
-        raise ValueError(f"{unit!r} is no unit of this measure, whose units are: {known}")
+        raise ValueError(f"{unit!r} is not a unit of this measure; expected one of: {known}")
     return kind.units[unit]
 
 

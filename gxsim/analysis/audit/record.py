@@ -17,7 +17,7 @@ from gxsim.loader.scenario.bases import layers_of
 from gxsim.loader.scenario.kinds import CLUSTER, find_scenario, scenario_names
 
 NOT_RECORDED = "not recorded"
-_NO_VALUE = not_measured("The record has nothing on it.", lacking="the values on which the record has nothing")
+_NO_VALUE = not_measured("Not recorded.", lacking="the values that were not recorded")
 
 
 class Record(NamedTuple):

@@ -21,47 +21,47 @@ _ID = Column("id", str, "Name of the statement", "Statement")
 _JUDGED = (
     Column("verdict", str, "holds, contradicted, or depends", "Verdict"),
     Column("stated", str, "What the documentation states", "Stated"),
-    Column("value", str, "What gxsim finds; unknown where the input does not give it", "gxsim"),
-    Column("evidence", str, "How that value comes about", "Evidence"),
-    Column("depends_on", str, "What would decide a verdict of depends", "Depends on"),
+    Column("value", str, "Value that gxsim finds; unknown if the input lacks it", "Found"),
+    Column("evidence", str, "How the value was derived", "Evidence"),
+    Column("depends_on", str, "What is missing to verify the statement", "Depends on"),
     Column("command", str, "The command that shows the value", "Command"),
 )
 _ON_RECORD = (
-    Column("record_verdict", str, "The verdict on the cluster as recorded, or: not recorded", "Record's verdict"),
+    Column("record_verdict", str, "Verdict on the recorded cluster, or: not recorded", "Record's verdict"),
     Column(
         "record_value",
         str,
-        "What gxsim finds on the recorded cluster; empty where that has nothing on it",
-        "On the recorded cluster",
+        "Value in the recorded cluster; empty if not recorded",
+        "Recorded",
     ),
-    Column("record_evidence", str, "How that value comes about", "Evidence"),
+    Column("record_evidence", str, "How the value was derived", "Evidence"),
     Column("record_source", str, "Where it is recorded", "Source"),
     Column("record_command", str, "The command that shows the value of the record", "Command"),
 )
 _UNRECORDED = {column.name: "" for column in _ON_RECORD} | {"record_verdict": NOT_RECORDED}
 CLAIMS = TableSchema(
     "claims",
-    "Each statement of the list, with the evidence of the first assertion that decides its verdict",
+    "Each statement, with the evidence of the first assertion that decides its verdict",
     (
         _ID,
         Column("section", str, "Where the documentation states it", "Section"),
         *_JUDGED,
-        Column("unit", str, "The unit that the list names for the reader"),
-        Column("says", str, "The documentation's words, if the list has them"),
-        Column("file", str, "The list"),
-        Column("line", int, "The line of the statement in it"),
+        Column("unit", str, "Unit given in the Claims file, for display"),
+        Column("says", str, "Quotation from the documentation, if given"),
+        Column("file", str, "The Claims file"),
+        Column("line", int, "Line of the statement in that file"),
         *_ON_RECORD,
     ),
     given_by=_BY,
 )
 ASSERTIONS = TableSchema(
     "assertions",
-    "Each single value of a statement",
+    "Each individual value of a statement",
     (
         _ID,
         Column("part", str, "The keys or words of the statement's value that lead to it", "Part"),
-        Column("measure", str, "The measure that it is held against; empty where the list names none", "Measure"),
-        Column("is_condition", bool, "Whether the list gives it as the meaning of words"),
+        Column("measure", str, "Measure that it is checked against; empty if none is given", "Measure"),
+        Column("is_condition", bool, "Whether it is a condition that defines the stated words"),
         *_JUDGED,
         Column("read_from", str, "File and line of the fields that give a value which no other command prints"),
         *_ON_RECORD,
@@ -70,7 +70,7 @@ ASSERTIONS = TableSchema(
 )
 CONTRADICTIONS = TableSchema(
     "contradictions",
-    "Pairs of statements that do not go together",
+    "Pairs of statements that cannot both be true",
     (
         Column("first", str, "Name of one statement", "First"),
         Column("second", str, "Name of the other", "Second"),

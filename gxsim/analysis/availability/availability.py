@@ -57,7 +57,8 @@ class Availability(Answer):
     consists of, and ``doubts`` say why it may be down for longer. The ``lost_nodes`` are down in the input, and stay
     so. ``options`` give another command the same input. ``restores`` says of each workload whose data a failed disk
     erases whether the time of its restore is known. ``shut_out`` says why users cannot reach subjects whose pods
-    work; ``unneeded`` are the workloads that the product is not known to need.
+    work; ``unneeded`` are the workloads that the product is not known to need. ``lose_arguments`` make
+    ``gxsim lose`` simulate the first part of ``fix_first``; they are empty where it cannot.
     """
 
     availability: Table
@@ -75,6 +76,7 @@ class Availability(Answer):
     failing: tuple[str, ...]
     lost_nodes: tuple[str, ...]
     options: tuple[str, ...]
+    lose_arguments: tuple[str, ...]
     scenarios: Mapping[str, Mapping[str, Any]]
     seed: int
     beginning: Beginning
@@ -82,10 +84,13 @@ class Availability(Answer):
 
     @property
     def unmeasured_rates(self) -> str:
-        """``default failure rates (zone) and on chosen failure rates (node)``; empty if it rests on neither."""
+        """``default failure rates (zone) and assumed failure rates (node)``; empty if it uses neither."""
         used = [rate for rate in self.failure_rates.rows() if rate["parts"]]
-        kinds = {one: [rate["kind"] for rate in used if rate["origin"] == one] for one in ("default", "chosen")}
-        return " and on ".join(f"{one} failure rates ({', '.join(names)})" for one, names in kinds.items() if names)
+        groups = []
+        for origin, adjective in (("default", "default"), ("chosen", "assumed")):
+            if kinds := [rate["kind"] for rate in used if rate["origin"] == origin]:
+                groups.append(f"{adjective} failure rates ({', '.join(kinds)})")
+        return " and ".join(groups)
 
 
 @collector_paused()
@@ -134,11 +139,12 @@ def availability(
         not_in_product=structure.not_in_product,
         shut_out=structure.shut_out,
         unneeded=structure.unneeded,
-        doubts=structure.doubts,
+        doubts=tuple(doubt.text for doubt in structure.doubts),
         restores=structure.restores,
         failing=tuple(subject.key for subject in structure.failing),
         lost_nodes=tuple(state.nodes[node].name for node in state.node_down.nonzero()[0]),
         options=tuple(options),
+        lose_arguments=tuple(solved.lose_arguments(solved.by_gain(PRODUCT)[:1])),
         scenarios={
             name: scenario_of(structure.rest, (structure.failures[part] for part in parts))
             for parts, name in solved.files.items()
@@ -261,7 +267,7 @@ class _Solved:
 
     def importance(self, key: str) -> Iterator[Row]:
         chosen = self._chosen_of(key)
-        for part in self._by_gain(key):
+        for part in self.by_gain(key):
             importance = self.causes[key].importance[part]
             yield {
                 **self._subject(key),
@@ -276,7 +282,7 @@ class _Solved:
         for key in (key for key in self.keys if key in self.exact and key != PRODUCT):
             for parts in (parts for parts in self.exact[key].cut_sets.unavailability if len(parts) == 1):
                 stops[parts].append(key)
-        for rank, part in enumerate(self._by_gain(PRODUCT)[:MOST_FIXES], 1):
+        for rank, part in enumerate(self.by_gain(PRODUCT)[:MOST_FIXES], 1):
             importance = self.causes[PRODUCT].importance[part]
             yield {
                 "rank": rank,
@@ -290,41 +296,38 @@ class _Solved:
 
     def notes(self) -> Iterator[Note]:
         """What the structure assumes, and what the tables lack."""
-        for sentence in self.structure.notes:
-            subject = sentence[0].lower() + sentence[1:].removesuffix(".")
-            yield Note(category=ASSUMED, subject=subject, reason="for availability")
+        for subject, assumption in self.structure.notes:
+            yield Note(category=ASSUMED, subject=subject, reason=assumption)
         for why in self.structure.shut_out:
-            yield Note(category=ASSUMED, subject="down without any failure", reason=why)
+            yield Note(category=ASSUMED, subject="already down", reason=why)
         if names := self.structure.unneeded:
-            yield Note(
-                category=ASSUMED, subject=f"the product does not need {', '.join(names)}", reason="no need is known"
-            )
+            yield Note(category=ASSUMED, subject=", ".join(names), reason="not counted overall; no known dependants")
         for doubt in self.structure.doubts:
-            yield Note(category=UNKNOWN, subject="further time down", reason=doubt)
+            yield Note(category=UNKNOWN, subject="additional downtime", reason=doubt.text)
         used = {self.system.parts[part].kind for part in parts_below(self.system, self.system.subjects.values())}
         for rate in self.structure.rest.start.case.model.failure_rates:
             for kind in (kind for kind, target in TARGETS.items() if target == rate.target and kind not in used):
-                reason = f"nothing here depends on {WHAT_FAILS[kind]}"
+                reason = f"nothing depends on {WHAT_FAILS[kind]}"
                 yield Note(category=NO_EFFECT, subject=f"failureRates of {rate.target}", reason=reason, first=True)
         model = self.structure.rest.start.case.model
         if model.dns and changes(model.dns) and not model.edges:
-            yield Note(category=NO_EFFECT, subject="dns", reason="no edges name other nodes for users", first=True)
+            yield Note(category=NO_EFFECT, subject="dns", reason="the Model has no edges to fail over to", first=True)
         if keys := [key for key in self.causes if key not in self.exact]:
-            subject = f"cut sets of {listed(keys)} are never down at once"
-            yield Note(category=ASSUMED, subject=subject, reason="too large to solve exactly")
+            subject = f"cut sets of {listed(keys)} never overlap"
+            yield Note(category=ASSUMED, subject=subject, reason="too large to solve analytically")
         sets = {key: causes.cut_sets for key, causes in self.causes.items()}
         lacking = {
-            f"only the likeliest {MOST_CUT_SETS} are listed without --all-cut-sets": [
+            f"only the top {MOST_CUT_SETS} are listed; use --all-cut-sets": [
                 key for key in sets if len(sets[key]) > self.most_cut_sets
             ],
-            f"those of {ORDER} parts are too many to list": [key for key in sets if sets[key].order < ORDER],
+            f"too many sets of {ORDER} components to list": [key for key in sets if sets[key].order < ORDER],
         }
         for reason, keys in lacking.items():
             if keys:
-                yield Note(category=UNKNOWN, subject=f"further cut sets of {listed(keys)}", reason=reason)
+                yield Note(category=UNKNOWN, subject=f"more cut sets of {listed(keys)}", reason=reason)
         if keys := [key for key in self.structure.may_fail if key not in self.if_inferred]:
-            subject = f"time down by inferred needs of {listed(keys)}"
-            yield Note(category=UNKNOWN, subject=subject, reason="too large to solve exactly")
+            subject = f"downtime from inferred dependencies of {listed(keys)}"
+            yield Note(category=UNKNOWN, subject=subject, reason="too large to solve analytically")
 
     def _best(self, key: str) -> float:
         return (self.exact.get(key) or self.sampled[key]).unavailability
@@ -332,7 +335,7 @@ class _Solved:
     def _subject(self, key: str) -> Row:
         return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
 
-    def _by_gain(self, key: str) -> list[int]:
+    def by_gain(self, key: str) -> list[int]:
         """The parts whose failures cost the subject time, the most first."""
         importance = self.causes[key].importance if key in self.causes else {}
         return sorted(
@@ -347,13 +350,18 @@ class _Solved:
 
     def _command(self, parts: Sequence[int]) -> str:
         """The ``gxsim lose`` in which *parts* fail; empty where it cannot name one of them."""
-        if not self.targets.keys() >= set(parts):
-            return ""
+        arguments = self.lose_arguments(parts)
+        return shlex.join(["gxsim", "lose", *arguments, *self.options]) if arguments else ""
+
+    def lose_arguments(self, parts: Sequence[int]) -> list[str]:
+        """Return the targets and times that make ``gxsim lose`` fail *parts*, or nothing if it cannot."""
+        if not parts or not self.targets.keys() >= set(parts):
+            return []
         duration = human_duration(max(self.structure.failures[part].duration_s for part in parts))
         rest, words = self.structure.rest, [*(self.targets[part] for part in parts), "--for", duration]
         if rest.changed:
             words += ["--at", f"{datetime.fromtimestamp(round(rest.start.case.began_unix_s) + rest.at_s, UTC):%H:%M}"]
-        return shlex.join(["gxsim", "lose", *words, *self.options])
+        return words
 
 
 def _targets_of(structure: Structure) -> dict[int, str]:

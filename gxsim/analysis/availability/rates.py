@@ -39,10 +39,10 @@ class Rate:
 
 
 DEFAULTS = {
-    NODE: Rate(180 * DAY_S, UNSTATED_REPAIR_S, "chosen: two a year, repaired by hand", True),
-    DISK: Rate(50 * 365 * DAY_S, UNSTATED_REPAIR_S, "chosen: 2 % of the disks a year", True),
+    NODE: Rate(180 * DAY_S, UNSTATED_REPAIR_S, "chosen: twice a year, with manual repair", True),
+    DISK: Rate(50 * 365 * DAY_S, UNSTATED_REPAIR_S, "chosen: 2% of disks a year", True),
     ZONE: Rate(5 * 365 * DAY_S, (HOUR_S, 4 * HOUR_S), "chosen: once in five years", True),
-    LINK: Rate(365 * DAY_S, (15 * MINUTE_S, 2 * HOUR_S), "chosen: a network cut off once a year", True),
+    LINK: Rate(365 * DAY_S, (15 * MINUTE_S, 2 * HOUR_S), "chosen: one network partition a year", True),
     POD: Rate(365 * DAY_S, (2 * MINUTE_S, 5 * MINUTE_S), "chosen: once a year", True),
     CONTROL_PLANE: Rate(365 * DAY_S, (5 * MINUTE_S, 30 * MINUTE_S), "chosen: once a year", True),
 }

@@ -30,7 +30,7 @@ def named_scenario(case: Case, parts: str) -> dict[str, Any]:
     failures = {one.title: one for one in failures_of(rest, rates_of(case), pods, timers=Timers(rest.then))}
     titles = dict.fromkeys(title.strip() for title in parts.split(AND))
     for title in (title for title in titles if title not in failures):
-        raise ScenarioError("--scenario-of", f"no part is named {title!r}; {unknown_name(title, list(failures))}")
+        raise ScenarioError("--scenario-of", f"unknown component {title!r}; {unknown_name(title, list(failures))}")
     return scenario_of(rest, (failures[title] for title in titles))
 
 
@@ -40,7 +40,7 @@ def scenario_of(rest: Rest, failures: Iterable[Failure]) -> dict[str, Any]:
     faults, scenario = [failure.fault for failure in failures], rest.start.case.scenario
     longest_s = max((failure.duration_s + failure.starts_s for failure in failures), default=0.0)
     spec = {
-        "question": f"What does the failure of {listed([fault.name for fault in faults])} do?",
+        "question": f"What is the impact of losing {listed([fault.name for fault in faults])}?",
         "seed": rest.start.seed,
         "ties": scenario.ties,
         "horizon": f"{horizon_s(rest.at_s, longest_s):.0f}s",

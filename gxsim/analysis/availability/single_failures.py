@@ -111,7 +111,7 @@ class Played:
                 first.setdefault(workloads[failure.pod], failure)
         sets = independent_sets(self.graph, first)
         runs = [*([failure] for failure in alone.values()), *([first[workload] for workload in own] for own in sets)]
-        recoveries = for_each_loss(self.recoveries.of, runs, "failures of parts")
+        recoveries = for_each_loss(self.recoveries.of, runs, "component failures")
         of_fault = dict(zip(alone, recoveries, strict=False))
         of_workload = {w: recovery for own, recovery in zip(sets, recoveries[len(alone) :], strict=True) for w in own}
         for failure in self.failures:

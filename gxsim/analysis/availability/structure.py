@@ -11,6 +11,7 @@ from functools import cache, partial
 from gxsim.analysis.availability import rates as kinds
 from gxsim.analysis.availability.caveats import doubts, notes
 from gxsim.analysis.availability.components import Failure
+from gxsim.analysis.availability.doubts import Doubt
 from gxsim.analysis.availability.fault_tree.part_states import making_up_for_aftermath
 from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, Effect, System
 from gxsim.analysis.availability.gates import Gates
@@ -57,8 +58,8 @@ class Structure:
     not_in_product: tuple[str, ...]
     shut_out: tuple[str, ...]
     unneeded: tuple[str, ...]
-    notes: tuple[str, ...]
-    doubts: tuple[str, ...]
+    notes: tuple[tuple[str, str], ...]
+    doubts: tuple[Doubt, ...]
     restores: Mapping[str, bool]
     rest: Rest
 
@@ -72,7 +73,7 @@ def structure_of(
     Raises ScenarioError for more than ``MOST_NODES`` nodes or ``MOST_PODS`` pods, and where nothing could be down.
     """
     if not case.cluster.nodes:
-        raise ScenarioError("availability", "the input has no node; add some, for example ", EXAMPLE)
+        raise ScenarioError("availability", "the input has no nodes; add some, for example ", EXAMPLE)
     _check_size(len(case.cluster.nodes), MOST_NODES, "nodes")
     start = Start(case)
     _check_size(int(start.state.pod_active.sum()), MOST_PODS, "pods")
@@ -101,8 +102,8 @@ def structure_of(
 
 def _check_size(count: int, most: int, noun: str) -> None:
     if count > most:
-        problem = f"the cluster has {count} {noun}, and availability is worked out for up to {most}"
-        raise ScenarioError("", f"{problem}; gxsim survive says what single losses do to a cluster of any size")
+        problem = f"the cluster has {count} {noun}, but availability supports at most {most}"
+        raise ScenarioError("", f"{problem}; use gxsim survive for larger clusters")
 
 
 class _Combined:

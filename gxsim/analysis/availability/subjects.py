@@ -50,7 +50,7 @@ class Subjects:
         own = [vertex for vertex in self.all if vertex.kind != ENTRY and scope.has(vertex.key, vertex.kind)]
         if not own:
             where = scope.namespace or "the input"
-            raise ScenarioError("", f"{where} has no Service with pods, no request path and no consensus group")
+            raise ScenarioError("", f"{where} has no Services with pods, request paths or consensus groups")
         paths = {vertex for vertex in own if vertex.kind == PATH and vertex.name in self._taken}
         served = paths or {one for one in own if one.kind == SERVICE and one.namespace != "kube-system"} or {*own}
         self._firsts = {Vertex(PATH, "", path.name): path.steps[0] for path in points.model.paths}

@@ -1,22 +1,29 @@
-"""Availability and time down as they are written for readers."""
+"""Format availability and downtime to the two digits that failure rates support."""
 
 import math
 
-MOST_DECIMALS = 10
+MAX_DECIMALS = 3  # beyond five nines, causes that are not simulated dominate
 
 
 def percent_text(available_percent: float) -> str:
-    """``99.52 %``, ``99.99971 %``: two digits of what is missing to 100 %, so that only 100 % reads as that."""
-    missing = 100 - available_percent
-    if missing <= 0:
-        return "100 %"
-    decimals = max(2, 1 - math.floor(math.log10(missing)))
-    return f"{available_percent:.{decimals}f} %" if decimals <= MOST_DECIMALS else f">99.{'9' * MOST_DECIMALS} %"
+    """Keep two digits of the unavailability: ``98.6%``, ``99.52%``, ``>99.999%``."""
+    unavailable_percent = 100 - available_percent
+    if unavailable_percent < 10**-MAX_DECIMALS:
+        return f">99.{'9' * MAX_DECIMALS}%"
+    decimals = max(0, 1 - math.floor(math.log10(unavailable_percent)))
+    return f"{available_percent:.{min(decimals, MAX_DECIMALS)}f}%"
 
 
 def minutes_text(minutes: float) -> str:
-    """``42.1 h``, ``13.0 min``, ``0.4 s``: a time with about three digits."""
+    """Round a downtime to two digits: ``~42h``, ``~1.5h``, ``~13m``, ``<1s``."""
     if minutes <= 0:
-        return "0"
-    amount, unit = (minutes / 60, "h") if minutes >= 120 else (minutes, "min") if minutes >= 1 else (minutes * 60, "s")
-    return f"{amount:.{0 if amount >= 100 else 1}f} {unit}" if amount >= 0.1 else "<0.1 s"
+        return "none"
+    if minutes * 60 < 1:
+        return "<1s"
+    if minutes < 1:
+        amount, unit = minutes * 60, "s"
+    elif minutes < 60:
+        amount, unit = minutes, "m"
+    else:
+        amount, unit = minutes / 60, "h"
+    return f"~{float(f'{amount:.2g}'):g}{unit}"

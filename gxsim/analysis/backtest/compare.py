@@ -43,7 +43,7 @@ STARTS_WITHIN_S = 300.0  # so long a new pod may take to be ready without a word
 LATE_S, LATE_SHARE = 2.0, 0.01  # how far an eviction may be from all that the seeds draw
 NODE_CHANGES = TableSchema(
     "node_changes",
-    "What was done to nodes between the two snapshots",
+    "Node changes between the two snapshots",
     (
         Column("node", str, "Name of the node", "Node"),
         Column(
@@ -53,25 +53,25 @@ NODE_CHANGES = TableSchema(
             "drained and uncordoned, drained or lost, cordoned, uncordoned, tainted, deleted",
             "Change",
         ),
-        Column("ago_s", float, "How long before the second snapshot; empty: nothing tells", "Before the snapshot"),
+        Column("ago_s", float, "Time before the second snapshot; empty if unknown", "Before the snapshot"),
     ),
     given_by=("gxsim validate",),
 )
 COMPARED_PODS = TableSchema(
     "compared_pods",
-    "Each pod of the two snapshots as gxsim predicts it from the first, and as the second shows it",
+    "Each pod as predicted from the first snapshot and as found in the second",
     (
-        Column("pod", str, "Namespace and name of the pod; empty: one that was predicted and is not there", "Pod"),
+        Column("pod", str, "Namespace and name of the pod; empty for a predicted pod that is missing", "Pod"),
         Column("workload", str, "Namespace and name of its workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("node", str, "Its node in the first snapshot; empty: it had none", "Before"),
+        Column("node", str, "Node in the first snapshot; empty if unscheduled", "Before"),
         Column("new", bool, "Whether the first snapshot lacks it"),
-        Column("predicted", str, "Ready, not Ready, Pending, Terminating, ended, gone; empty: no such pod"),
-        Column("predicted_nodes", tuple, "Nodes on which it may be"),
-        Column("found", str, "The same as the second snapshot shows it"),
-        Column("found_node", str, "Its node there; empty: none"),
+        Column("predicted", str, "Ready, not Ready, Pending, Terminating, ended, gone; empty if no such pod"),
+        Column("predicted_nodes", tuple, "Nodes that the pod may run on"),
+        Column("found", str, "Status in the second snapshot"),
+        Column("found_node", str, "Node in the second snapshot; empty if none"),
         Column("verdict", str, "as predicted, differs, not decided, or changed by something else", "Verdict"),
-        Column("why", str, "What shows the other change, or what chance decides; empty: nothing", "Why"),
+        Column("why", str, "Cause of the difference, or what is random about the prediction", "Why"),
     ),
     given_by=("gxsim validate",),
 )
@@ -107,10 +107,12 @@ def are_snapshots(paths: Sequence[Path | str]) -> bool:
     live = [path for path in paths if len(paths) <= 2 and _is_of_cluster(path)]
     others = [path for path in paths if path not in live]
     if live and others:
-        missing = "is no snapshot of a cluster" if Path(others[0]).exists() else "no such file"
-        raise ScenarioError(str(others[0]), f"{missing}; name one from before the change and one from after it")
+        missing = "not a cluster snapshot" if Path(others[0]).exists() else "no such file"
+        raise ScenarioError(str(others[0]), f"{missing}; pass one snapshot from before the change and one from after")
     if len(live) == 1:
-        raise ScenarioError(str(live[0]), "is a snapshot of a cluster; name two, one before and one after the change")
+        raise ScenarioError(
+            str(live[0]), "only one snapshot was given; pass one from before the change and one from after"
+        )
     return len(live) == 2
 
 
@@ -183,7 +185,7 @@ class _Verdicts:
             pod = self.pair.after.cluster.pods[pod_row]
             place = self.pair.place_after(pod_row)
             if pod.phase in OVER or pod.terminating or place.kind in RUNNING_TO_AN_END:
-                why = self._other(place) or "it was made and has ended in between"
+                why = self._other(place) or "created and terminated between the snapshots"
                 yield self._row(place, state_found(pod), verdict=OTHERWISE, why=why, pod=pod.key)
             elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and place not in self._ended:
                 yield self._unexpected(pod_row)  # it is older than what was done to the nodes
@@ -214,7 +216,7 @@ class _Verdicts:
             why = self._explained(row, pod, found, predicted, place)
             verdict = OTHERWISE if why else DIFFERS
             if row in self._deleted_past_budget:
-                why = why or f"{self._deleted_past_budget[row]} refuses its eviction: it was deleted without one"
+                why = why or f"deleted although {self._deleted_past_budget[row]} blocks its eviction"
         return self._row(place, found, predicted, verdict=verdict, why=why, pod=pod.key, before=pod)
 
     @cached_property
@@ -256,9 +258,9 @@ class _Verdicts:
             return ""
         states = self.predicted.states[row]
         if found.status == TERMINATING and PodState(GONE) in states:
-            return f"when evicted pods on {node} end, as its kubelet is not ready"
+            return f"evicted pods on {node} may terminate late (kubelet not ready)"
         if found.status in (IS_READY, NOT_READY) and {PodState(IS_READY, node), PodState(NOT_READY, node)} & {*states}:
-            return f"which pods on {node} are Ready, as its kubelet is not"
+            return f"pods on {node} may or may not be Ready (kubelet not ready)"
         return ""
 
     def _explained(self, row: int, pod: Pod, found: PodState, predicted: PodState, place: Place) -> str:
@@ -269,7 +271,7 @@ class _Verdicts:
             return self._other(place)  # it runs longer than others did
         later = self.pair.pods[row]
         if later and {found.status, predicted.status} == {IS_READY, NOT_READY} and later.restarts > pod.restarts:
-            return f"its containers were restarted {later.restarts - pod.restarts} times"
+            return f"containers restarted {later.restarts - pod.restarts} times"
         return ""
 
     def _is_late(self, row: int) -> str:
@@ -349,7 +351,7 @@ class _Verdicts:
         if why := self._other(place) or self._new_node(row):
             return self._row(place, found, verdict=OTHERWISE, why=why, pod=pod.key)
         budgets = {self.pair.before.place(pod): budget for pod, budget in self._deleted_past_budget.items()}
-        why = f"it replaces a pod whose eviction {budgets[place]} refuses" if place in budgets else ""
+        why = f"replaces a pod whose eviction {budgets[place]} blocks" if place in budgets else ""
         return self._row(place, found, verdict=DIFFERS, why=why, pod=pod.key)
 
     @cached_property
@@ -359,7 +361,7 @@ class _Verdicts:
         for row, pod in enumerate(self.pair.before.cluster.pods):
             stays = pod.key in self.predicted.refused and PodState(GONE) not in self.predicted.states[row]
             if stays and state_found(self.pair.pods[row]).status in (GONE, TERMINATING):
-                budgets[row] = f"budget {listed([budget.name for budget in covering(state, row)], 3)}"
+                budgets[row] = f"PDB {listed([budget.name for budget in covering(state, row)], 3)}"
         return budgets
 
     @cached_property
@@ -379,7 +381,7 @@ class _Verdicts:
         if not quota or not varying:
             return ""
         names = listed(sorted({name_in(place.workload) for place in varying}), 3)
-        return f"which {count} new pods the quota {quota} lets in, of {names}"
+        return f"quota {quota} admits any {count} new pods of {names}"
 
     def _missing(self, members: Sequence[Place], new: dict[Place, list[int]], count: int) -> list[Place]:
         """The places of *count* pods that were predicted and are not there: those that lack one most often."""

@@ -20,8 +20,8 @@ from gxsim.kube.controllers.node.pod_gc import OUT_OF_SERVICE_KEY
 from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.model.k8s.pod import Pod
 
-FORCED = "deleted by force, as a lost node does not confirm that its pods ended"
-EVICTED = "ended by its kubelet, as on a full disk or a node that shuts down"
+FORCED = "force-deleted; a failed node cannot confirm termination"
+EVICTED = "terminated by its kubelet, for example on disk pressure or shutdown"
 REPLACING = ("StatefulSet", "DaemonSet")  # kinds that delete their Failed pods
 SEEN_S = 30.0  # so long after the second snapshot shows a loss, the scheduler has seen it in each run
 

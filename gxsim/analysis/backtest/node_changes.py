@@ -57,7 +57,7 @@ def node_changes(pair: SnapshotPair, drained: str = "") -> list[NodeChange]:
     *drained* names a node that was drained in between, where the snapshots do not show it.
     """
     if drained and not pair.nodes.get(drained):
-        raise ScenarioError("--drained", f"{drained} is no node of both snapshots")
+        raise ScenarioError("--drained", f"node {drained} is not in both snapshots")
     changes = [change for name, found in pair.nodes.items() for change in _changes_of(pair, name, found, drained)]
     _refuse_several_drains(pair, changes)
     if all(change.what == CORDONED for change in changes):
@@ -65,9 +65,9 @@ def node_changes(pair: SnapshotPair, drained: str = "") -> list[NodeChange]:
         gone = {name: len(unexplained(pair, name)) for name in pair.nodes}
         emptied = sorted((name for name in gone if gone[name]), key=gone.__getitem__, reverse=True)
         if emptied:
-            what = f"pods of {listed(emptied, 3)} are gone, which may have another cause"
+            what = f"pods of {listed(emptied, 3)} are gone for an unknown reason"
             seen.append(f"{what}; if it was drained, add --drained {emptied[0]}")
-        nothing = f"it shows no node that was lost, drained, deleted or came back since {pair.before.file}"
+        nothing = f"no node failed, recovered, or was drained or deleted since {pair.before.file}"
         raise ScenarioError(pair.after.file, "; ".join([nothing, *seen]))
     return sorted(changes, key=lambda change: change.since_unix_s or pair.before.taken_unix_s)
 
@@ -75,7 +75,7 @@ def node_changes(pair: SnapshotPair, drained: str = "") -> list[NodeChange]:
 def _not_drained(pair: SnapshotPair, node: str) -> str:
     """That *node* was only cordoned, and what else took pods from it."""
     if unexplained(pair, node):
-        return f"{node} was cordoned, but most of its pods are still there, though no budget holds them"
+        return f"{node} was cordoned, but most of its pods are still there, and no PDB protects them"
     places = {pair.before.place(row) for row in left(pair, node)}
     others = sorted(f"{place.kind} {place.workload} ({pair.changes[place.key]})" for place in places)
     return f"{node} was cordoned, but {f'only pods of {listed(others, 3)}' if others else 'no pod'} left it"
@@ -94,8 +94,8 @@ def _refuse_several_drains(pair: SnapshotPair, changes: Sequence[NodeChange]) ->
     hidden = nodes - {change.node for change in new if change.what in (LOST, UNREADY)}
     again = len(hidden) > 1 and back_s and is_emptied_after(pair, hidden, min(back_s))
     if len(nodes) > 1 and (again or any(change.what == UNCORDONED for change in changes)):
-        problem = f"{listed(sorted(nodes), 3)} were drained or lost, maybe in turn"
-        advice = "so that pods may have moved more than once; take a snapshot after each node"
+        problem = f"{listed(sorted(nodes), 3)} failed or were drained, possibly one after another"
+        advice = "so pods may have moved more than once; take a snapshot after each node"
         raise ScenarioError(pair.after.file, f"{problem}, {advice}")
 
 

@@ -329,12 +329,12 @@ def _hindrance(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
     if node == PENDING:
         return NO_NODE
     if state.details.pod_stuck[row]:
-        return "other pods from its template fail, too"
+        return "other pods of its template also fail"
     for volume in volumes.volumes_of(state, state.templates[state.pod_template[row]]):
         if volumes.is_elsewhere(state, volume, node):
             holder = next(iter(volumes.since_s[volume]))
             if state.node_ready[holder] != READY:
-                return f"its volume is attached to {state.nodes[holder].name}, which does not answer"
+                return f"its volume is attached to {state.nodes[holder].name}, which is unreachable"
     return STARTS
 
 

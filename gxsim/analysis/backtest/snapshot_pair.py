@@ -24,7 +24,7 @@ from gxsim.util.units import listed
 
 OVER = ("Succeeded", "Failed")  # phases of pods that take no room
 RUNNING_TO_AN_END = ("Job", "CronJob")
-OF_JOBS = "its pods end, and others begin"
+OF_JOBS = "its pods run to completion"
 WorkloadKey = tuple[str, str]  # kind, and namespace/name
 
 
@@ -67,7 +67,7 @@ class Snapshot:
         cluster = case.cluster
         missing = "" if cluster.nodes and cluster.pods else "Pods" if cluster.nodes else "Nodes"
         if missing or cluster.taken_unix_s is None:
-            problem = f"it has no {missing}" if missing else "it is no snapshot of a running cluster"
+            problem = f"the snapshot has no {missing}" if missing else "not a snapshot of a running cluster"
             raise ScenarioError(file, f"{problem}; save the cluster with {SNAPSHOT}")
         state = ClusterState(cluster)
         return cls(file, case, state, tuple(Owners(state, 0.0).of_pods))
@@ -119,13 +119,13 @@ class SnapshotPair:
         files_of_one_cluster([*before.case.objects, *after.case.objects], [])
         for file, other in ((before, after), (after, before)):
             if other.has_workloads and not file.has_workloads:
-                problem = f"it has no Deployments, StatefulSets and the like, as {other.file} has; export both alike"
+                problem = f"no workloads found, unlike in {other.file}; export the same kinds in both"
                 raise ScenarioError(file.file, problem)
 
         if not before.pod_namespaces & after.pod_namespaces:
             names = [listed(sorted(file.pod_namespaces), 3) for file in (after, before)]
             raise ScenarioError(
-                after.file, f"it has pods of {names[0]}, and {before.file} of {names[1]}; export both alike"
+                after.file, f"covers {names[0]}, but {before.file} covers {names[1]}; export the same namespaces"
             )
 
     @cached_property
@@ -212,7 +212,7 @@ class SnapshotPair:
             elif found and listed and owner.kind != "DaemonSet" and found.replicas != owner.replicas:
                 changes[key] = f"scaled from {owner.replicas} to {found.replicas}"
             elif earlier[key] and later[key] - earlier[key]:
-                changes[key] = "rolled out: new pods are of another revision"
+                changes[key] = "rolled out to a new revision"
         for owner in self.after.roots():
             if self._counterpart(self.before, owner) is None:
                 why = OF_JOBS if owner.kind in RUNNING_TO_AN_END else f"the {owner.kind} is new"

@@ -108,7 +108,7 @@ class FamilyAgreement:
 
 
 FAMILY = Column("family", str, "Name of the family of recordings")
-CHECKS = Column("checks", int, "Checks that were made")
+CHECKS = Column("checks", int, "Number of checks")
 AGREED = Column("agreed", int, "Checks that agree")
 AGREEMENT = TableSchema(
     "agreement",
@@ -118,13 +118,13 @@ AGREEMENT = TableSchema(
         Column("recordings", int, "Recordings of the family"),
         CHECKS,
         AGREED,
-        Column("bound", float, "Share of the checks that has to agree, 0 to 1"),
+        Column("bound", float, "Required share of checks that agree, from 0 to 1"),
     ),
     given_by=("gxsim validate",),
 )
 SCENARIO_AGREEMENT = TableSchema(
     "scenarios",
-    "The same for each scenario of the families that have some",
+    "How many checks of each scenario agree, for families that have scenarios",
     (FAMILY, Column("scenario", str, "Name of the scenario"), CHECKS, AGREED),
     given_by=("gxsim validate",),
 )
@@ -199,7 +199,7 @@ def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
             for reading in _readings(family):
                 replayed.setdefault(reading.name, []).append((str(path), _replay(reading, document)))
     if not replayed and are_snapshots(unrecognised):
-        raise ScenarioError("validate", "these are snapshots of a cluster; gxsim.compare(BEFORE, AFTER) takes them")
+        raise ScenarioError("validate", "these are cluster snapshots; use gxsim.compare(BEFORE, AFTER)")
     readings = (reading for family in FAMILIES for reading in _readings(family))
     families = (_agreement(f, replayed[f.name]) for f in readings if f.name in replayed)
     return Agreement(families=tuple(families), unrecognised=tuple(unrecognised))
@@ -257,7 +257,9 @@ def _replay(family: Family, document: Any) -> list[Check]:
 def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
     for path in map(Path, paths):
         if not path.exists():
-            raise ScenarioError(str(path), "no such file or folder; name recordings (.json or .csv, also .gz)")
+            raise ScenarioError(
+                str(path), "no such file or folder; expected recordings (.json or .csv, optionally .gz)"
+            )
         yield from [path] if path.is_file() else sorted(_recordings_in(path))
 
 

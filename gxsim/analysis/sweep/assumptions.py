@@ -17,7 +17,7 @@ from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.spec.study import MORRIS
 from gxsim.util.units import exact_duration, human_bytes
 
-QUESTION = "How far does the answer rest on what the run assumed?"
+QUESTION = "How sensitive is the result to the assumed values?"
 TRAJECTORIES, MOST_POD_TIMES = 6, 12
 RANDOM_RUNS = 5  # of each point where chance decides what fails
 FACTOR = 2  # a value varies from its half to its double; this and all ranges below are chosen

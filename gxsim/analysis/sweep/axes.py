@@ -65,10 +65,10 @@ def dimensions_of(study: Study, document: Document, case: Case) -> list[Dimensio
     taken = {*OWN_COLUMNS, *(one.name + NUMBER for one in dimensions)}
     for (_, earlier), (index, later) in combinations(enumerate(dimensions), 2):
         if any(_replaces(new, old, case) for old in earlier.fields for new in later.fields):
-            raise document.error(("spec", "axes", index, "field"), f"it overwrites the axis {earlier.name}")
+            raise document.error(("spec", "axes", index, "field"), f"sets the same field as the axis {earlier.name}")
     for index, dimension in enumerate(dimensions):
         if dimension.name in taken:
-            problem = f"another axis or column is called {dimension.name!r}; give this one another name"
+            problem = f"the name {dimension.name!r} is already used by an axis or column; rename this axis"
             raise document.error(("spec", "axes", index, "name"), problem)
         taken.add(dimension.name)
     return dimensions
@@ -98,7 +98,7 @@ def _dimension(axis: Axis, *, is_grid: bool) -> Dimension:
     if notation and words[-1] in WHOLE_PERCENT and str(values[-1]).endswith("%"):
         notation = notation._replace(write="{:.0f}%".format)
     if twice := [text for text, count in Counter(map(value_text, values)).items() if count > 1]:
-        raise ValueError(f"the value {twice[0]} is given twice")
+        raise ValueError(f"duplicate value {twice[0]}")
     listed = Dimension(name=axis.name, fields=fields, values=values, notation=notation, is_log=axis.scale == "log")
     return listed if axis.values else _of_range(replace(listed, is_range=True), axis.steps, is_grid=is_grid)
 
@@ -110,7 +110,7 @@ def _of_range(whole: Dimension, steps: int | None, *, is_grid: bool) -> Dimensio
         raise ValueError(f"expected from and to as two numbers, durations or amounts, got {ends}; or list the values")
     first, last = map(whole.notation.read, whole.values)
     if whole.is_log and min(first, last) <= 0:
-        raise ValueError("scale: log needs from and to above 0")
+        raise ValueError("with scale: log, from and to must be greater than 0")
     if not steps and whole.notation is WHOLE and abs(last - first) < MOST_WHOLE_STEPS:
         steps, whole = int(abs(last - first)) + 1, replace(whole, is_log=False)
     if not steps and not is_grid:
@@ -119,7 +119,7 @@ def _of_range(whole: Dimension, steps: int | None, *, is_grid: bool) -> Dimensio
     values = {read(value): value for value in (whole.at(step / (count - 1)) for step in range(count))}
     if len(values) < count:
         hint = f"; for fractions write from: {first:.1f}" if whole.notation is WHOLE else ""
-        raise ValueError(f"{count} steps of this range give only {len(values)} different values{hint}")
+        raise ValueError(f"{count} steps of this range give only {len(values)} distinct values{hint}")
     return replace(whole, values=tuple(values.values()), is_range=False)
 
 

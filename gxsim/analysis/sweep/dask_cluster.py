@@ -22,7 +22,7 @@ LOOK_S = 1.0  # between two counts of the workers
 SILENT_S, WITHOUT_WORKERS_S = 15.0, 300.0  # until that is said, and until the study ends; a cluster may scale from 0
 QUEUED = 2  # runs for each worker, so that none waits for its next
 LOGGERS = ("distributed", "distributed.client", "tornado.application")  # tracebacks of what becomes one line here
-INSTALL = "each worker needs the Python and the gxsim of this machine"
+INSTALL = "install the same Python and gxsim versions on every worker"
 
 _LOG = logging.getLogger("gxsim")
 
@@ -39,7 +39,7 @@ class DaskCluster:
             self._client = Client(address, timeout=CONNECT_S, set_as_default=False, name="gxsim")
         except (OSError, ValueError, TypeError, RuntimeError) as error:
             self.close()
-            raise ScenarioError(self._where, f"no Dask scheduler answers there ({error})") from None
+            raise ScenarioError(self._where, f"cannot connect to the Dask scheduler ({error})") from None
         self._stack.callback(self._client.close, CONNECT_S)
         self._arrival = threading.Event()
         self._sent: Future | None = None
@@ -58,7 +58,7 @@ class DaskCluster:
         except Exception as error:
             if self._client.status == "running" and not isinstance(error, OSError | CancelledError):
                 raise
-            raise ScenarioError(self._where, "the scheduler is lost; --resume continues the study") from None
+            raise ScenarioError(self._where, "lost the connection to the scheduler; continue with --resume") from None
 
     def close(self) -> None:
         """Leave the cluster, which forgets the runs that have not begun."""
@@ -97,7 +97,7 @@ class DaskCluster:
             except Exception as error:
                 if future.status != "error":
                     raise
-                raise ScenarioError(self._where, f"a worker cannot play the study: {error}; {INSTALL}") from None
+                raise ScenarioError(self._where, f"a worker cannot run the study: {error}; {INSTALL}") from None
             else:
                 keep(running.pop(future), outcome)
         return given_up
@@ -129,7 +129,7 @@ class DaskCluster:
         if self._workers:
             self._had_workers_s = now_s
         elif now_s > self._had_workers_s + WITHOUT_WORKERS_S:
-            raise ScenarioError(self._where, f"the cluster has had no worker for {limit}; --resume continues the study")
+            raise ScenarioError(self._where, f"the cluster has had no workers for {limit}; continue with --resume")
         elif now_s > self._had_workers_s + SILENT_S:
-            _LOG.warning("the Dask cluster has no worker; the study waits for up to %s", limit)
+            _LOG.warning("the Dask cluster has no workers; waiting up to %s", limit)
         return self._workers

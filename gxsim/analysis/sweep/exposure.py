@@ -84,7 +84,7 @@ def rare_fault(runs: Sequence[Exposure]) -> str:
     """What to say of a fault that most *runs* lack and too few have for an interval; empty without one."""
     for name, without in Counter(name for run in runs for name in run.absent).most_common(1):
         if (having := len(runs) - without) < min(without, FEWEST_RUNS):
-            return f"the fault {name} came in {having} of {counted(len(runs), 'run')}"
+            return f"fault {name} occurred in only {having} of {counted(len(runs), 'run')}"
     return ""
 
 
@@ -95,7 +95,7 @@ def notes_on_places(runs: Sequence[Exposure], as_given: Sequence[Exposure] = ())
         if names := _each_once(own - usual):
             yield f"{pod} of {listed(names, 3)} runs on a node that fails"
     if names := _each_once({name for pair in zip(runs, as_given, strict=False) for name in _moved(*pair)}):
-        yield f"part of the difference may be that pods of {listed(names, 3)} are placed on other nodes"
+        yield f"pods of {listed(names, 3)} are placed on other nodes, which may explain the difference"
 
 
 def _each_once(names: set[str]) -> list[str]:

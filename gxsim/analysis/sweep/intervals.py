@@ -88,7 +88,7 @@ class Precision(NamedTuple):
             half = 0.0
         if not 0 < half < math.inf:
             amount = "10s" if unit == DURATION else "0.1"
-            raise ValueError(f"expected a share such as 5% or an amount such as {amount}, got {value!r}")
+            raise ValueError(f"expected a percentage such as 5% or an amount such as {amount}, got {value!r}")
         return cls(text, half, text.endswith("%") and unit not in (PERCENT, HOLDS))
 
     def is_missed_by(self, figure: Estimate) -> bool:

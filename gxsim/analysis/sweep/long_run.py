@@ -26,7 +26,7 @@ class Basis(NamedTuple):
 
     @property
     def rates_text(self) -> str:
-        return self.rates or "no default or chosen failure rate"
+        return self.rates or "only configured failure rates"
 
 
 def long_run(case: Case, left_out: Collection[str]) -> Availability:
@@ -41,11 +41,11 @@ def long_run(case: Case, left_out: Collection[str]) -> Availability:
 
 def notes_on_long_run(answer: Availability) -> Iterator[str]:
     """What may differ from point to point beside the figures."""
-    yield f"the yearly downtime rests on {Basis.of(answer).rates_text}"
+    yield f"yearly downtime uses {Basis.of(answer).rates_text}"
     down = listed(answer.failing, 3) if answer.failing else "nothing"
-    yield f"{down} {'are' if answer.failing[1:] else 'is'} down without any failure"
+    yield f"{down} {'are' if answer.failing[1:] else 'is'} already down"
     if answer.product:
-        yield f"what works of the product is {listed([one.key for one in answer.product], 3)}"
+        yield f"overall downtime covers {listed([one.key for one in answer.product], 3)}"
 
 
 def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
@@ -59,9 +59,9 @@ def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
         return YEAR_S, ""
     minutes, remarks = rows[key]["down_minutes"], [*answer.doubts]
     if key == PRODUCT and answer.not_in_product:
-        remarks.insert(0, f"the product is without {listed(answer.not_in_product, 3)}, down as the input is")
+        remarks.insert(0, f"overall downtime excludes {listed(answer.not_in_product, 3)} (down in the baseline)")
     if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
-        remarks.append("inferred needs may take it down for longer")
+        remarks.append("inferred dependencies may add downtime")
     return 60 * minutes, "; ".join(remarks)
 
 
@@ -70,7 +70,7 @@ def _key(name: str, keys: Collection[str]) -> str:
     named = [name] if name in keys else [key for key in keys if key.endswith(f" {name}")]
     if not named:
         names = sorted({PRODUCT, *(key.rpartition(" ")[2] for key in keys)})
-        raise LookupError(f"{name!r} is no Service, path, consensus group or channel; {unknown_name(name, names)}")
+        raise LookupError(f"{name!r} is not a Service, path, consensus group or channel; {unknown_name(name, names)}")
     if named[1:]:
-        raise LookupError(f"{name!r} names several; write {' or '.join(named)}")
+        raise LookupError(f"{name!r} is ambiguous; write {' or '.join(named)}")
     return named[0]

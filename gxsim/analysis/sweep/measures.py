@@ -27,13 +27,13 @@ DOWNTIME, YEARLY = "downtime", "yearly_downtime"
 DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison gives 1 if it holds, else 0
 KNOWN = {
     **MEASURES,
-    DOWNTIME: (True, DURATION, "time in which the matching Services fail, added up"),
-    YEARLY: (True, DURATION, "mean time down in a year at the failure rates, as by gxsim availability"),
+    DOWNTIME: (True, DURATION, "total downtime of the matching Services"),
+    YEARLY: (True, DURATION, "mean yearly downtime, as in gxsim availability"),
 }
 HIGHER_IS_BETTER = ("answered", "fewest", "members", "ready", "succeeded", "tolerates_members", "tolerates_nodes")
 OF_DATA_PLANE = {"traffic": ("answered(all)", "p99(all)"), "ledger": ("commit_p99(*)",)}
 OF_EVERY_RUN = (f"{DOWNTIME}(*)", "without(*)")
-ENDLESS_QUEUE = "a queue grows without end, and its requests count as not answered"
+ENDLESS_QUEUE = "a queue grows without bound, and its requests count as failed"
 _FIGURE = re.compile(r"\w+\s*(\([^()]*\))?")
 
 
@@ -62,7 +62,7 @@ class Measure:
             return cls(text=text, unit=HOLDS, expectation=Expectation.parse(text, KNOWN), is_higher_better=True)
         if re.match(r"quorum\b", text):
             raise ValueError(
-                f"quorum is no number; write {text} == kept, or {text.replace('quorum', 'quorum_lost', 1)}"
+                f"quorum is not a number; write {text} == kept, or {text.replace('quorum', 'quorum_lost', 1)}"
             )
         named = Expectation.parse(f"{text} <= 0", KNOWN)
         unit = KNOWN[named.measure][1].replace("delay", DURATION)
@@ -71,7 +71,7 @@ class Measure:
     @property
     def meaning(self) -> str:
         """What it is, in words."""
-        return "share of the runs in which it holds" if self.unit == HOLDS else KNOWN[self.expectation.measure][2]
+        return "share of runs in which it is met" if self.unit == HOLDS else KNOWN[self.expectation.measure][2]
 
     @property
     def is_yearly(self) -> bool:
@@ -118,9 +118,9 @@ def _figure(tables: Mapping[str, Table], name: str, argument: str) -> Observatio
     if name == "p99":
         path = argument if argument in tables["paths"].columns["path"] else argument.rpartition("/")[0]
         if (percent := observe(tables, "answered", path)[0]) is not None and percent < 99:
-            remark = remark or f"only {percent:.3g} % of the requests are answered"
+            remark = remark or f"only {percent:.3g}% of requests are answered"
     if name == "degraded" and observe(tables, "fewest", argument)[0] == 0:
-        remark = remark or "the time without any endpoint is not counted"
+        remark = remark or "time without any endpoint is not counted"
     return Observation(value, remark)
 
 
@@ -132,7 +132,7 @@ def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[
     rows = {row["object"]: row for row in tables["uptime"].rows() if row["kind"] == SERVICE}
     names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in left_out)]
     if not names:
-        raise LookupError(f"no Service that answers at the start matches; {unknown_name(pattern, sorted(rows))}")
+        raise LookupError(f"no matching Service is up at the start; {unknown_name(pattern, sorted(rows))}")
     lasting, remark = set(LASTING["unavailable"](tables)), ""
     if down := [name for name in names if name in lasting or not rows[name]["available_percent"]]:
         remark = f"{listed(down, 3)} {'are' if down[1:] else 'is'} still down at the end of the run"

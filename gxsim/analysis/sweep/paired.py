@@ -113,7 +113,7 @@ def paired(
     """
     check_runs(runs)
     if runs < 2:
-        raise ScenarioError(Argument("runs"), "an interval needs at least 2 runs; 24 are usual")
+        raise ScenarioError(Argument("runs"), "a confidence interval needs at least 2 runs; try 24")
     with equal_parts_read_once():
         cases = [_checked(case_of(side, node_shapes, variables, scheduler, strict=strict)) for side in (old, new)]
     _refuse_new_gaps(*cases)
@@ -124,9 +124,7 @@ def paired(
     before, after = beginning_of(start), beginning_of(start_of(cases[1]))
     had, has = ({service.key for service in case.cluster.services} for case in cases)
     if had and had.isdisjoint(has):
-        raise ScenarioError(
-            "", f"the new side has none of the Services of the old one, such as {min(had)}; nothing to compare"
-        )
+        raise ScenarioError("", f"the two sides have no Service in common; the new side lacks {min(had)}, for example")
     down = down_at_start(before) & down_at_start(after)
     of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
     measures = [measure for measure in of_old if measure in of_new]
@@ -158,7 +156,7 @@ def paired(
 
 def _checked(case: Case) -> Case:
     if case.document is None:
-        problem = "there is no Scenario in this input, so nothing fails; name one for each side, or for both with -f"
+        problem = "the input has no Scenario; add one to each side, or to both with -f"
         raise ScenarioError(" ".join(case.scenario.manifests), problem)
     case.check_names(*case.scenario.data_plane)
     return case
@@ -169,7 +167,7 @@ def _refuse_new_gaps(old: Case, new: Case) -> None:
     known = {note.subject for note in old.notes if note.category == LEFT_OUT}
     for note in new.notes:
         if note.category == LEFT_OUT and note.first and note.subject not in known:
-            raise ScenarioError(note.source, f"{note.subject} is left out of the new side only: {note.reason}")
+            raise ScenarioError(note.source, f"{note.subject} is invalid on the new side: {note.reason}")
 
 
 def _until(case: Case, horizon_s: float) -> Case:

@@ -103,7 +103,7 @@ class Plan:
 
     def label(self, point: int) -> str:
         """``replicas=2, grace=20s``"""
-        return ", ".join(f"{axis.name}={value_text(value)}" for axis, value in self.values(point)) or "as given"
+        return ", ".join(f"{axis.name}={value_text(value)}" for axis, value in self.values(point)) or "baseline"
 
     def settings(self, point: int) -> list[Setting]:
         """What makes *point* of the input's files."""
@@ -112,8 +112,12 @@ class Plan:
 
     def replay(self, point: int, run: int = 0) -> str:
         """The command that plays this *run* of *point* alone."""
+        return shlex.join(["gxsim", *self.replay_arguments(point, run)])
+
+    def replay_arguments(self, point: int, run: int = 0) -> list[str]:
+        """Return the arguments of ``replay``, including the input options."""
         seed = ["--runs", "1"] * (self.study.runs > 1) if self.first_seed is None else ["--seed", str(self.seed(run))]
-        return shlex.join([*self.command, "--point", str(point), *seed])
+        return [*self.command[1:], "--point", str(point), *seed]
 
     def case(self, point: int) -> Case:
         """The Case of the first run of *point*, to play it alone; raises ScenarioError."""
@@ -163,8 +167,8 @@ def plan_of(
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
     runs = max(runs or study.runs, min(FEWEST_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
     if (points := most_points(study, dimensions)) * runs > MOST_RUNS:
-        problem = f"{points:,} points with {runs:,} runs each are more than {MOST_RUNS:,} runs"
-        raise document.error(("spec", "axes"), f"{problem}; take fewer values or runs, or a sample: design: morris")
+        problem = f"{points:,} points with {runs:,} runs each exceed the limit of {MOST_RUNS:,} runs"
+        raise document.error(("spec", "axes"), f"{problem}; use fewer values or runs, or sample with design: morris")
     years = availability(given.case) if any(measure.is_yearly for measure in measures) else None
     start = years.beginning.with_notes(notes) if years else given.beginning
     return Plan(
@@ -195,7 +199,7 @@ def _read(study: Document | None, paths: Sequence[Input], variables: Mapping[str
     with named_in(study, "input") if study and not paths else nullcontext():
         reading = read_paths([*(study_file.input_of(study) if study else ()), *paths], variables)
     if reading.scenario is None and not (study and study_file.is_yearly(study)):
-        problem = "there is no Scenario in this input, so nothing fails; gxsim init writes one"
+        problem = "the input has no Scenario; create one with gxsim init"
         raise study.error(("spec", "input"), problem) if study else ScenarioError(" ".join(reading.paths), problem)
     return reading
 
@@ -226,6 +230,6 @@ def _of_assumptions(given: Given) -> tuple[Document, list[str]]:
     with given.case.located():
         spec, not_varied = assumed_study(LeanRun(given.case), given.beginning.notes)
     if not spec["axes"]:
-        raise ScenarioError(" ".join(given.paths.paths), "the run assumes no value that could vary; write a Study")
+        raise ScenarioError(" ".join(given.paths.paths), "the run has no assumed values to vary; write a Study")
     header = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": f"{given.case.scenario.name}-assumptions"}}
     return Document(header | {"spec": spec}, ASSUMED_FILE), not_varied

@@ -43,7 +43,7 @@ class Processes:
                         keep(task, KILLED) if deaths[task.key] == TRIES else waiting.appendleft(task)
                     del self._busy[future]
         except ImportError as error:
-            raise ScenarioError("", f"a new worker cannot play the study: {error}") from None
+            raise ScenarioError("", f"a new worker cannot run the study: {error}") from None
         except KeyboardInterrupt:
             for future, (task, _) in self._busy.items():
                 if future.done() and not future.exception():

@@ -97,7 +97,7 @@ def _comparable(plan: Plan, outcome: Outcome, restored: set[str]) -> Outcome:
     """*outcome* without yearly figures if it lacks the restore of what others have *restored*: it would look better."""
     if not (names := sorted(restored.intersection(outcome.basis.unrestored))):
         return outcome
-    unknown = Observation(None, f"a failed disk erases the data of {listed(names, 2)}, which only other points restore")
+    unknown = Observation(None, f"a disk failure erases {listed(names, 2)}, and only other points count the restore")
     pairs = zip(plan.measures, outcome.observations, strict=True)
     return outcome._replace(observations=[unknown if measure.is_yearly else seen for measure, seen in pairs])
 
@@ -105,7 +105,7 @@ def _comparable(plan: Plan, outcome: Outcome, restored: set[str]) -> Outcome:
 def _notes(runs: Sequence[Outcome], as_given: Sequence[Outcome]) -> Iterator[str]:
     yield from (note for run in runs for note in run.notes)
     for note in notes_on_places(exposures_of(runs), exposures_of(as_given)):
-        yield f"{note}, unlike in the input as it is"
+        yield f"{note}, unlike in the baseline"
 
 
 def _axes_at(plan: Plan, point: int) -> Row:
@@ -156,9 +156,7 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
 
 def _remark(observation: Observation) -> str:
     """A name that no point knows has ended the study; here it is not mistyped."""
-    return (
-        observation.remark if observation.is_named else "what it names has no pod there, or does not occur in the run"
-    )
+    return observation.remark if observation.is_named else "the measured object has no pods or is absent at this point"
 
 
 def _is_known(observation: Sequence[Any]) -> bool:

@@ -93,10 +93,12 @@ class Rounds:
         if self._resume:
             self.resumed += stored
         if self._resume and not self._outcomes:
-            _LOG.warning("%s has no run of this input, these measures and this gxsim; all are played", self._store.file)
+            _LOG.warning(
+                "%s has no runs for this input, these measures and this gxsim version; starting over", self._store.file
+            )
         elif stored and not self._outcomes:
             some = "at least " * bool(self._plan.precision) + counted(stored, "run")
-            _LOG.warning("%s has %s of this study; --resume would keep them", self._store.file, some)
+            _LOG.warning("%s has %s of this study; use --resume to keep them", self._store.file, some)
         self._show_progress()
         return [task for tasks in by_start.values() for task in tasks]
 
@@ -117,7 +119,7 @@ class Rounds:
         if (point, run) == (0, 0):  # a mistyped name is worth a word before hours of runs
             for measure, observation in zip(self._plan.measures, outcome.observations, strict=False):
                 if not observation.is_named:
-                    _LOG.warning("%s of the input as it is given: %s", measure.text, observation.remark)
+                    _LOG.warning("%s in the baseline: %s", measure.text, observation.remark)
 
     def _check_measures(self, outcomes: Sequence[Outcome]) -> None:
         played = [outcome.observations for outcome in outcomes if not outcome.error]

@@ -21,8 +21,8 @@ OF_CLUSTER = {"base", "manifests", "overlays", "patches", MODEL, PLACEMENT, SCHE
 OF_RUN = {"file", "traceFile"}  # files that faults and populations name
 EXAMPLES = "deploy/web:spec.replicas, model:kubelet.start or scenario:horizon"
 NO_AXIS = {
-    "seed": "all points have the same seeds; runs says how many, --seed the first",
-    "expect": "all points are measured alike; list each comparison under measures",
+    "seed": "all points share their seeds; set the count with runs and the first with --seed",
+    "expect": "all points share their measures; list each comparison under measures",
 }
 
 
@@ -117,7 +117,7 @@ def _own_document(reading: Reading, target: str, study_file: str) -> Document:
     if document := getattr(reading, target):
         return document
     if target != MODEL:
-        raise ScenarioError(target, f"the input has no {target} file whose field could be set")
+        raise ScenarioError(target, f"the input has no {target} file")
     empty = Document({"apiVersion": API_VERSION, "kind": "Model", "spec": {}}, study_file)
     return next(iter(reading.inputs.needs), empty)
 

@@ -23,7 +23,7 @@ class Store:
         if self.file:
             check_folder(self.file.parent, self.file)
             if self.file.is_symlink():
-                raise ScenarioError(str(self.file), "is a symbolic link, and a study writes only in its folder")
+                raise ScenarioError(str(self.file), "is a symbolic link; a study writes only inside its own folder")
             self.file.parent.mkdir(parents=True, exist_ok=True)
         with self._explained():
             self._database = sqlite3.connect(self.file or ":memory:", timeout=BUSY_S, isolation_level=None)
@@ -69,5 +69,5 @@ class Store:
         try:
             yield
         except sqlite3.DatabaseError as error:
-            problem = f"cannot keep the runs: {error}; each study needs a folder of its own that can be written"
+            problem = f"cannot save runs: {error}; give each study its own writable folder"
             raise ScenarioError(str(self.file), problem) from None

@@ -24,7 +24,7 @@ def find_study(paths: Sequence[Input], notes: list[Note]) -> tuple[Document | No
             documents = read([path], notes=own)
             if study := next((one for one in documents if one.kind == KIND and one.named), None):
                 if len(documents) > 1:
-                    raise study.error((), "a Study needs a file of its own; name the other documents under input")
+                    raise study.error((), "a Study must be alone in its file; list the other documents under input")
                 notes += own
                 return study, [other for other in paths if other != path]
     return None, [*paths]

@@ -38,7 +38,9 @@ def sweep(
     other arguments are those of ``load``. A run that fails is a row of ``failed_runs``. Raises ScenarioError.
     """
     if not isinstance(inputs, str | Path | Sequence):
-        raise ScenarioError(Argument("inputs"), "a study changes the fields of files; name these, not a loaded cluster")
+        raise ScenarioError(
+            Argument("inputs"), "expected file paths, not a loaded cluster, because a study edits their fields"
+        )
     paths = items_of(inputs)
     with step(LOAD):
         plan = plan_of(
@@ -50,9 +52,11 @@ def sweep(
 def play_plan(plan: Plan, *, out: Path | None, resume: bool, jobs: int, dask: str) -> Sweep:
     """``sweep`` of a study that is loaded."""
     if resume and out is None:
-        raise ScenarioError(Argument("resume"), "needs the folder of the runs, such as ", Argument("out", "study"))
+        raise ScenarioError(
+            Argument("resume"), "requires the folder of the earlier runs, such as ", Argument("out", "study")
+        )
     if jobs < 0 or (jobs and dask):
-        raise ScenarioError(Argument("jobs"), "expected a number of local processes, or a Dask scheduler without one")
+        raise ScenarioError(Argument("jobs"), "expected either a number of local processes or a Dask scheduler")
     with step(LOAD):
         tasks = Tasks(plan, out)
     with closing(_engine(tasks.parcel, jobs, dask)) as engine, closing(Store(out)) as store:
@@ -68,5 +72,5 @@ def _engine(parcel: bytes, jobs: int, dask: str) -> Engine:
     try:
         from gxsim.analysis.sweep.dask_cluster import DaskCluster  # start-up time, and Dask is an extra
     except ModuleNotFoundError:
-        raise ScenarioError(Argument("dask", dask), "needs Dask's client: pip install distributed") from None
+        raise ScenarioError(Argument("dask", dask), "requires the Dask client: pip install distributed") from None
     return DaskCluster(parcel, dask)

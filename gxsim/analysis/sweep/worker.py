@@ -97,13 +97,13 @@ class Outcome(NamedTuple):
         return cls([Observation(*one) for one in observations], notes, error, Exposure(*exposure), Basis(*basis))
 
 
-KILLED = json.dumps(Outcome(error="it ends each worker that takes it; it may need more memory than a worker has"))
+KILLED = json.dumps(Outcome(error="the run crashes every worker that starts it; it may need more memory"))
 
 
 def play(code: str, parcel: bytes, point: bytes, seed: int | None, start: str) -> str:
     """The Outcome of a run as JSON; raises ImportError in a worker with another *code* than the study's."""
     if code != code_digest():
-        raise ImportError(f"it has another build of gxsim ({VERSION})")
+        raise ImportError(f"the worker has a different build of gxsim ({VERSION})")
     with _ONE_AT_A_TIME:
         unpacked, _ = _unpacked(parcel)
         try:
@@ -114,7 +114,7 @@ def play(code: str, parcel: bytes, point: bytes, seed: int | None, start: str) -
         except MemoryError:
             return KILLED
         except Exception as error:  # the command that replays the run writes the report of the fault
-            outcome = Outcome(error=f"{type(error).__name__}: {error}. This is a fault of gxsim")
+            outcome = Outcome(error=f"{type(error).__name__}: {error}. This is a bug in gxsim")
     return json.dumps(outcome)
 
 
@@ -143,7 +143,7 @@ def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:
 
 def remarks_on(start: Beginning) -> Iterator[str]:
     """What there is to know about the input and the *start* of a run, each as one line."""
-    for what, table in (("Pending", start.pending), ("refused", start.refused)):
+    for what, table in (("Pending", start.pending), ("rejected", start.refused)):
         if workloads := sorted(set(table.columns["workload"])):
             yield f"pods of {listed(workloads, 3)} are {what} at the start"
     yield from map(_text, start.notes)

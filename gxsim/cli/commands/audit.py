@@ -1,61 +1,60 @@
-"""``gxsim audit``: the statements of the documentation, held against the cluster."""
+"""``gxsim audit``: check documented statements against the cluster."""
 
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import View, with_view
+from gxsim.util.shell_command import command_words
 
 
 @with_view(has_namespaces=False)
 def audit(
     path: Annotated[
         str,
-        typer.Argument(help="A list of statements, a folder with a claims.yaml, or gx.", show_default=False),
+        typer.Argument(help="A Claims file, a folder with a claims.yaml, or gx.", show_default=False),
     ] = "",
     filename: MoreFiles = None,
     claims: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="Another list; a statement without a measure takes that of the same id."),
+        typer.Option(metavar="FILE", help="Use this Claims file. A statement without a measure inherits it by id."),
     ] = None,
     record: Annotated[
         list[str] | None,
-        typer.Option(metavar="INPUT", help="The cluster as recorded, such as a snapshot; or none. Repeatable."),
+        typer.Option(metavar="INPUT", help="Also check a recorded cluster, such as a snapshot, or none. Repeatable."),
     ] = None,
     only: Annotated[
-        list[str] | None, typer.Option(metavar="ID", help="Only these statements; * stands for any text. Repeatable.")
+        list[str] | None, typer.Option(metavar="ID", help="Check only these statements; * is a wildcard. Repeatable.")
     ] = None,
     fail_on: Annotated[
         str,
         typer.Option(
             metavar="contradicted|depends|never",
-            help="The mildest verdict that gives exit code 1; of the record only contradicted counts.",
+            help="Exit with 1 on this verdict or worse. For the record, only contradicted counts.",
         ),
     ] = "contradicted",
-    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help="Write a page and the tables.")] = None,
+    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help="Write an HTML report and the tables.")] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     *,
     view: View,
 ) -> None:
-    """Is what our documentation says about the cluster true?
+    """Check the statements of your documentation against the cluster.
 
-    Each statement of a list holds, is contradicted, or depends on what the input leaves open: with the stated value,
-    gxsim's value, the evidence and the command that shows it. Exits with 1 if a statement is contradicted, by the
-    model or by the record.
+    Each statement holds, is contradicted, or depends on something that the input lacks. Exits with 1 if the model or
+    the recorded cluster contradicts a statement.
     """
-    from gxsim.analysis.audit.audit import audit as audit_of
+    from gxsim.analysis.audit.audit import audit as run_audit
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import variables_of
-    from gxsim.report.commands.audit import audit_answer
+    from gxsim.report.render import render
 
     paths: list[str | Path] = [*filter(None, [path]), *(filename or ())]
     if not (paths or claims):
-        raise typer.BadParameter("name a list of statements, or a folder with a claims.yaml; gx is the bundled one")
-    answer = audit_of(
+        raise typer.BadParameter("give a Claims file, a folder with a claims.yaml, or the bundled example gx")
+    result = run_audit(
         paths,
         claims=claims,
         record=record or (),
@@ -65,10 +64,11 @@ def audit(
         variables=variables_of(set_var),
         strict=strict,
     )
-    show_answer(audit_answer(answer), view)
+    arguments = command_words([path], {"--claims": [claims], "--record": record})[1:]
+    show_answer(render(result, arguments=arguments), view)
     if out is not None:
         from gxsim.report.files.audit_page import write_audit  # start-up time
         from gxsim.report.page.files import summary
 
-        echo(summary(write_audit(answer, out), out), err=not view.is_terminal)
-    raise typer.Exit(1 if answer.fails else 0)
+        echo(summary(write_audit(result, out), out), err=not view.is_terminal)
+    raise typer.Exit(1 if result.fails else 0)

@@ -1,11 +1,11 @@
-"""``gxsim availability``: minutes a year in which each Service is down, and why."""
+"""``gxsim availability``: estimate the yearly downtime of each Service."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables, echo, echo_text
+from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables, echo, echo_text, variables_of
 from gxsim.cli.common.view import View, with_view
 
 if TYPE_CHECKING:
@@ -17,15 +17,15 @@ def availability(
     filename: Files,
     out: Annotated[
         Path | None,
-        typer.Option(metavar="FOLDER", help="Write a page, the tables, and scenarios of the likeliest cut sets."),
+        typer.Option(metavar="FOLDER", help="Write an HTML report, the tables, and Scenarios for the top causes."),
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed of the sampled figures.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed for the sampled values.")] = None,
     all_cut_sets: Annotated[
-        bool, typer.Option("--all-cut-sets", help="List all cut sets, not the likeliest 1000 of each subject.")
+        bool, typer.Option("--all-cut-sets", help="List every cut set instead of the top 1000 per Service.")
     ] = False,
     scenario_of: Annotated[
         str | None,
-        typer.Option(metavar="PARTS", help="Only print the Scenario of this cut set: 'node a + link of zone b'."),
+        typer.Option(metavar="FAILURE", help="Print the Scenario for one cut set, such as 'node a + node b'."),
     ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -34,13 +34,12 @@ def availability(
     *,
     view: View,
 ) -> None:
-    """How many minutes a year is each Service down, and why?
+    """Estimate the yearly downtime of each Service, and rank its causes.
 
-    Parts fail at the failureRates of the Model, or at default rates. Gives the availability of each Service, request
-    path, consensus group and of the product, the sets of up to three failures that stop them, and what to fix first.
+    Nodes, disks, zones, links, pods and the control plane fail at the failureRates of the Model, or at default rates.
+    Causes are cut sets: combinations of up to three failures. The result never sets exit code 1.
     """
-    from gxsim.analysis.availability.availability import availability as ask
-    from gxsim.cli.common.output import variables_of
+    from gxsim.analysis.availability.availability import availability as estimate
 
     if scenario_of is not None:
         from gxsim.analysis.availability.replay import named_scenario  # start-up time
@@ -49,11 +48,11 @@ def availability(
         from gxsim.report.files.availability_page import scenario_text
 
         if out is not None:
-            raise ScenarioError("--scenario-of", "it prints one Scenario; leave out --out, and add > FILE")
+            raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
         case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
         echo_text(scenario_text(named_scenario(case, scenario_of), case, Path()))
         return
-    answer = ask(
+    result = estimate(
         filename,
         seed=seed,
         all_cut_sets=all_cut_sets,
@@ -63,20 +62,20 @@ def availability(
         variables=variables_of(set_var),
         strict=strict,
     )
-    show_availability(answer, out, view)
+    _show(result, out, view)
 
 
-def show_availability(answer: "Availability", out: Path | None, view: View) -> None:
-    """Print *answer*, and write its files into the folder *out*."""
+def _show(result: "Availability", out: Path | None, view: View) -> None:
+    """Print *result*, and write its files into the folder *out* if one is given."""
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.commands.availability import availability_answer
+    from gxsim.report.render import render
 
     if out is None:
-        show_answer(availability_answer(answer), view)
+        show_answer(render(result), view)
         return
     from gxsim.report.files.availability_page import write_availability  # start-up time
     from gxsim.report.page.files import summary
 
-    written = write_availability(answer, out)  # first, as a reader such as head may end the command
-    show_answer(availability_answer(answer), view)
+    written = write_availability(result, out)  # before printing, which a closed pipe may cut short
+    show_answer(render(result), view)
     echo(summary(written, out), err=not view.is_terminal)

@@ -1,4 +1,4 @@
-"""``gxsim init``: a first Model and Scenario for a cluster."""
+"""``gxsim init``: create a starter Model and Scenario for a cluster."""
 
 import shlex
 from pathlib import Path
@@ -11,17 +11,19 @@ from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables,
 
 def init(
     filename: Files,
-    out: Annotated[Path, typer.Option(help="Folder for model.yaml, scenario.yaml and gxsim-schemas/.")] = Path(),
-    force: Annotated[bool, typer.Option("--force", help="Replace these files where they are there.")] = False,
+    out: Annotated[
+        Path, typer.Option(metavar="FOLDER", help="Folder for model.yaml, scenario.yaml and gxsim-schemas/.")
+    ] = Path(),
+    force: Annotated[bool, typer.Option("--force", help="Overwrite existing files.")] = False,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
 ) -> None:
-    """How do I describe what the manifests do not say?
+    """Create a starter Model and Scenario for a cluster.
 
-    Writes a commented Model and a Scenario with the names of this cluster, and JSON Schemas by which editors complete
-    and check them. What gxsim cannot know, such as usage and growth, stands there as examples to fill in.
+    The Model has commented examples for what manifests lack, such as usage and growth. The Scenario simulates a node
+    failure. JSON Schemas give editors completion and validation.
     """
     from gxsim.report.files.scaffold import init as write_starter
 
@@ -35,8 +37,8 @@ def init(
         strict=strict,
     )
     echo(
-        f"Written: {starter.model}, {starter.scenario}, and {starter.schemas} for editors.",
-        f"The Scenario loses one node for 1h: {starter.reason}",
-        *(f"Not taken over: what {file} states." for file in starter.not_taken),
+        f"Created {starter.model}, {starter.scenario} and {starter.schemas}/.",
+        f"The Scenario takes {starter.node} down for 1h. {starter.reason}",
+        *(f"Not copied: the settings in {file}." for file in starter.not_taken),
         f"Next: {shlex.join(starter.command)}",
     )

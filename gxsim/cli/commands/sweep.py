@@ -1,7 +1,9 @@
-"""``gxsim sweep``: one scenario at many values of its input."""
+"""``gxsim sweep``: simulate a scenario over ranges of input values."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -21,20 +23,24 @@ if TYPE_CHECKING:
 def sweep(
     study: Annotated[
         Path | None,
-        typer.Argument(help="A Study file; without one, what the run assumed is varied.", show_default=False),
+        typer.Argument(help="A Study file. Without one, the assumed values are varied.", show_default=False),
     ] = None,
     filename: MoreFiles = None,
     out: Annotated[
-        Path | None, typer.Option(metavar="FOLDER", help="For the runs, the page and the tables; else out/NAME-sweep.")
+        Path | None, typer.Option(metavar="FOLDER", help="Save the runs and the report here (default: out/NAME-sweep).")
     ] = None,
-    plot: Annotated[Path | None, typer.Option(metavar="FILE", help="The main picture, as .svg, .png or .pdf.")] = None,
-    resume: Annotated[bool, typer.Option("--resume", help="Play only the runs that the folder lacks.")] = False,
-    jobs: Annotated[int, typer.Option(min=0, help="Worker processes; 0: one for each processor.")] = 0,
-    dask: Annotated[str, typer.Option(metavar="tcp://HOST:PORT", help="Play on the cluster of this scheduler.")] = "",
-    runs: Annotated[int | None, typer.Option(help="Runs of each point, in place of the study's.")] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="The first seed, in place of the scenario's.")] = None,
+    plot: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Save the main chart as .svg, .png or .pdf.")
+    ] = None,
+    resume: Annotated[bool, typer.Option("--resume", help="Skip the runs that are already saved.")] = False,
+    jobs: Annotated[int, typer.Option(min=0, help="Number of worker processes; 0 starts one per CPU.")] = 0,
+    dask: Annotated[
+        str, typer.Option(metavar="tcp://HOST:PORT", help="Run on the Dask cluster of this scheduler.")
+    ] = "",
+    runs: Annotated[int | None, typer.Option(help="Runs per point (default: as in the Study).")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="First random seed (default: the Scenario's).")] = None,
     point: Annotated[
-        int | None, typer.Option(help="Play one run of this point alone, and show it as run does.")
+        int | None, typer.Option(help="Simulate only this point once, and report it like gxsim run.")
     ] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
@@ -42,10 +48,10 @@ def sweep(
     *,
     view: View,
 ) -> None:
-    """How does the answer depend on these values?
+    """Simulate a scenario over ranges of values, and find the best combination.
 
-    Plays a scenario at each point of a study, all with the same seeds. Names the best point, and the value that moves
-    the answer most. Each run is kept as it ends. Exits with 2, after all else is done, if a run gave no result.
+    Every point of the Study uses the same seeds, and each run is saved as it finishes. The result never sets exit
+    code 1. If a run fails, the others still finish and the exit code is 2.
     """
     from gxsim.analysis.sweep.plan import plan_of
     from gxsim.analysis.sweep.sweep import play_plan
@@ -53,73 +59,75 @@ def sweep(
     from gxsim.report.page import files
 
     if not (study or filename):
-        raise typer.BadParameter("name a Study, or a scenario with -f")
+        raise typer.BadParameter("give a Study, or a scenario with -f")
     if point is not None and (plot or resume or jobs or dask):
-        raise typer.BadParameter("--point plays one run here; leave out --plot, --resume, --jobs and --dask")
+        raise typer.BadParameter("--point cannot be combined with --plot, --resume, --jobs or --dask")
     if plot:
         check_picture(plot)
     with step(LOAD):
         paths, variables = [*filter(None, [study]), *(filename or ())], variables_of(set_var)
         plan = plan_of(paths, seed=seed, runs=runs, node_shapes=node_shape or (), variables=variables, strict=strict)
     if point is not None:
-        _play_point(plan, point, out, view)
+        _run_point(plan, point, out, view)
         return
     folder = out or files.folder_of(f"{plan.name}-sweep")
     files.check_input_is_kept(plan.given.case, folder)
     try:
-        answer = play_plan(plan, out=folder, resume=resume, jobs=jobs, dask=dask)
+        result = play_plan(plan, out=folder, resume=resume, jobs=jobs, dask=dask)
     except KeyboardInterrupt:
-        echo(f"The finished runs are in {folder}/; the same command with --resume continues.", err=True)
+        echo(f"Finished runs are saved in {folder}/. Add --resume to continue.", err=True)
         raise
-    _show(answer, folder, plot, view)
+    _show(result, folder, plot, view)
 
 
-def _show(answer: Sweep, folder: Path, plot: Path | None, view: View) -> None:
-    """Write and print *answer*; raises ScenarioError afterwards if a run has failed."""
+def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
+    """Write and print *result*. Then raise ScenarioError if a run failed."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.charts.picture_file import write_picture
-    from gxsim.report.commands.sweep import MOST_ROWS, sweep_answer
     from gxsim.report.files.sweep_page import write_sweep
     from gxsim.report.page.files import summary
+    from gxsim.report.render import render
 
-    written = write_sweep(answer, folder)
-    if answer.resumed:
-        echo(f"Resumed: {answer.resumed} of {answer.played} runs were in {folder}/.", err=True)
-    show_answer(sweep_answer(answer, answer.played if view.verbose else MOST_ROWS), view)
+    written = write_sweep(result, folder)
+    if result.resumed:
+        echo(f"Reused {result.resumed} of {result.played} runs from {folder}/.", err=True)
+    show_answer(render(result), view._replace(input_options=()))  # the replay command already names its input
     if not view.quiet:
         echo(f"Written: {summary(written, folder)}", err=not view.is_terminal)
     if plot:
-        write_picture(answer.plot, plot)
-    for failed in answer.failed_runs.rows():
-        error = ScenarioError(f"point {failed['point']} gave no result", failed["error"])
-        error.add_note(f"To play it again: {failed['command']}")
+        write_picture(result.plot, plot)
+    for failed in result.failed_runs.rows():
+        error = ScenarioError(f"point {failed['point']} failed", failed["error"])
+        error.add_note(f"To repeat it: {failed['command']}")
         raise error
 
 
-def _play_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
+def _run_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     from gxsim.analysis.run.run import run
     from gxsim.analysis.sweep.store import FILE
-    from gxsim.cli.commands.availability import show_availability
-    from gxsim.cli.commands.run import print_result
+    from gxsim.cli.common.answers import show_answer
+    from gxsim.report.files.availability_page import write_availability
     from gxsim.report.page import files
-    from gxsim.report.sections.sweep_words import amount
+    from gxsim.report.render import render
+    from gxsim.report.sections.measure_values import format_amount
 
     if out and (out / FILE).exists():
-        raise ScenarioError(str(out), "has the results of a study; name another folder for this run")
+        raise ScenarioError(str(out), "contains the results of a study; choose another folder for this run")
     case = plan.case(point)
     _, observations, long_run = plan.observed(case)
-    pairs = zip(plan.measures, observations, strict=True)
-    figures = [
-        f"{one.text} is {amount(seen.value, one.unit)}"
-        for one, seen in pairs
-        if one.expectation not in case.scenario.expect
+    values = [
+        f"{measure.text} is {format_amount(observation.value, measure.unit)}"
+        for measure, observation in zip(plan.measures, observations, strict=True)
+        if measure.expectation not in case.scenario.expect
     ]
     heading = f"Point {point} ({plan.label(point)}), seed {case.scenario.seed}"
-    echo(f"{'; '.join([heading, *figures])}.", err=not view.is_terminal)
+    echo(f"{'; '.join([heading, *values])}.", err=not view.is_terminal)
     if long_run and all(measure.is_yearly for measure in plan.measures):
-        show_availability(long_run, out, view)
-        return
-    result = run(case, advise=False)
-    print_result(result, view)
+        answer, write = render(long_run), partial(write_availability, long_run)
+    else:
+        result = run(case, advise=False)
+        answer, write = render(result), partial(files.write, result)
+    written = write(out) if out else []
+    show_answer(replace(answer, next_command=()), view)  # another command would lack the values of this point
     if out:
-        echo(f"Written: {files.summary(files.write(result, out), out)}", err=not view.is_terminal)
+        echo(f"Written: {files.summary(written, out)}", err=not view.is_terminal)

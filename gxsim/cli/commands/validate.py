@@ -1,4 +1,4 @@
-"""``gxsim validate``: gxsim against recordings of real components, and against what happened on the user's cluster."""
+"""``gxsim validate``: compare gxsim's predictions with a later snapshot or with recordings."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import Scheduler, echo
+from gxsim.cli.common.output import Scheduler
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
@@ -20,8 +20,7 @@ def validate(
         list[Path],
         typer.Argument(
             metavar="BEFORE AFTER | RECORDING…",
-            help="Two snapshots of your cluster, from before and after a node loss or a drain; or recordings of real "
-            "components: files or folders.",
+            help="Two snapshots from before and after a node failure or a drain, or recordings of real components.",
         ),
     ],
     scheduler_config: Scheduler = None,
@@ -29,26 +28,25 @@ def validate(
         str,
         typer.Option(
             metavar="NODE",
-            help="A node that was drained and uncordoned between the two snapshots, where they do not show it.",
+            help="A node that was drained and uncordoned between the snapshots.",
         ),
     ] = "",
     *,
     view: View,
 ) -> None:
-    """Does gxsim agree with what happened on your cluster, and with the real components?
+    """Compare gxsim's predictions with what really happened.
 
-    Of two snapshots, the first is played with what was done to its nodes, and each pod compared with the second.
-    Exits with 1 if a pod differs without a cause that the snapshots show, or if a family of recordings agrees less than
-    its bound.
+    Given two snapshots, simulates the node changes on the first and compares each pod with the second. Exits with 1 if
+    a pod differs for no visible reason, or if a family of recordings is below its required agreement.
     """
     from gxsim.analysis.backtest.compare import are_snapshots
     from gxsim.analysis.conformance import holds_recordings
 
-    is_recorded = any(path.is_dir() for path in paths) and holds_recordings(paths)  # maybe beside snapshots
+    is_recorded = any(path.is_dir() for path in paths) and holds_recordings(paths)  # a folder may hold both kinds
     if not is_recorded and are_snapshots(paths):
         _compare(paths, scheduler_config, drained, view)
     elif scheduler_config or drained:
-        raise typer.BadParameter("--scheduler-config and --drained are for two snapshots")
+        raise typer.BadParameter("--scheduler-config and --drained require two snapshots")
     else:
         _replay(paths, view)
 
@@ -56,43 +54,26 @@ def validate(
 def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View) -> None:
     from gxsim.analysis.backtest.compare import compare
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.common.view import Answer
-    from gxsim.report.failures.backtest import closing_lines, comparison_document, comparison_grids, first_lines
+    from gxsim.report.render import render
 
     with step(SIMULATE, "the change"):
         comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
-    lines, is_copied = first_lines(comparison, full=view.verbose), view.is_terminal and not view.quiet
-    if is_copied:
-        echo(*lines)  # not folded, so that they stay whole when they are copied
-    shown = Answer(
-        sentences=() if is_copied else lines,
-        grids=lambda: comparison_grids(comparison, full=view.verbose),
-        closing=list(closing_lines(comparison, full=view.verbose)),
-        document=lambda: comparison_document(comparison),
-    )
-    show_answer(shown, view)
+    show_answer(render(comparison), view)
     raise typer.Exit(0 if comparison.good else 1)
 
 
 def _replay(paths: list[Path], view: View) -> None:
     from gxsim.analysis.conformance import validate as replay
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.common.document import tables_document
-    from gxsim.report.common.view import Answer
-    from gxsim.report.sections.conformance import agreement_grid, agreement_sentence
+    from gxsim.report.render import render
 
     with step(SIMULATE, "recordings"):
         agreement = replay(paths)
     if not agreement.families:
         raise ScenarioError(
             listed([str(path) for path in paths], 3),
-            "no recording that gxsim knows; to compare snapshots of a cluster, name two, one from before the change "
-            "and one from after it, each as gxsim snapshot saves it, with the uids of its objects",
+            "no known recording found; to validate a cluster, pass exactly two files from gxsim snapshot (with uids), "
+            "one from before the change and one from after",
         )
-    shown = Answer(
-        sentences=[agreement_sentence(agreement)],
-        grids=lambda: [agreement_grid(agreement)],
-        document=lambda: tables_document("ValidateResult", agreement.tables.values(), **agreement.as_dict()),
-    )
-    show_answer(shown, view)
+    show_answer(render(agreement), view)
     raise typer.Exit(0 if agreement.good else 1)

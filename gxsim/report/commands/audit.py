@@ -1,141 +1,203 @@
-"""What ``audit`` shows."""
+"""Report of ``gxsim audit``: documented statements checked against the model and the recorded cluster."""
 
+import os
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from textwrap import shorten as shorten_words
 
 from gxsim.analysis.audit.audit import Audit
 from gxsim.analysis.audit.record import NOT_RECORDED
 from gxsim.analysis.audit.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, stated_and_found
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
-from gxsim.model.base.notes import ABOUT_PLAYING
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_PLAYING, ABOUT_SERVERS
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.run.terminal import about_run
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.short_names import shorten
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
-TITLES = {CONTRADICTED: "Contradicted", DEPENDS: "Depends on what the input leaves open", HOLDS: "Holds"}
-RECORD_TITLES = {
-    CONTRADICTED: "Contradicted by the record",
-    DEPENDS: "Depends on what the record leaves open",
-    HOLDS: "Confirmed by the record",
-}
-VERBS = {CONTRADICTED: ("is contradicted", "are contradicted"), DEPENDS: ("depends", "depend"), HOLDS: (HOLDS, "hold")}
-WIDTH = 140  # of a terminal in which evidence and command can be read as columns
-MOST_PARTS = 3  # of a statement in its row
+ID_WIDTH, VALUE_WIDTH = 24, 28
+RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit as columns
 
 
-def audit_answer(audit: Audit) -> Answer:
-    """How many statements have each verdict, then the statements, the worst first, and the pairs."""
+def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answer:
+    """Report the statements that are contradicted or undecided. *arguments* repeat this audit, without ``-f``."""
+    claims = sorted(result.claims.rows(), key=_rank)
+    counts = Counter(map(_worst_verdict, claims))
+    problems = [claim for claim in claims if _worst_verdict(claim) != HOLDS]
+    can_narrow = arguments is not None and problems and len(claims) > 1
     return Answer(
-        sentences=_sentences(audit),
-        grids=lambda: [
-            grid
-            for grid in (*(of(audit, one) for one in VERDICTS for of in (_of_verdict, _of_record)), _of_pairs(audit))
-            if grid.rows
-        ],
-        details=lambda: [_of_assertions(audit), *[_of_recorded_assertions(audit)] * bool(audit.record)],
-        closing=_on_runs(audit),
-        document=lambda: tables_document("AuditResult", audit.tables.values(), passed=not audit.fails),
+        verdict=_verdict(result, counts),
+        status="MISMATCH" if counts[CONTRADICTED] else "",
+        headline=_headline(counts),
+        table=_claims_table(result, problems or claims),
+        facts=list(_facts(result, claims)),
+        fixes=[_fix(claim) for claim in problems[:1]],
+        next_command=["audit", *(arguments or ()), "--only", problems[0]["id"], "-v"] if can_narrow else [],
+        caveats=list(_caveats(result)),
+        details=lambda: [_contradictions_grid(result), _evidence_grid(result, claims), _record_grid(result, claims)],
+        document=lambda: tables_document("AuditResult", result.tables.values(), passed=not result.fails),
         main_table=CLAIMS.name,
-        beginning=audit.beginning,
-        about={one for run in audit.runs for one in about_run(run)},
+        beginning=result.beginning,
+        about=_about(result),
     )
 
 
-def _sentences(audit: Audit) -> list[str]:
-    counts, pairs = Counter(audit.claims.columns["verdict"]), len(audit.contradictions)
-    return [
-        *(_on_both(audit) if audit.record else [f"Of {counted(counts.total(), 'statement')}, {_counts(counts)}."]),
-        *[f"In {counted(pairs, 'pair')} of statements the documentation contradicts itself."] * bool(pairs),
-    ]
+def _about(result: Audit) -> tuple[str, ...]:
+    if not result.runs:
+        return ()
+    has_node_failures = any(len(run.tables["node_losses"]) for run in result.runs)
+    return (*ABOUT_OUTAGES, ABOUT_ETCD, *((ABOUT_NODE_LOSS, ABOUT_SERVERS) if has_node_failures else ()))
 
 
-def _counts(counts: Counter[str]) -> str:
-    return ", ".join(f"{counts[one]} {VERBS[one][counts[one] > 1]}" for one in VERDICTS if counts[one])
+def _worst_verdict(claim: Row) -> str:
+    """Combine the model with the record. As for the exit code, the record counts only where it contradicts."""
+    return CONTRADICTED if claim["record_verdict"] == CONTRADICTED else claim["verdict"]
 
 
-def _on_both(audit: Audit) -> list[str]:
-    verdicts = audit.claims.columns["verdict"], audit.claims.columns["record_verdict"]
-    model, record = map(Counter, verdicts)
-    both = [*zip(*verdicts, strict=True)].count((CONTRADICTED, CONTRADICTED))
-    first = f"{model[CONTRADICTED]} {VERBS[CONTRADICTED][model[CONTRADICTED] != 1]} by the model"
-    on_record = filter(None, (_counts(record), f"{record[NOT_RECORDED]} {NOT_RECORDED}" * bool(record[NOT_RECORDED])))
-    return [
-        f"Of {counted(model.total(), 'statement')}, {first}, {record[CONTRADICTED]} by the record, {both} by both.",
-        f"By the model: {_counts(model)}.",
-        f"By the record, {audit.record}: {', '.join(on_record)}. {audit.record_note}".rstrip(),
-    ]
+def _rank(claim: Row) -> tuple[int, bool]:
+    return VERDICTS.index(_worst_verdict(claim)), claim["record_verdict"] != CONTRADICTED
 
 
-def _on_runs(audit: Audit) -> list[str]:
-    count = sum(note.about == ABOUT_PLAYING for note in audit.notes)
-    return [f"The runs of the scenarios rest on {counted(count, 'assumption')}, which -v lists."] * bool(count)
+def _verdict(result: Audit, counts: Counter[str]) -> Verdict:
+    if counts[CONTRADICTED]:
+        return Verdict.AT_RISK
+    if counts[DEPENDS]:
+        return Verdict.UNKNOWN
+    return Verdict.WARNING if len(result.contradictions) else Verdict.OK
 
 
-def _of_verdict(audit: Audit, verdict: str) -> Grid:
-    deciding = defaultdict[str, list[Row]](list)
-    for part in (part for part in audit.assertions.rows() if part["verdict"] == verdict):
-        deciding[part["id"]].append(part)
-    rows = (_of_claim(one, deciding[one["id"]]) for one in audit.claims.rows() if one["verdict"] == verdict)
-    columns = headings(CLAIMS, "id", "stated", "value", "evidence", "command")
-    return Grid(name=CLAIMS.name, title=TITLES[verdict], columns=columns, rows=tuple(rows), records_below=WIDTH)
+def _headline(counts: Counter[str]) -> str:
+    statements, contradicted, undecided = counted(counts.total(), "statement"), counts[CONTRADICTED], counts[DEPENDS]
+    if contradicted:
+        rest = f"; {undecided} more cannot be verified" if undecided else ""
+        return f"{contradicted} of {statements} {plural(contradicted, 'is', 'are')} contradicted{rest}."
+    if undecided == counts.total() == 1:
+        return "The statement cannot be verified from this input."
+    if undecided:
+        return f"{undecided} of {statements} cannot be verified from this input; none is contradicted."
+    return plural(counts.total(), "The statement holds.", f"All {statements} hold.")
 
 
-def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
-    """The row of a statement, with the first of the *parts* that decide its verdict."""
-    first = parts[:MOST_PARTS] if len(parts) > MOST_PARTS + 1 else parts
-    stated, value = stated_and_found(first)
-    is_bare = stated[-1:].isdigit() and not first[0]["part"]
-    more = f"; {len(parts) - len(first)} more" if len(parts) > len(first) else f" {claim['unit']}".rstrip() * is_bare
-    name = claim["id"] + f" ({'§' * claim['section'][:1].isdigit()}{claim['section']})" * bool(claim["section"])
-    evidence = claim["evidence"] + f" Depends on {claim['depends_on']}." * bool(claim["depends_on"])
-    evidence += f" This is the first of {len(parts)} values." * (len(parts) > 1)
-    says = f" ({claim['says']})" * bool(claim["says"])
-    return row(name, stated + more + says, Cell(value, TONES[claim["verdict"]]), evidence, claim["command"])
-
-
-def _of_record(audit: Audit, verdict: str) -> Grid:
-    deciding = defaultdict[str, list[Row]](list)
-    for part in (part for part in audit.assertions.rows() if part["record_verdict"] != NOT_RECORDED):
-        deciding[part["id"]] += [_as_recorded(part)] * (verdict != CONTRADICTED or part["record_verdict"] == verdict)
-    claims = (_as_recorded(one) for one in audit.claims.rows() if one["record_verdict"] == verdict)
-    rows = tuple(_of_claim(one, deciding[one["id"]]) for one in claims)
-    columns = headings(CLAIMS, "id", "stated", "record_value", "record_evidence", "record_command")
-    return Grid(name=CLAIMS.name, title=RECORD_TITLES[verdict], columns=columns, rows=rows, records_below=WIDTH)
-
-
-def _as_recorded(one: Row) -> Row:
-    """A row with what the record gives in the columns of the model."""
-    own = {name: one[f"record_{name}"] for name in ("verdict", "value", "command")}
-    return {**one, **own, "evidence": f"{one['record_evidence']} Source: {one['record_source']}.", "depends_on": ""}
-
-
-def _of_recorded_assertions(audit: Audit) -> Grid:
-    rows = tuple(
-        row(one["id"], one["part"], one["stated"], Cell(one["value"], TONES[one["verdict"]]), one["evidence"])
-        for one in (_as_recorded(one) for one in audit.assertions.rows() if one["record_verdict"] != NOT_RECORDED)
+def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
+    """Show the values that decide each verdict. Those of the recorded cluster take precedence."""
+    assertions = _assertions_by_id(result)
+    rows = []
+    for claim in claims:
+        verdict, prefix = _worst_verdict(claim), _source_prefix(claim)
+        deciding = [
+            {**assertion, "value": assertion[f"{prefix}value"]}
+            for assertion in assertions[claim["id"]]
+            if assertion[f"{prefix}verdict"] == verdict
+        ]
+        stated, actual = (_cut(text) for text in stated_and_found(deciding))
+        actual = f"{actual}*" if prefix else actual
+        rows.append(row(shorten(claim["id"], ID_WIDTH), Cell(verdict, TONES[verdict]), stated, actual))
+    is_marked = any(map(_source_prefix, claims))
+    columns = (
+        *headings(CLAIMS, "id", "verdict", "stated"),
+        Heading("Found (*: in the record)" if is_marked else "Found"),
     )
-    columns = headings(ASSERTIONS, "id", "part", "stated", "record_value", "record_evidence")
-    title = "Each single value on the recorded cluster"
-    return Grid(name=ASSERTIONS.name, title=title, columns=columns, rows=rows, records_below=WIDTH)
+    return Grid(name=CLAIMS.name, title="Statements", columns=columns, rows=tuple(rows))
 
 
-def _of_pairs(audit: Audit) -> Grid:
-    rows = tuple(row(f"{pair['first']} and {pair['second']}", pair["why"]) for pair in audit.contradictions.rows())
-    columns = Heading("Statements"), *headings(CONTRADICTIONS, "why")
-    return Grid(name=CONTRADICTIONS.name, title="Statements that contradict each other", columns=columns, rows=rows)
+def _source_prefix(claim: Row) -> str:
+    """Return the prefix of the columns that decide the verdict on *claim*."""
+    return "record_" if claim["record_verdict"] == CONTRADICTED else ""
 
 
-def _with_lines(assertion: Row) -> str:
-    return assertion["evidence"] + f" Read from {assertion['read_from']}." * bool(assertion["read_from"])
+def _cut(text: str) -> str:
+    words = shorten_words(text, VALUE_WIDTH, placeholder="…")
+    return words if len(words) > VALUE_WIDTH // 2 else shorten(text, VALUE_WIDTH)
 
 
-def _of_assertions(audit: Audit) -> Grid:
-    rows = (
-        row(one["id"], one["measure"], one["stated"], Cell(one["value"], TONES[one["verdict"]]), _with_lines(one))
-        for one in audit.assertions.rows()
+def _facts(result: Audit, claims: Sequence[Row]) -> Iterator[str]:
+    if len(claims) == 1:
+        yield claims[0][f"{_source_prefix(claims[0])}evidence"]
+    elif result.record:
+        by_model = [claim["verdict"] == CONTRADICTED for claim in claims]
+        by_record = [claim["record_verdict"] == CONTRADICTED for claim in claims]
+        both = sum(map(min, by_model, by_record))
+        if any(by_model) or any(by_record):
+            record = f"{sum(by_record)} by the record ({result.record})"
+            yield f"Contradicted: {sum(by_model)} by the model, {record}, {both} by both."
+    if pairs := len(result.contradictions):
+        yield f"{counted(pairs, 'pair')} of statements {plural(pairs, 'is', 'are')} inconsistent (-v)."
+
+
+def _fix(claim: Row) -> Fix:
+    if _worst_verdict(claim) == CONTRADICTED:
+        place = f"{os.path.basename(claim['file'])}:{claim['line']}"
+        return Fix(f"Correct {claim['id']} ({place}), or change the cluster to match.")
+    return Fix(f"To verify {claim['id']}, determine {claim['depends_on']}.")
+
+
+def _caveats(result: Audit) -> Iterator[str]:
+    if result.record_note:
+        yield result.record_note
+    if count := sum(note.about == ABOUT_PLAYING for note in result.notes):
+        yield f"The simulated scenarios make {counted(count, 'assumption')}."
+
+
+def _label(claim: Row, assertion: Row) -> str:
+    section = claim["section"]
+    reference = f"§{section}" if section[:1].isdigit() else section
+    return " ".join(filter(None, (claim["id"], assertion["part"], f"({reference})" if reference else "")))
+
+
+def _assertions_by_id(result: Audit) -> dict[str, list[Row]]:
+    by_id = defaultdict[str, list[Row]](list)
+    for assertion in result.assertions.rows():
+        by_id[assertion["id"]].append(assertion)
+    return by_id
+
+
+def _assertions(result: Audit, claims: Sequence[Row]) -> Iterator[tuple[Row, Row]]:
+    """Pair each assertion with its statement, in the order of *claims*."""
+    by_id = _assertions_by_id(result)
+    return ((claim, assertion) for claim in claims for assertion in by_id[claim["id"]])
+
+
+def _evidence_grid(result: Audit, claims: Sequence[Row]) -> Grid:
+    rows = []
+    for claim, assertion in _assertions(result, claims):
+        verdict = assertion["verdict"]
+        stated = f"{assertion['stated']} ({claim['says']})" if claim["says"] else assertion["stated"]
+        evidence = [assertion["evidence"]]
+        if assertion["depends_on"]:
+            evidence.append(f"Depends on {assertion['depends_on']}.")
+        if assertion["read_from"]:
+            evidence.append(f"Read from {assertion['read_from']}.")
+        cells = stated, assertion["value"], " ".join(evidence), assertion["command"]
+        rows.append(row(_label(claim, assertion), Cell(verdict, TONES[verdict]), *cells))
+    columns = _fixed_headings("id", "verdict", "stated", "value", "evidence", "command")
+    return Grid(name=ASSERTIONS.name, title="Evidence", columns=columns, rows=tuple(rows), records_below=RECORDS_BELOW)
+
+
+def _record_grid(result: Audit, claims: Sequence[Row]) -> Grid:
+    rows = []
+    for claim, assertion in _assertions(result, claims):
+        if (verdict := assertion["record_verdict"]) != NOT_RECORDED:
+            evidence = f"{assertion['record_evidence']} Source: {assertion['record_source']}."
+            cells = assertion["stated"], assertion["record_value"], evidence, assertion["record_command"]
+            rows.append(row(_label(claim, assertion), Cell(verdict, TONES[verdict]), *cells))
+    return Grid(
+        name=ASSERTIONS.name,
+        title="Evidence from the recorded cluster",
+        columns=_fixed_headings("id", "verdict", "stated", "record_value", "record_evidence", "record_command"),
+        rows=tuple(rows),
+        records_below=RECORDS_BELOW,
     )
-    columns = headings(ASSERTIONS, "id", "measure", "stated", "value", "evidence")
-    return Grid(name=ASSERTIONS.name, title="Each single value", columns=columns, rows=tuple(rows), records_below=WIDTH)
+
+
+def _fixed_headings(*names: str) -> tuple[Heading, ...]:
+    return tuple(column._replace(stays=True) for column in headings(ASSERTIONS, *names))
+
+
+def _contradictions_grid(result: Audit) -> Grid:
+    rows = tuple(row(pair["first"], pair["second"], pair["why"]) for pair in result.contradictions.rows())
+    columns = headings(CONTRADICTIONS, "first", "second", "why")
+    return Grid(name=CONTRADICTIONS.name, title="Inconsistent statements", columns=columns, rows=rows)

@@ -1,349 +1,378 @@
-"""What ``availability`` shows."""
+"""Report of ``gxsim availability``."""
 
-import math
+import re
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from bisect import bisect
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, islice
-from operator import attrgetter, itemgetter
+from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.availability.availability import BOUNDS, EXACT, Availability
-from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS
+from gxsim.analysis.availability.recovery_times import AFTER_REPAIR, BEFORE_REPAIR, NOT_BY_ITSELF
+from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS, Subject
 from gxsim.analysis.availability.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
 from gxsim.analysis.availability.words import minutes_text, percent_text
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.text.grid import Grid, Heading, heading, headings, row
-from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import approximate_duration, approximate_range, percent, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.short_names import fit_names, shorten
+from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
 from gxsim.util.units import counted, human_duration, listed
 
 Row = Mapping[str, Any]
-MOST_CAUSES = 3  # in a sentence, and for each subject in the details
-MOST_ROWS = 10  # of the cut sets of the product
-WIDE = 120  # a terminal with room for the columns that are read least
-EQUAL = 0.01  # gains within this share of the largest count as equal; chosen
-MARK = "*"  # behind a figure that rests on chosen rates
+SERVICE_KIND, GROUP_KIND = SUBJECT_KINDS[SERVICE], SUBJECT_KINDS[GROUP]
+MAX_CAUSES = 3  # per subject in the details
+MAX_CUT_SETS = 10  # of the overall downtime
+NAMES_WIDTH, CAUSE_WIDTH, LINE_WIDTH = 40, 29, 100
+TIE = 0.01  # savings within this share of the largest count as equal
+MIN_SAVING_MINUTES = 1 / 60  # less is not worth a fix
+BANDS = (99.0, 99.7, 99.9, 99.99, 99.999)  # subjects between two of these percentages can share a row
+TONES: Mapping[int, Tone] = {0: "bad", 1: "bad", 2: "bad", 3: "warn"}  # by band
+NODE_DOMAIN = re.compile(r"\b((?:node|disk of) [a-z0-9-]+)\.[a-z][a-z0-9.-]*")
+NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point"}
+RECOVERY = {NOT_BY_ITSELF: "manually", AFTER_REPAIR: "after repair", BEFORE_REPAIR: "before repair"}
+RATE_ORIGINS = {"default": "default", "chosen": "assumed", "stated": "configured"}
 
 
-def availability_answer(answer: Availability) -> Answer:
-    """How long the product is down, why, and what to fix first; then each subject."""
+def availability_answer(result: Availability) -> Answer:
+    """Report the expected yearly downtime, its causes and the most valuable fix."""
     return Answer(
-        sentences=[*_verdict(answer), *_left_out_as_asked(answer), *on_rates(answer)],
-        lines=[*_causes(answer), *_first_fix(answer), *_entries(answer), *_unneeded(answer), *_inexact(answer)],
-        grids=lambda: [grid for of in (_fixes, _cut_sets, _subjects, _rates) if (grid := of(answer)).rows],
+        verdict=_verdict(result),
+        headline=_headline(result),
+        table=_subjects_table(result),
+        facts=list(_facts(result)),
+        fixes=list(_fixes(result)),
+        next_command=_next_command(result),
+        caveats=list(_caveats(result)),
         details=lambda: [
-            _commands(answer),
-            _outages(answer),
-            _recoveries(answer),
-            _cut_sets_of_each(answer),
-            _importance(answer),
+            _cut_sets_grid(result),
+            _savings_grid(result),
+            _subjects_grid(result),
+            _causes_grid(result),
+            _importance_grid(result),
+            _recovery_grid(result),
+            _rates_grid(result),
+            _commands_grid(result),
         ],
         document=lambda: tables_document(
-            "AvailabilityResult", answer.tables.values(), seed=answer.seed, failing=list(answer.failing)
+            "AvailabilityResult", result.tables.values(), seed=result.seed, failing=list(result.failing)
         ),
-        is_of_namespace=True,
         main_table=AVAILABILITY.name,
-        beginning=answer.beginning,
+        beginning=result.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+        reports_baseline=True,
+        is_of_namespace=True,
     )
 
 
-def _product(answer: Availability) -> Row | None:
-    return next((one for one in answer.availability.rows() if one["kind"] == PRODUCT), None)
+def rates_caveats(result: Availability) -> list[str]:
+    """Warn if *result* uses failure rates that were not measured."""
+    origins = {rate["origin"] for rate in result.failure_rates.rows() if rate["parts"]}
+    unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
+    return [f"Uses {listed(unmeasured)} failure rates; set failureRates in the Model."] if unmeasured else []
 
 
-def _verdict(answer: Availability) -> Iterator[str]:
-    product = _product(answer)
-    left_out = product["left_out"] if product else ()
-    if left_out:
-        yield f"Part of the product is down without any failure: {listed(left_out)}."
-    if product is None:
-        yield "The product is down without any failure."
-    elif not product["down_minutes"]:
-        how = "of the parts that fail here" if product["method"] == EXACT else "in the sample"
-        yield f"No failure {how} takes the {'rest' if left_out else 'product'} down."
-    else:
-        bad_year = product["year_p90_minutes"]
-        spread = f", in one year of ten more than {minutes_text(bad_year)}" if bad_year else ""
-        how = _precision(product)
-        yield (
-            f"The {'rest' if left_out else 'product'} ({_members(answer)}) is available "
-            f"{percent_text(product['available_percent'])} of the time: down "
-            f"{minutes_text(product['down_minutes'])} a year{how}{spread}."
-        )
-    yield from (f"{why[0].upper()}{why[1:]}." for why in answer.shut_out[:MOST_CAUSES])
-    yield from _may_fail(answer)
-    if answer.lost_nodes:
-        yield f"Down in the input, and counted as never repaired: node {listed(answer.lost_nodes)}."
-    yield from (f"It may be worse: {doubt}." for doubt in answer.doubts)
-    if others := [key for key in answer.failing if key not in (PRODUCT, *left_out)]:
-        yield f"Left out, as down without any failure: {listed(others)}."
+def _overall_rows(rows: Iterable[Row]) -> list[Row]:
+    return [cells for cells in rows if cells["kind"] == PRODUCT]
 
 
-def _members(answer: Availability) -> str:
-    """What has to work for the product to: ``Service shop/web``, ``12 Services, all at once``."""
-    entries = [one.name for one in answer.product if one.kind == SUBJECT_KINDS[ENTRY]]
-    parts = []
-    for kind, alike in groupby((one for one in answer.product if one.kind != SUBJECT_KINDS[ENTRY]), attrgetter("kind")):
-        first, *others = alike
-        parts.append(counted(1 + len(others), kind.replace("path", "request path")) if others else first.key)
-    users = f" for the users of {listed(entries, 3)}" if entries else ""
-    return listed(parts) + users + ", all at once" * (len(answer.product) > 1)
+def _overall(result: Availability) -> Row | None:
+    return next(iter(_overall_rows(result.availability.rows())), None)
 
 
-def _entries(answer: Availability) -> Iterator[str]:
-    rows = (one for one in answer.availability.rows() if one["kind"] == SUBJECT_KINDS[ENTRY] and one["down_minutes"])
-    if times := [f"{one['subject']} {minutes_text(one['down_minutes'])}" for one in rows]:
-        yield f"Time a year in which users have no way in: {listed(times, 3)}."
+def _already_down(result: Availability) -> list[str]:
+    return [_display_name(key) for key in result.failing if key != PRODUCT]
 
 
-def _unneeded(answer: Availability) -> Iterator[str]:
-    if answer.unneeded and _product(answer):
-        yield f"Not counted against the product, which is not known to need them: {listed(answer.unneeded, 3)}."
-
-
-def _left_out_as_asked(answer: Availability) -> Iterator[str]:
-    if answer.not_in_product:
-        yield f"That is without {listed(answer.not_in_product, 3)}."
-
-
-def on_rates(answer: Availability) -> Iterator[str]:
-    """The sentence on the default and chosen failure rates of *answer*, if it has any."""
-    if rates := answer.unmeasured_rates:
-        yield f"It rests on {rates}; give measured ones as failureRates in the Model."
-
-
-def _causes(answer: Availability) -> Iterator[str]:
-    sets = islice((one for one in answer.cut_sets.rows() if one["kind"] == PRODUCT), MOST_CAUSES)
-    if causes := [f"{one['parts']} ({_share(one['share_percent'])})" for one in sets]:
-        yield f"Largest causes: {', '.join(causes)}."
-
-
-def _first_fix(answer: Availability) -> Iterator[str]:
-    for fix in islice(answer.fix_first.rows(), 1):
-        shares = {one["part"]: one["fussell_vesely"] for one in answer.importance.rows() if one["kind"] == PRODUCT}
-        equal = [part for part, share in shares.items() if share >= (1 - EQUAL) * shares[fix["part"]]]
-        which = fix["part"] if len(equal) == 1 else f"any of {listed(equal)}, which gain alike"
-        yield (
-            f"Fix first: {which}. Surviving its failure gains {minutes_text(fix['gain_minutes'])} a year, "
-            f"repairing it twice as fast {minutes_text(fix['faster_gain_minutes'])}."
-        )
-        if fix["command"]:
-            yield f"Changes against it: {fix['command']}"
-
-
-def _may_fail(answer: Availability) -> Iterator[str]:
-    product = _product(answer)
-    if product and product["may_be_down_minutes"] is not None:
-        longer = minutes_text(product["may_be_down_minutes"])
-        if longer != minutes_text(product["down_minutes"]):
-            yield f"If the inferred and uncertain needs of gxsim graph -v hold too, it is down {longer} a year."
-
-
-def _inexact(answer: Availability) -> Iterator[str]:
-    if names := [_name(one) for one in answer.availability.rows() if one["method"] == BOUNDS]:
-        yield f"Too large to solve exactly, so bounded, with approximate causes and gains: {listed(names)}."
-    if names := [_name(one) for one in answer.availability.rows() if one["method"] not in (EXACT, BOUNDS)]:
-        yield f"Too large to solve exactly, so sampled, without cut sets and importance: {listed(names)}."
-
-
-def _fixes(answer: Availability) -> Grid:
-    return Grid(
-        name=FIX_FIRST.name,
-        title="What to fix first",
-        note="Time a year that the product gains by each alone.",
-        legend=_mark_legend(answer.fix_first.typed_rows()),
-        columns=(
-            *headings(FIX_FIRST, "part", "gain_minutes", "faster_gain_minutes"),
-            heading(FIX_FIRST["stops"], WIDE),
-        ),
-        rows=tuple(
-            row(one["part"], _marked(one, "gain_minutes"), _marked(one, "faster_gain_minutes"), one["stops"] or "–")
-            for one in answer.fix_first.rows()
-        ),
-    )
-
-
-def _cut_sets(answer: Availability) -> Grid:
-    sets = [one for one in answer.cut_sets.typed_rows() if one["kind"] == PRODUCT]
-    shown = sets[:MOST_ROWS]
-    return Grid(
-        name=CUT_SETS.name,
-        title="Failures that take the product down",
-        note=f"The likeliest {len(shown)} of {len(sets)} minimal cut sets." * (len(sets) > len(shown)),
-        legend=_mark_legend(shown),
-        columns=headings(CUT_SETS, "parts", "down_minutes", "share_percent"),
-        rows=tuple(row(one["parts"], _marked(one, "down_minutes"), _share(one["share_percent"])) for one in shown),
-    )
-
-
-def _commands(answer: Availability) -> Grid:
-    sets = (one for one in answer.cut_sets.rows() if one["kind"] == PRODUCT and one["scenario"])
-    return Grid(
-        name=CUT_SETS.name,
-        title="Commands that play the failures",
-        note="--scenario-of prints a Scenario for gxsim run; --out writes one for each of these.",
-        columns=headings(CUT_SETS, "parts", "command"),
-        rows=tuple(row(one["parts"], one["command"] or _by_scenario(answer, one)) for one in sets),
-        records_below=WIDE,
-    )
-
-
-def _by_scenario(answer: Availability, cut_set: Row) -> str:
-    return shlex.join(["gxsim", "availability", "--scenario-of", cut_set["parts"], *answer.options])
-
-
-def _subjects(answer: Availability) -> Grid:
-    return Grid(
-        name=AVAILABILITY.name,
-        title="Availability",
-        legend="Exact figures have no sampling error; the sampled interval checks them. "
-        + _mark_legend(answer.availability.typed_rows()),
-        columns=(
-            *headings(AVAILABILITY, "subject", "available_percent", "down_minutes"),
-            Heading("Sampled, 95 %", numeric=True, least_width=WIDE),
-            heading(AVAILABILITY["method"], WIDE),
-            *headings(AVAILABILITY, "outages_per_year"),
-        ),
-        rows=tuple(
-            row(
-                _name(one),
-                percent_text(one["available_percent"]),
-                _marked(one, "down_minutes"),
-                _interval(one),
-                one["method"],
-                "unknown" if one["outages_per_year"] is None else f"{one['outages_per_year']:.3g}",
-            )
-            for one in answer.availability.rows()
-        ),
-    )
-
-
-def _rates(answer: Availability) -> Grid:
-    return Grid(
-        name=FAILURE_RATES.name,
-        title="Failure rates",
-        columns=(
-            *headings(FAILURE_RATES, "kind", "parts", "mtbf_s"),
-            Heading("Repair", numeric=True),
-            *headings(FAILURE_RATES, "origin", "source"),
-        ),
-        rows=tuple(
-            row(
-                one["kind"],
-                str(one["parts"]),
-                human_duration(one["mtbf_s"]),
-                "–".join(dict.fromkeys(map(human_duration, (one["shortest_repair_s"], one["longest_repair_s"])))),
-                one["origin"],
-                one["source"],
-            )
-            for one in answer.failure_rates.rows()
-            if one["parts"]
-        ),
-    )
-
-
-def _outages(answer: Availability) -> Grid:
-    lengths = ("outage_p50_s", "outage_p90_s", "outage_p99_s")
-    years = ("year_p50_minutes", "year_p90_minutes")
-    return Grid(
-        name=AVAILABILITY.name,
-        title="Lengths of outages, and single years",
-        columns=headings(AVAILABILITY, "subject", *lengths, *years, "chosen_rates"),
-        rows=tuple(
-            row(
-                _name(one),
-                *("unknown" if one[name] is None else human_duration(one[name]) for name in lengths),
-                *("unknown" if one[name] is None else minutes_text(one[name]) for name in years),
-                one["chosen_rates"] or "–",
-            )
-            for one in answer.availability.rows()
-            if one["down_minutes"]
-        ),
-    )
-
-
-def _recoveries(answer: Availability) -> Grid:
-    groups = [list(own) for _, own in groupby(answer.recovery_times.rows(), key=itemgetter("kind", "back"))]
-    return Grid(
-        name=RECOVERIES.name,
-        title="Recovery times",
-        note="From one failure until a replica answers again. What is not back by itself counts until the repair.",
-        columns=(*headings(RECOVERIES, "kind", "back", "shortest_s", "longest_s"), Heading("Workloads")),
-        rows=tuple(
-            row(
-                own[0]["kind"],
-                own[0]["back"],
-                human_duration(min(one["shortest_s"] for one in own)),
-                human_duration(own[0]["longest_s"]),
-                listed([one["workload"] for one in own], 2),
-            )
-            for own in groups
-        ),
-    )
-
-
-def _cut_sets_of_each(answer: Availability) -> Grid:
-    sets = [one for one in _first_of_each(answer.cut_sets.typed_rows()) if one["kind"] != PRODUCT]
-    return Grid(
-        name=CUT_SETS.name,
-        title="Likeliest cut sets of each subject",
-        legend=_mark_legend(sets),
-        columns=headings(CUT_SETS, "subject", "parts", "down_minutes", "share_percent"),
-        rows=tuple(
-            row(_name(one), one["parts"], _marked(one, "down_minutes"), _share(one["share_percent"])) for one in sets
-        ),
-    )
-
-
-def _importance(answer: Availability) -> Grid:
-    return Grid(
-        name=IMPORTANCE.name,
-        title="Most important parts of each subject",
-        columns=headings(IMPORTANCE, "subject", "part", "birnbaum", "fussell_vesely", "chosen_rates"),
-        rows=tuple(
-            row(
-                _name(one),
-                one["part"],
-                f"{one['birnbaum']:.3g}",
-                f"{one['fussell_vesely']:.3g}",
-                one["chosen_rates"] or "–",
-            )
-            for one in _first_of_each(answer.importance.rows())
-        ),
-    )
-
-
-def _first_of_each(rows: Iterable[Row]) -> Iterator[Row]:
-    for _, own in groupby(rows, key=itemgetter("kind", "subject")):
-        yield from islice(own, MOST_CAUSES)
+def _display_name(key: str) -> str:
+    if key.startswith(f"{GROUP_KIND} "):
+        return key.removeprefix(f"{GROUP_KIND} ") + " quorum"
+    return "overall" if key == PRODUCT else key.removeprefix(f"{SERVICE_KIND} ")
 
 
 def _name(subject: Row) -> str:
-    return PRODUCT if subject["kind"] == PRODUCT else f"{subject['kind']} {subject['subject']}"
+    return _display_name(Subject(subject["kind"], subject["subject"]).key)
 
 
-def _marked(figures: Row, column: str) -> str:
-    return minutes_text(figures[column]) + MARK * bool(figures["chosen_rates"])
+def _verdict(result: Availability) -> Verdict:
+    if result.failing:
+        return Verdict.OUTAGE
+    if 1 in result.cut_sets.columns["order"]:
+        return Verdict.AT_RISK
+    if result.doubts or any(method not in (EXACT, BOUNDS) for method in result.availability.columns["method"]):
+        return Verdict.WARNING
+    return Verdict.OK
 
 
-def _mark_legend(rows: Iterable[Row]) -> str:
-    kinds = dict.fromkeys(kind for one in rows for kind in one["chosen_rates"].items)
-    return f"{MARK} rests on chosen rates: {', '.join(kinds)}." if kinds else ""
+def _headline(result: Availability) -> str:
+    overall, down = _overall(result), _already_down(result)
+    if overall is None:
+        return f"Already down without any failure: {fit_names(down, 50)}."
+    downtime, availability = minutes_text(overall["down_minutes"]), percent_text(overall["available_percent"])
+    if down:
+        subject = shorten(down[0], 36) if len(down) == 1 else _count_subjects(result.failing)
+        rest = f"the rest is down {downtime} a year" if overall["down_minutes"] else "the rest stays up"
+        return f"{subject} {plural(len(down), 'is', 'are')} already down; {rest}."
+    kind = SUBJECT_KINDS[PATH] if any(member.kind == SUBJECT_KINDS[PATH] for member in result.product) else SERVICE_KIND
+    members = [member.key for member in result.product if member.kind == kind]
+    members = members or [member.key for member in result.product]
+    if not overall["down_minutes"]:
+        return f"No simulated failure causes downtime for {_count_subjects(members)}."
+    if len(members) == 1:
+        return f"{shorten(_display_name(members[0]), 40)} is down {downtime} a year ({availability} available)."
+    return f"At least one of {_count_subjects(members)} is down {downtime} a year ({availability} available)."
 
 
-def _interval(subject: Row) -> str:
-    ends = subject["sampled_low_minutes"], subject["sampled_high_minutes"]
-    return " to ".join(dict.fromkeys(map(minutes_text, ends)))
+def _count_subjects(keys: Collection[str]) -> str:
+    """Count subjects by kind: ``4 paths and 2 Services``."""
+    counts = {kind: sum(key.startswith(f"{kind} ") for key in keys) for kind in SUBJECT_KINDS.values()}
+    return listed([counted(count, NOUNS.get(kind, kind)) for kind, count in counts.items() if count], len(counts))
 
 
-def _precision(subject: Row) -> str:
-    if subject["method"] == BOUNDS:
-        low, high = (subject[f"sampled_{end}_minutes"] / subject["down_minutes"] for end in ("low", "high"))
-        return f" (sampled, 95 % interval ± {max(math.ceil(10_000 * max(1 - low, high - 1)), 1) / 100:g} %)"
-    return "" if subject["method"] == EXACT else f" (sampled, 95 % interval {_interval(subject)})"
+def _subjects_table(result: Availability) -> Grid:
+    """Group the subjects that have the same main cause and a similar availability, worst first."""
+    subjects = [subject for subject in result.availability.rows() if subject["kind"] != PRODUCT]
+    main_causes = {_name(cut_set): _short_cause(cut_set) for cut_set in _top_of_each(result.cut_sets.rows(), 1)}
+    groups = defaultdict[tuple[str, int], list[Row]](list)
+    for subject in subjects:
+        band = bisect(BANDS, subject["available_percent"])
+        is_beyond_cut_sets = subject["method"] == EXACT and subject["down_minutes"] > 0
+        cause = main_causes.get(_name(subject), "many simultaneous failures" if is_beyond_cut_sets else "–")
+        groups[cause, band].append(subject)
+    down = _already_down(result)
+    namespace = _main_namespace([*down, *map(_name, subjects)])
+
+    def names_cell(names: Iterable[str]) -> str:
+        return fit_names([name.removeprefix(f"{namespace}/") for name in names], NAMES_WIDTH)
+
+    rows = [row(names_cell(down), Cell("0%", "bad"), "always", "already down")] if down else []
+    for (cause, band), group in groups.items():
+        downtimes = dict.fromkeys(minutes_text(subject["down_minutes"]) for subject in (group[-1], group[0]))
+        downtime = "-".join(text.lstrip("~") for text in downtimes) if len(downtimes) > 1 else next(iter(downtimes))
+        availability = Cell(percent_text(group[0]["available_percent"]), TONES.get(band, ""))
+        rows.append(row(names_cell(map(_name, group)), availability, downtime, cause))
+    columns = (
+        Heading(f"Service ({namespace})" if namespace else "Service"),
+        *headings(AVAILABILITY, "available_percent", "down_minutes"),
+        Heading("Main cause"),
+    )
+    return Grid(name=AVAILABILITY.name, title="Availability", columns=columns, rows=tuple(rows))
 
 
-def _share(percent: float) -> str:
-    return f"{percent:.0f} %" if percent >= 1 else "<1 %"
+def _main_namespace(names: Sequence[str]) -> str:
+    """Return the namespace of most *names*, if they have one."""
+    counts = Counter(name.partition("/")[0] for name in names if "/" in name and " " not in name)
+    return next((namespace for namespace, count in counts.items() if 2 * count > len(names)), "")
+
+
+def _short_component(title: str) -> str:
+    """Drop the DNS domain from a node's name."""
+    return NODE_DOMAIN.sub(r"\1", title)
+
+
+def _short_cause(cut_set: Row) -> str:
+    cause = _short_component(cut_set["parts"])
+    if cut_set["order"] > 1 and len(cause) > CAUSE_WIDTH:
+        return f"{cut_set['order']} simultaneous failures"
+    return shorten(cause, CAUSE_WIDTH)
+
+
+def _share(cut_set: Row) -> str:
+    return percent(cut_set["share_percent"]) if cut_set["share_percent"] >= 1 else "<1%"
+
+
+def _facts(result: Availability) -> Iterator[str]:
+    yield from map(_sentence, result.shut_out[:1])
+    cut_sets = _overall_rows(result.cut_sets.rows())[:MAX_CAUSES]
+    if causes := [f"{_short_component(cut_set['parts'])} ({_share(cut_set)})" for cut_set in cut_sets]:
+        while len(causes) > 1 and len(f"Top causes: {', '.join(causes)}.") > LINE_WIDTH:
+            causes.pop()
+        yield f"Top {plural(len(causes), 'cause', 'causes')}: {', '.join(causes)}."
+    overall = _overall(result)
+    if overall and overall["may_be_down_minutes"] is not None:
+        with_inferred = minutes_text(overall["may_be_down_minutes"])
+        if with_inferred != minutes_text(overall["down_minutes"]):
+            yield f"With inferred dependencies, downtime rises to {with_inferred} a year (see gxsim graph)."
+
+
+def _fixes(result: Availability) -> Iterator[Fix]:
+    if down := _already_down(result):
+        yield Fix(f"Restore {fit_names(down, 70)} first.")
+    fix = next(result.fix_first.rows(), None)
+    if fix is None or fix["gain_minutes"] < MIN_SAVING_MINUTES:
+        return
+    shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
+    tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]
+    saving = f"saves {minutes_text(fix['gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
+    yield Fix(f"Remove the dependency on {fit_names(tied, 42)} ({saving}).")
+    if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
+        component = shorten(_short_component(fix["part"]), 44)
+        yield Fix(f"Halve the repair time of {component} (saves {minutes_text(fix['faster_gain_minutes'])} a year).")
+
+
+def _next_command(result: Availability) -> Sequence[str]:
+    if result.failing:
+        return ["check"]
+    return ["lose", *result.lose_arguments] if result.lose_arguments else []
+
+
+def _caveats(result: Availability) -> Iterator[str]:
+    yield from rates_caveats(result)
+    if result.lost_nodes:
+        yield f"Assumed to stay down: {fit_names(result.lost_nodes, 60)}."
+    yield from map(_sentence, result.doubts)
+    if result.not_in_product:
+        yield f"Excluded on request: {fit_names([*map(_display_name, result.not_in_product)], 70)}."
+    if result.unneeded and _overall(result):
+        yield f"Not counted, as nothing is known to depend on them: {fit_names(result.unneeded, 45)}."
+    subjects = list(result.availability.rows())
+    if names := [_name(subject) for subject in subjects if subject["method"] == BOUNDS]:
+        yield f"Causes and savings are approximate for: {fit_names(names, 55)}."
+    if names := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
+        yield f"Too large to find the causes for: {fit_names(names, 60)}."
+
+
+def _sentence(clause: str) -> str:
+    """Capitalise *clause* unless it opens with a name, whose case matters."""
+    first_word = clause.partition(" ")[0]
+    return f"{clause[0].upper()}{clause[1:]}." if first_word.isalpha() and first_word.islower() else f"{clause}."
+
+
+def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:
+    for _, of_subject in groupby(rows, key=itemgetter("kind", "subject")):
+        yield from islice(of_subject, count)
+
+
+def _cut_set_cells(cut_set: Row) -> tuple[str, str, str]:
+    return cut_set["parts"], minutes_text(cut_set["down_minutes"]), _share(cut_set)
+
+
+def _cut_sets_grid(result: Availability) -> Grid:
+    cut_sets = _overall_rows(result.cut_sets.rows())
+    return Grid(
+        name=CUT_SETS.name,
+        title="Causes of overall downtime",
+        legend=f"Top {MAX_CUT_SETS} of {counted(len(cut_sets), 'minimal cut set')}." if cut_sets[MAX_CUT_SETS:] else "",
+        columns=headings(CUT_SETS, "parts", "down_minutes", "share_percent"),
+        rows=tuple(row(*_cut_set_cells(cut_set)) for cut_set in cut_sets[:MAX_CUT_SETS]),
+    )
+
+
+def _savings_grid(result: Availability) -> Grid:
+    return Grid(
+        name=FIX_FIRST.name,
+        title="Yearly downtime saved per fix",
+        columns=headings(FIX_FIRST, "part", "gain_minutes", "faster_gain_minutes", "stops"),
+        rows=tuple(
+            row(
+                fix["part"],
+                minutes_text(fix["gain_minutes"]),
+                minutes_text(fix["faster_gain_minutes"]),
+                fix["stops"] or "–",
+            )
+            for fix in result.fix_first.rows()
+        ),
+    )
+
+
+def _subjects_grid(result: Availability) -> Grid:
+    rows = []
+    for subject in result.availability.rows():
+        year_p90, outages = subject["year_p90_minutes"], subject["outages_per_year"]
+        durations_s = subject["outage_p50_s"], subject["outage_p99_s"]
+        sampled = dict.fromkeys(minutes_text(subject[f"sampled_{end}_minutes"]) for end in ("low", "high"))
+        rows.append(
+            row(
+                _name(subject),
+                minutes_text(subject["down_minutes"]),
+                "–" if subject["method"] == EXACT else " to ".join(sampled),
+                "–" if year_p90 is None else minutes_text(year_p90),
+                "–" if outages is None else _frequency(outages),
+                *("–" if seconds is None else approximate_duration(seconds) for seconds in durations_s),
+            )
+        )
+    columns = (
+        *headings(AVAILABILITY, "subject", "down_minutes"),
+        Heading("95% interval", numeric=True),
+        *headings(AVAILABILITY, "year_p90_minutes", "outages_per_year", "outage_p50_s", "outage_p99_s"),
+    )
+    return Grid(name=AVAILABILITY.name, title="Downtime and outages", columns=columns, rows=tuple(rows))
+
+
+def _frequency(per_year: float) -> str:
+    return "<0.01" if 0 < per_year < 0.01 else f"{float(f'{per_year:.2g}'):g}"
+
+
+def _causes_grid(result: Availability) -> Grid:
+    cut_sets = (cut_set for cut_set in _top_of_each(result.cut_sets.rows(), MAX_CAUSES) if cut_set["kind"] != PRODUCT)
+    return Grid(
+        name=CUT_SETS.name,
+        title="Top causes by subject",
+        columns=headings(CUT_SETS, "subject", "parts", "down_minutes", "share_percent"),
+        rows=tuple(row(_name(cut_set), *_cut_set_cells(cut_set)) for cut_set in cut_sets),
+    )
+
+
+def _importance_grid(result: Availability) -> Grid:
+    return Grid(
+        name=IMPORTANCE.name,
+        title="Overall importance of components",
+        legend="The JSON table importance has every subject.",
+        columns=headings(IMPORTANCE, "part", "birnbaum", "fussell_vesely"),
+        rows=tuple(
+            row(part["part"], f"{part['birnbaum']:.2g}", f"{part['fussell_vesely']:.2g}")
+            for part in _overall_rows(result.importance.rows())[:MAX_CUT_SETS]
+        ),
+    )
+
+
+def _recovery_grid(result: Availability) -> Grid:
+    rows = []
+    for (kind, recovery), group in groupby(result.recovery_times.rows(), key=itemgetter("kind", "back")):
+        workloads = list(group)
+        durations_s = [workload[end] for workload in workloads for end in ("shortest_s", "longest_s")]
+        names = fit_names([workload["workload"] for workload in workloads], 55)
+        rows.append(row(kind, RECOVERY[recovery], approximate_range(durations_s), names))
+    return Grid(
+        name=RECOVERIES.name,
+        title="Recovery times",
+        legend="Downtime is the time from one failure until a replica serves again.",
+        columns=(*headings(RECOVERIES, "kind", "back"), Heading("Downtime", numeric=True), Heading("Workloads")),
+        rows=tuple(rows),
+    )
+
+
+def _rates_grid(result: Availability) -> Grid:
+    rows = []
+    for rate in result.failure_rates.rows():
+        if rate["parts"]:
+            repair = "-".join(dict.fromkeys(human_duration(rate[f"{end}_repair_s"]) for end in ("shortest", "longest")))
+            mtbf, origin = human_duration(rate["mtbf_s"]), RATE_ORIGINS[rate["origin"]]
+            rows.append(row(rate["kind"], str(rate["parts"]), mtbf, repair, origin, rate["source"]))
+    columns = (
+        *headings(FAILURE_RATES, "kind", "parts", "mtbf_s"),
+        Heading("MTTR", numeric=True),
+        *headings(FAILURE_RATES, "origin", "source"),
+    )
+    return Grid(name=FAILURE_RATES.name, title="Failure rates", columns=columns, rows=tuple(rows))
+
+
+def _commands_grid(result: Availability) -> Grid:
+    rows = []
+    for cut_set in _overall_rows(result.cut_sets.rows()):
+        if cut_set["scenario"]:
+            print_scenario = ["gxsim", "availability", "--scenario-of", cut_set["parts"], *result.options]
+            rows.append(row(cut_set["parts"], cut_set["command"] or shlex.join(print_scenario)))
+    return Grid(
+        name=CUT_SETS.name,
+        title="Commands that simulate the top causes",
+        legend="--scenario-of prints a Scenario for gxsim run.",
+        columns=headings(CUT_SETS, "parts", "command"),
+        rows=tuple(rows),
+        records_below=2 * LINE_WIDTH,
+    )

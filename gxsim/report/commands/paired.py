@@ -1,147 +1,145 @@
-"""What ``diff --runs`` shows."""
+"""Report of ``gxsim diff --runs``: two scenarios compared over the same seeds."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.sweep.measures import DURATION, HOLDS, KNOWN
 from gxsim.analysis.sweep.paired import BETTER, SAME, TOTAL, UNDECIDED, UNKNOWN, VERDICTS, WORSE, Paired, is_share
 from gxsim.analysis.sweep.tables import DIFFERENCES
 from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.ranges import WORDS
-from gxsim.report.common.view import Answer
-from gxsim.report.sections.sweep_words import amount, seeds, signed
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.sections.measure_values import format_amount, format_difference, format_seeds
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.results.ranges import EXPECTATION, MAY_FAIL_FOR, NO_ENDPOINT, UNAVAILABLE, WITHOUT
-from gxsim.util.units import human_duration, listed
+from gxsim.util.units import human_duration
 
 Row = Mapping[str, Any]
-MOST_ROWS = 8
+METRIC_WIDTH = 50
 TONES: Mapping[str, Tone] = {WORSE: "bad", BETTER: "good", UNKNOWN: "warn"}
+METRIC_NAMES = {UNAVAILABLE: "downtime", WITHOUT: "pod downtime", MAY_FAIL_FOR: "time at risk"}
 
 
-def paired_answer(answer: Paired) -> Answer:
-    """Whether the new scenario is worse in its totals, then each figure that differs beyond chance."""
-    rows = [*answer.differences.rows()]
-    totals, others = [one for one in rows if one["kind"] == TOTAL], [one for one in rows if one["kind"] != TOTAL]
-
-    def of(*verdicts: str) -> list[Row]:
-        return [one for one in others if one["verdict"] in verdicts]
-
-    def largest() -> Iterator[Grid]:
-        for verdict in (verdict for verdict in (WORSE, BETTER) if of(verdict)):
-            grid = _grid(f"What is {verdict} beyond chance", _one_of_each(of(verdict)))
-            note = f"The largest {MOST_ROWS} of {len(grid.rows)}." * (len(grid.rows) > MOST_ROWS)
-            yield replace(grid, note=note, rows=grid.rows[:MOST_ROWS])
-
+def paired_answer(result: Paired) -> Answer:
+    """Report whether the new scenario is significantly worse, and in which metrics."""
+    metrics = list(result.differences.rows())
+    verdict, status, headline = _summarise(metrics)
     return Answer(
-        sentences=[_verdict(answer, rows), *_other_places(answer), *map(_total, totals[:2])],
-        lines=[*map(_total, totals[2:]), *_doubts(answer, totals)],
-        grids=largest,
-        details=lambda: [_grid("All figures", others)],
-        closing=[
-            *(f"{one['object']}: {KNOWN[one['measure']][2]}." for one in totals),
-            "Intervals are of 95 %: of twenty figures that differ by chance alone, one seems to differ beyond it.",
-        ],
-        document=lambda: tables_document("PairedResult", [answer.differences], seed=answer.seed, runs=answer.runs),
-        beginning=answer.beginning,
+        verdict=verdict,
+        status=status,
+        headline=headline,
+        table=_metrics_grid("Differences", _main_metrics(metrics)),
+        facts=[f"Compared {result.runs} pairs of runs ({format_seeds(result.seed, result.runs)})."],
+        fixes=[Fix("Inspect the new scenario with gxsim run -v to find the cause.")] if result.is_worse else [],
+        caveats=list(_caveats(result, metrics)),
+        details=lambda: [_metrics_grid("All metrics", metrics), _totals_grid(metrics)],
+        document=lambda: tables_document("PairedResult", [result.differences], seed=result.seed, runs=result.runs),
+        beginning=result.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
     )
 
 
-def _verdict(answer: Paired, rows: Sequence[Row]) -> str:
-    main = [one for one in rows if one["kind"] in (TOTAL, EXPECTATION)]
-    names = {verdict: [one["object"] for one in main if one["verdict"] == verdict] for verdict in (WORSE, BETTER)}
-    pairs = f"{answer.runs} pairs of runs, {seeds(answer.seed, answer.runs)}"
-    pairs += f"; without {listed(answer.unshared, 2)}, which only one side has" if answer.unshared else ""
-    if changes := [f"{verdict} in {listed(own, 2)}" for verdict, own in names.items() if own]:
-        return f"The new scenario is {', and '.join(changes)} ({pairs})."
-    if all(one["verdict"] == SAME for one in rows):
-        return f"Both scenarios give the same figures ({pairs})."
-    single = "; single objects do" * any(one["verdict"] in names for one in rows)
-    unknown = [one["object"] for one in main if one["verdict"] == UNKNOWN]
-    doubt = f"; unknown: {listed(unknown, 2)}" if unknown else ""
-    return f"No total differs beyond chance{single}{doubt} ({pairs})."
+def _is_overall(metric: Row) -> bool:
+    return metric["kind"] in (TOTAL, EXPECTATION)
 
 
-def _other_places(answer: Paired) -> Iterator[str]:
-    if answer.other_places:
-        yield (
-            f"Pods start on other nodes, which may be the cause: on the new side {', and '.join(answer.other_places)}. "
-            "A snapshot or a Placement keeps them where they are."
-        )
+def _summarise(metrics: Sequence[Row]) -> tuple[Verdict, str, str]:
+    """Return the verdict, the status word and the headline."""
+    overall, objects = defaultdict[str, list[Row]](list), defaultdict[str, list[str]](list)
+    for metric in metrics:
+        if _is_overall(metric):
+            overall[metric["verdict"]].append(metric)
+        elif metric["object"] not in objects[metric["verdict"]]:
+            objects[metric["verdict"]].append(metric["object"])
+    if overall[WORSE]:
+        return Verdict.DEGRADED, "WORSE", _describe_change(overall[WORSE][0])
+    if objects[WORSE]:
+        return Verdict.WARNING, "", f"No total is significantly worse, but these are: {fit_names(objects[WORSE], 40)}."
+    if overall[UNKNOWN]:
+        return Verdict.UNKNOWN, "", f"Cannot compare {fit_names([total['object'] for total in overall[UNKNOWN]], 70)}."
+    if overall[BETTER]:
+        return Verdict.OK, "BETTER", _describe_change(overall[BETTER][0])
+    if all(metric["verdict"] == SAME for metric in metrics):
+        return Verdict.OK, "", "Both scenarios give the same results."
+    return Verdict.OK, "", "No total differs significantly, and no metric is significantly worse."
 
 
-def _total(total: Row) -> str:
-    old, new = (amount(total[side], total["unit"]) for side in ("old", "new"))
-    if total["verdict"] == SAME:
-        return f"{total['object']}: {old} in both."
-    change = "" if total["verdict"] == UNKNOWN else f", {signed(total['difference'], total['unit'])}"
-    return (
-        f"{total['object']}: {old} → {new}{change}{f' ({ends})' if (ends := _interval(total, total['unit'])) else ''}."
-    )
+def _describe_change(metric: Row) -> str:
+    old, new = (format_amount(metric[side], metric["unit"]) for side in ("old", "new"))
+    if metric["kind"] == EXPECTATION:
+        return f"{metric['object']} is now met in {new} of runs (was {old})."
+    return f"{metric['object']} {'rises' if metric['difference'] > 0 else 'falls'} from {old} to {new}."
 
 
-def _interval(figure: Row, unit: str) -> str:
-    return "" if figure["low"] is None else f"{signed(figure['low'], unit)} to {signed(figure['high'], unit)}"
-
-
-def _doubts(answer: Paired, totals: Iterable[Row]) -> Iterator[str]:
-    if len(set(answer.horizons_s)) > 1:
-        yield f"The horizons are {' and '.join(map(human_duration, answer.horizons_s))}; both runs last for the longer."
-    for total in totals:
-        if 0 < total["pairs"] < answer.runs:
-            yield f"{total['object']} is known in {total['pairs']} pairs only."
-        if total["remark"]:
-            yield f"{total['object']}, {total['remark']}."
-    yield from (f"On the {text}." for text in answer.rare_faults)
-    for one in answer.differences.rows():
-        if (one["kind"], one["verdict"]) == (EXPECTATION, UNDECIDED) and one["difference"] < 0:
-            old, new = (amount(one[side], HOLDS) for side in ("old", "new"))
-            yield f"{one['object']} holds in {old} → {new} of the runs; more runs tell whether by chance."
-    if answer.one_sided:
-        yield f"Not compared, as only one side has them: {listed(answer.one_sided, 3)}."
-    if answer.down:
-        yield f"The downtime is without Services that fail from the start on both sides: {listed(answer.down, 3)}."
-
-
-def _one_of_each(figures: Iterable[Row]) -> list[Row]:
-    """For how long an object fails says what its other outages would repeat."""
-    figures = [*figures]
-    failing = {one["object"] for one in figures if one["measure"] == UNAVAILABLE}
+def _main_metrics(metrics: Sequence[Row]) -> list[Row]:
+    """Keep the totals and the significant differences, without those that repeat an object's downtime."""
+    significant = [metric for metric in metrics if not _is_overall(metric) and metric["verdict"] in (WORSE, BETTER)]
+    with_downtime = {
+        (metric["object"], metric["verdict"]) for metric in significant if metric["measure"] == UNAVAILABLE
+    }
     return [
-        one
-        for one in figures
-        if one["object"] not in failing or one["measure"] not in (NO_ENDPOINT, WITHOUT, MAY_FAIL_FOR)
+        *filter(_is_overall, metrics),
+        *(
+            metric
+            for metric in significant
+            if metric["measure"] not in (NO_ENDPOINT, WITHOUT, MAY_FAIL_FOR)
+            or (metric["object"], metric["verdict"]) not in with_downtime
+        ),
     ]
 
 
-def _order(figure: Row) -> tuple[int, bool, float]:
-    return VERDICTS.index(figure["verdict"]), figure["unit"] == DURATION, -abs(figure["difference"] or 0)
+def _caveats(result: Paired, metrics: Sequence[Row]) -> Iterator[str]:
+    for place in result.other_places:
+        yield f"Placement differs: now {place}."
+    for metric in metrics:
+        if metric["kind"] == TOTAL and 0 < metric["pairs"] < result.runs:
+            yield f"{metric['object']} is known in only {metric['pairs']} of {result.runs} pairs."
+        if metric["kind"] == TOTAL and metric["remark"]:
+            yield f"{metric['object']}, {metric['remark']}."
+        if (metric["kind"], metric["verdict"]) == (EXPECTATION, UNDECIDED) and metric["difference"] < 0:
+            yield f"{metric['object']} is met less often; use more runs to rule out noise."
+    yield from (f"On the {text}." for text in result.rare_faults)
+    if names := [*result.unshared, *result.one_sided]:
+        yield f"Not compared, as only one side has them: {fit_names(names, 55)}."
+    if len(set(result.horizons_s)) > 1:
+        yield f"The horizons differ; both sides ran for {human_duration(max(result.horizons_s))}."
+    if result.down:
+        yield f"Excluded, as already down on both sides: {fit_names(result.down, 55)}."
 
 
-def _grid(title: str, figures: Iterable[Row]) -> Grid:
-    """Objects with the same figures share a row; the worst news stands first."""
-    alike = defaultdict[tuple[str, ...], list[str]](list)
-    for one in sorted(figures, key=_order):
-        unit = HOLDS if is_share(one["measure"], one["unit"]) else one["unit"]
-        what = "holds" if one["kind"] == EXPECTATION else WORDS.get(one["measure"], one["measure"].replace("_", " "))
-        means = (amount(one[side], unit) for side in ("old", "new"))
-        change = _interval(one, unit) or signed(one["difference"], unit)
-        alike[one["kind"], one["verdict"], what, *means, change].append(one["object"])
-    return Grid(
-        name=DIFFERENCES.name,
-        title=title,
-        columns=(
-            Heading("Figure"),
-            *headings(DIFFERENCES, "old", "new"),
-            Heading("Difference, 95 %", numeric=True),
-            *headings(DIFFERENCES, "verdict"),
-        ),
-        rows=tuple(
-            row(f"{kind} {listed(names, 3)}: {what}", *cells, Cell(verdict, TONES.get(verdict, "")))
-            for (kind, verdict, what, *cells), names in alike.items()
-        ),
+def _rank(metric: Row) -> tuple[int, bool, bool, float]:
+    size = 0 if _is_overall(metric) else abs(metric["difference"] or 0)
+    return VERDICTS.index(metric["verdict"]), not _is_overall(metric), metric["unit"] == DURATION, -size
+
+
+def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
+    """Group the objects that have the same values, worst first."""
+    groups = defaultdict[tuple[str, ...], list[str]](list)
+    for metric in sorted(metrics, key=_rank):
+        unit = HOLDS if is_share(metric["measure"], metric["unit"]) else metric["unit"]
+        ends = ("difference",) if metric["low"] is None else ("low", "high")
+        change = " to ".join(dict.fromkeys(format_difference(metric[end], unit) for end in ends))
+        name = "" if _is_overall(metric) else METRIC_NAMES.get(metric["measure"], metric["measure"].replace("_", " "))
+        means = format_amount(metric["old"], unit), format_amount(metric["new"], unit)
+        groups[metric["verdict"], name, *means, change].append(metric["object"])
+    rows = []
+    for (verdict, name, *values), objects in groups.items():
+        suffix = f": {name}" if name else ""
+        label = fit_names(objects, max(METRIC_WIDTH - len(suffix), 24)) + suffix
+        rows.append(row(label, *values, Cell(verdict, TONES.get(verdict, ""))))
+    columns = (
+        Heading("Metric"),
+        *headings(DIFFERENCES, "old", "new"),
+        Heading("Change (95%)", numeric=True),
+        *headings(DIFFERENCES, "verdict"),
     )
+    legend = "At 95% confidence, about one in twenty unchanged metrics appears to differ."
+    return Grid(name=DIFFERENCES.name, title=title, legend=legend, columns=columns, rows=tuple(rows))
+
+
+def _totals_grid(metrics: Iterable[Row]) -> Grid:
+    rows = tuple(row(metric["object"], KNOWN[metric["measure"]][2]) for metric in metrics if metric["kind"] == TOTAL)
+    return Grid(name="totals", title="Totals", columns=(Heading("Total"), Heading("Meaning")), rows=rows)

@@ -1,374 +1,377 @@
-"""What ``sweep`` shows."""
+"""Report of ``gxsim sweep``: the best point of a Study, or the sensitivity of a run to its assumed values."""
 
 import math
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.sweep.axes import Dimension, value_text
 from gxsim.analysis.sweep.exposure import are_random
 from gxsim.analysis.sweep.intervals import FEWEST_RUNS
-from gxsim.analysis.sweep.measures import DOWNTIME, HOLDS, YEARLY, down_at_start
+from gxsim.analysis.sweep.measures import HOLDS, YEARLY, down_at_start
+from gxsim.analysis.sweep.plan import ASSUMED_FILE
 from gxsim.analysis.sweep.results import Row, Sweep
 from gxsim.analysis.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
 from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES, ASSUMED
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
-from gxsim.report.commands.availability import on_rates
+from gxsim.report.commands.availability import rates_caveats
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.sections.sweep_words import amount, interval, marked, seeds, with_interval
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.sections.measure_values import (
+    OPTIMISTIC_MARK,
+    format_column,
+    format_interval,
+    format_mean,
+    format_seeds,
+    is_optimistic,
+)
+from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row, telling
+from gxsim.report.text.short_names import fit_names, shorten
 from gxsim.util.units import counted, listed
 
-MOST_ROWS = 15  # of a table in the terminal
-WIDE = 110  # a terminal with room for the columns that are read least
+MAX_ROWS = 1000  # of a table; CSV and JSON have all
+HEADLINE_WIDTH = 88
+WIDE = 110  # a terminal with space for optional columns
 EFFECTS = {
-    GRID: "from its best to its worst value",
-    MORRIS: "in a step over most of its range",
-    SOBOL: "between two values drawn at random",
+    GRID: "between the best and the worst value of the axis",
+    MORRIS: "over a step that spans most of the axis",
+    SOBOL: "between two random values of the axis",
 }
 
 
-def sweep_answer(answer: Sweep, most_rows: int = MOST_ROWS) -> Answer:
-    """The best point, or how far assumptions move the answer; then the axis that moves it most."""
-    plan = answer.plan
-    is_own = plan.not_varied is None
-
-    def grids() -> list[Grid]:
-        main = [_failures(answer, most_rows), *([_points(answer, most_rows)] if is_own else [])]
-        main += [_influences(answer, 0), _comparisons(answer), _notes(answer, most_rows)]
-        return [grid for grid in main if grid.rows]
-
-    def details() -> list[Grid]:
-        others = (_influences(answer, index) for index in _figures(answer)[1:])
-        return [grid for grid in (*others, _axes(answer)) if grid.rows]
-
+def sweep_answer(result: Sweep) -> Answer:
+    """Report the best point and the axis with the largest effect."""
+    plan, verdict = result.plan, _verdict(result)
     return Answer(
-        sentences=[
-            *(_best(answer) if is_own else _spread(answer)),
-            *_strongest(answer),
-            *_failed(answer),
-            *_unranked(answer),
-            *_worse(answer),
-            *_rates(answer),
-        ],
-        lines=[
-            *(_others(answer) if is_own else ()),
-            *_undecided(answer),
-            *_doubts(answer),
-            _runs(answer),
-        ],
-        grids=grids,
-        details=details,
-        closing=[*_closing(answer)],
+        verdict=verdict,
+        status="INCOMPLETE" if len(result.failed_runs) else "",
+        headline=_headline(result),
+        table=_points_grid(result) if _has_study(result) else _effects_grid(result, 0),
+        facts=list(_facts(result)),
+        fixes=list(_fixes(result)),
+        next_command=_next_command(result),
+        caveats=list(_caveats(result)),
+        details=lambda: list(_details(result)),
         document=lambda: tables_document(
-            "StudyResult", answer.tables.values(), study=plan.document.value["spec"], seed=plan.seed(0)
+            "StudyResult", result.tables.values(), study=plan.document.value["spec"], seed=plan.seed(0)
         ),
         main_table=POINTS.name,
-        beginning=answer.beginning,
+        beginning=result.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
     )
 
 
-def _figures(answer: Sweep) -> list[int]:
-    """The first measure, and the others that are no comparisons."""
-    return [index for index, measure in enumerate(answer.plan.measures) if not index or measure.unit != HOLDS]
+def _has_study(result: Sweep) -> bool:
+    """Return False if the axes are the values that the run assumed."""
+    return result.plan.not_varied is None
 
 
-def _says(point: Row) -> str:
-    value = with_interval(point)
-    return f"{point['measure']} " + (f"holds in {value} of the runs" if point["unit"] == HOLDS else f"is {value}")
+def _metrics(result: Sweep) -> list[int]:
+    """Return the indexes of the first measure and of the other numeric ones."""
+    return [index for index, measure in enumerate(result.plan.measures) if not index or measure.unit != HOLDS]
 
 
-def _best(answer: Sweep) -> Iterator[str]:
-    plan, ranking = answer.plan, answer.ranking
+def _expectations(result: Sweep) -> dict[int, list[bool]]:
+    """Map the index of each remaining measure to whether every run meets it, by point."""
+    indexes = sorted(set(range(len(result.plan.measures))).difference(_metrics(result)))
+    return {index: [point["least"] == 1 for point in result.of_measure(index)] for index in indexes}
+
+
+def _unmet(result: Sweep, points: Sequence[int]) -> list[str]:
+    """List the expectations that are not met at some of *points*."""
+    return [
+        result.plan.measures[index].text
+        for index, is_met in _expectations(result).items()
+        if not all(is_met[point] for point in points)
+    ]
+
+
+def _verdict(result: Sweep) -> Verdict | None:
+    """Return None for a study that only compares values, because nothing in it can pass or fail."""
+    ranking = result.ranking
+    if not ranking or len(result.failed_runs):
+        return Verdict.UNKNOWN
+    judged = ranking[:1] if _has_study(result) else [result.of_measure()[0], *ranking]
+    first_is_unmet = any(point["unit"] == HOLDS and point["least"] != 1 for point in judged)
+    if first_is_unmet or _unmet(result, [point["point"] for point in judged]):
+        return Verdict.AT_RISK
+    return Verdict.OK if any(measure.unit == HOLDS for measure in result.plan.measures) else None
+
+
+def _headline(result: Sweep) -> str:
+    ranking, baseline = result.ranking, result.of_measure()[0]
+    measure = baseline["measure"]
     if not ranking:
-        yield f"No point is best: none has a value of {plan.measures[0].text} in all its runs."
+        return f"No point has a value for {measure} in all of its runs."
+    best, worst = ranking[0], ranking[-1]
+    if not _has_study(result):
+        ends = sorted((best, worst), key=lambda point: point["mean"])
+        spread = " to ".join(dict.fromkeys(format_column(point, "mean") for point in ends))
+        return f"{measure} {_value(baseline)} as assumed, and {spread} under other assumptions."
+    if len(ranking) > 1 and math.isclose(best["mean"], worst["mean"]):
+        return f"{measure} {_value(best)} at all {len(ranking)} points."
+    outcome = f"{measure} {_value(best)} (baseline: {format_column(baseline, 'mean')})."
+    headline = f"Best: {result.plan.label(best['point'])}; {outcome}"
+    return headline if len(headline) <= HEADLINE_WIDTH else f"Best: point {best['point']}; {outcome}"
+
+
+def _value(point: Row) -> str:
+    mean = format_column(point, "mean")
+    return f"is met in {mean} of runs" if point["unit"] == HOLDS else f"is {mean}"
+
+
+def _facts(result: Sweep) -> Iterator[str]:
+    if points := list(dict.fromkeys(result.failed_runs.columns["point"])):
+        yield f"{len(result.failed_runs)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}."
+    if not (ranking := result.ranking):
         return
-    best, alike = ranking[0], [one for one in ranking[1:] if one["like_best"]]
-    if len(ranking) > 1 and math.isclose(best["mean"], ranking[-1]["mean"]):
-        yield f"At all {len(ranking)} points with a value {_says(best)}."
+    yield _largest_effect(result)
+    if not _has_study(result):
+        if unmet := _unmet(result, [0, *(point["point"] for point in ranking)]):
+            yield f"Not met under every assumption: {fit_names(unmet, 65)}."
+    elif unmet := _unmet(result, [ranking[0]["point"]]):
+        yield f"Not met at the best point: {fit_names(unmet, 70)}."
+    elif tied := sum(point["like_best"] for point in ranking[1:]):
+        yield f"{tied} other {plural(tied, 'point is', 'points are')} statistically tied with the best."
+
+
+def _point_numbers(points: Sequence[int]) -> str:
+    return f"{plural(len(points), 'point', 'points')} {listed([str(point) for point in points])}"
+
+
+def _is_noise(influence: Row) -> bool:
+    return 0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0)
+
+
+def _largest_effect(result: Sweep) -> str:
+    influences = result.influences()
+    effective = [influence for influence in influences if influence["effect"]]
+    if significant := [influence for influence in effective if not _is_noise(influence)]:
+        return f"Largest effect: {significant[0]['axis']} ({format_column(significant[0], 'effect')})."
+    if effective:
+        return "No axis has a significant effect. More runs may reveal one."
+    if influences and all(influence["effect"] == 0 for influence in influences):
+        return "No axis has any effect."
+    return "Too few points have a finite value to rank the axes."
+
+
+def _fixes(result: Sweep) -> Iterator[Fix]:
+    ranking = result.ranking
+    if not ranking:
         return
-    within = "" if all(math.isclose(one["mean"], best["mean"]) for one in alike) else " within chance"
-    more = f"; {len(alike)} more {'are' if alike[1:] else 'is'} as good{within}" if alike else ""
-    yield f"Best of {counted(len(ranking), 'point')}: {plan.label(best['point'])}. There {_says(best)}{more}."
-
-
-def _spread(answer: Sweep) -> Iterator[str]:
-    points, varied = answer.of_measure(), counted(len(answer.plan.dimensions), "assumed value")
-    means = sorted(one["mean"] for one in points if one["mean"] is not None) or [None]
-    ends = " to ".join(dict.fromkeys(amount(mean, points[0]["unit"]) for mean in (means[0], means[-1])))
-    yield f"{_says(points[0])} as assumed, and {ends} in {counted(len(points) - 1, 'trial')} of {varied}."
-
-
-def _strongest(answer: Sweep) -> Iterator[str]:
-    influences, plan = answer.influences(), answer.plan
-    if not (moving := [one for one in influences if one["effect"]]):
-        is_known = influences and all(one["effect"] == 0 for one in influences)
-        yield "No axis moves it." if is_known else "Which axis moves it is unknown: too few points have a finite value."
-        return
-    first, *others = moving
-    most = " most" * (len(influences) > 1)
-    then = f"; then {others[0]['axis']}, {_how_far(others[0])}{_within_chance(others[0])}" if others else ""
-    by = f"{_how_far(first)} {EFFECTS[plan.design.name]}"
-    if all(map(_within_chance, moving)):
-        yield f"No axis moves it beyond chance; more runs tell whether {first['axis']} does, {by}."
-    else:
-        yield f"{first['axis']} moves it{most}: {by}{_within_chance(first)}{then}."
-
-
-def _within_chance(influence: Row) -> str:
-    return " (within chance)" * (0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0))
-
-
-def _how_far(influence: Row) -> str:
-    return (
-        "without bound" if math.isinf(influence["effect"]) else f"by {amount(influence['effect'], influence['unit'])}"
-    )
-
-
-def _failed(answer: Sweep) -> Iterator[str]:
-    if points := dict.fromkeys(answer.failed_runs.columns["point"]):
-        yield f"{len(answer.failed_runs)} of {answer.played} runs gave no result, at {_numbers([*points])}."
-
-
-def _numbers(points: Sequence[int]) -> str:
-    return f"point{'s' * (len(points) > 1)} {listed([*map(str, points)])}"
-
-
-def _others(answer: Sweep) -> Iterator[str]:
-    ranking, given = answer.ranking, f"As the input is: {with_interval(answer.of_measure()[0])}."
-    if ranking and not math.isclose(ranking[0]["mean"], (worst := ranking[-1])["mean"]):
-        known = " with a value" * (len(ranking) < len(answer.plan.design.points))
-        given += f" Worst{known}: {with_interval(worst)}, at {answer.plan.label(worst['point'])}."
-    yield given
-
-
-def _holding(answer: Sweep) -> dict[int, list[bool]]:
-    """Of each comparison but a first measure: whether it holds in all runs, by point."""
-    others = sorted(set(range(len(answer.plan.measures))).difference(_figures(answer)))
-    return {index: [one["least"] == 1 for one in answer.of_measure(index)] for index in others}
-
-
-def _undecided(answer: Sweep) -> Iterator[str]:
-    """What becomes of the expectations."""
-    plan, holding = answer.plan, _holding(answer)
-    if not holding or not (ranking := answer.ranking):
-        return
-    if plan.not_varied is not None:
-        played = [0, *(one["point"] for one in ranking)]
-        changing = sum(len({holds[point] for point in played}) > 1 for holds in holding.values())
-        yield f"The assumed values decide the verdict of {changing} of {counted(len(holding), 'expectation')}."
-    elif failing := [plan.measures[index].text for index, holds in holding.items() if not holds[ranking[0]["point"]]]:
-        met = next((one for one in ranking if all(holds[one["point"]] for holds in holding.values())), None)
-        other = (
-            f"Best where all are met: {plan.label(met['point'])}, {with_interval(met)}" if met else "No point meets all"
-        )
-        yield f"Not met at the best point: {listed(failing, 2)}. {other}."
-
-
-def _worse(answer: Sweep) -> Iterator[str]:
-    plan = answer.plan
-    if unsure := [one for one in answer.ranking if one["remark"]]:
-        first = "the best" if unsure[0]["rank"] == 1 and plan.not_varied is None else f"point {unsure[0]['point']}"
-        yield f"It may be worse at {counted(len(unsure), 'point')}; at {first} {unsure[0]['remark']}."
-
-
-def _unranked(answer: Sweep) -> Iterator[str]:
-    points, failed = answer.of_measure()[1:], set(answer.failed_runs.columns["point"])
-    if unknown := [one for one in points if not one["rank"] and one["point"] not in failed]:
-        yield f"Not ranked, as unknown at {_numbers([one['point'] for one in unknown])}: {unknown[0]['remark']}."
-
-
-def _doubts(answer: Sweep) -> Iterator[str]:
-    plan = answer.plan
-    for best in answer.ranking[:1] if plan.not_varied is None else ():
-        notes = (one["note"] for one in answer.point_notes.rows() if one["point"] == best["point"])
-        yield from [f"At the best point {note}." for note in notes if not note.startswith(ASSUMED)][:3]
-    for axis, played in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
-        if not axis.is_range and (values := [value_text(value) for value in axis.values if value not in played]):
-            yield f"No point has {axis.name}={listed(values, 3)}; more samples would."
-
-
-def _rates(answer: Sweep) -> Iterator[str]:
-    plan = answer.plan
-    if plan.long_run:
-        if answer.ranking and len({basis.rates for basis in answer.bases.values()}) > 1:
-            best = answer.bases[answer.ranking[0]["point"]]
-            yield f"The best point rests on {best.rates_text}; not all points rest on the same."
+    if not _has_study(result):
+        if axes := [axis["axis"] for axis in result.influences() if axis["effect"] and not _is_noise(axis)]:
+            yield Fix(f"Measure {axes[0]} and set it in the Model.")
+    elif _unmet(result, [ranking[0]["point"]]):
+        expectations = _expectations(result).values()
+        point = next((point for point in ranking if all(is_met[point["point"]] for is_met in expectations)), None)
+        if point is None:
+            yield Fix("Widen the axes; no point meets every expectation.")
         else:
-            yield from on_rates(plan.long_run)
-        if plan.long_run.product and (failing := plan.long_run.failing):
-            yield f"Down without any failure as the input is, so at no point part of the product: {listed(failing, 3)}."
-    elif any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
-        yield f"In a run only the faults of the Scenario happen; failureRates decide the measure {YEARLY}(product)."
+            yield Fix(f"Use {result.plan.label(point['point'])}, the best point that meets every expectation.")
 
 
-def _runs(answer: Sweep) -> str:
-    plan, points = answer.plan, answer.of_measure()
-    if plan.precision is None:
-        one = "; times hang on chance, --runs 5 gives intervals" if plan.runs == 1 else "; intervals are of 95 %"
-        has_faults = not all(measure.is_yearly for measure in plan.measures)
-        if has_faults and are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
-            one = f"; that is only {counted(plan.runs, 'draw')} of the random faults, --runs 30 meets more"
-        return f"{answer.played} runs, each point with {seeds(plan.seed(0), plan.runs)}{one}."
-    runs = {(one["point"], one["seed"]) for table in (answer.runs, answer.failed_runs) for one in table.rows()}
-    counts = sorted(Counter(point for point, _ in runs).values())
-    each = " to ".join(dict.fromkeys(map(str, (counts[0], counts[-1]))))
-    missed = [one["point"] for one in points if one["runs"] and not one["precise"]]
-    every = "every point" if all(one["runs"] for one in points) else "every point with a result"
-    reached = f"not reached at {_numbers(missed)}" if missed else f"reached at {every}"
-    return f"{answer.played} runs, {each} a point from seed {plan.seed(0)} on; ±{plan.precision.text} is {reached}."
+def _next_command(result: Sweep) -> Sequence[str]:
+    """Replay the best point of a Study, or the worst set of assumptions."""
+    ranking = result.ranking
+    if not ranking or not math.isfinite(ranking[0]["mean"]):
+        return []
+    return result.plan.replay_arguments(ranking[0 if _has_study(result) else -1]["point"])
 
 
-def _closing(answer: Sweep) -> Iterator[str]:
-    plan, down = answer.plan, sorted(down_at_start(answer.beginning))
-    for measure in (plan.measures[index] for index in _figures(answer)):
-        is_narrowed = down and measure.expectation.measure == DOWNTIME and measure.expectation.argument not in down
-        without = f", without those that fail from the start: {listed(down, 3)}" if is_narrowed else ""
-        yield f"{measure.text}: {measure.meaning}{without}."
-    if plan.not_varied is not None:
-        yield "The ranges of the assumed values are chosen; the Study assumptions.yaml among the results has them."
-        yield from [f"Assumed and not varied: {listed(plan.not_varied)}."] * bool(plan.not_varied)
-    if (ranking := answer.ranking) and math.isfinite(ranking[0]["mean"]):
-        which, point = ("best", ranking[0]) if plan.not_varied is None else ("worst", ranking[-1])
-        yield f"A run of the {which} point: {plan.replay(point['point'])}"
+def _caveats(result: Sweep) -> Iterator[str]:
+    plan, ranking = result.plan, result.ranking
+    mark = f" ({OPTIMISTIC_MARK})" if _has_study(result) else ""
+    if point := next(filter(is_optimistic, ranking), None):
+        yield f"Point {point['point']} may be worse{mark}: {point['remark']}."
+    failed = set(result.failed_runs.columns["point"])
+    if unranked := [point for point in result.of_measure()[1:] if not point["rank"] and point["point"] not in failed]:
+        yield f"Not ranked: {_point_numbers([point['point'] for point in unranked])} ({unranked[0]['remark']})."
+    yield from _rates_caveats(result)
+    if ranking and _has_study(result):
+        notes = (note["note"] for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
+        yield from [f"At the best point, {note}." for note in notes if not note.startswith(ASSUMED)][:3]
+    for axis, sampled in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
+        if not axis.is_range and (values := [value_text(value) for value in axis.values if value not in sampled]):
+            yield f"Not sampled: {axis.name}={listed(values, 3)}; raise samples in the Study."
+    yield from _sampling_caveats(result)
+    if not _has_study(result):
+        yield f"The ranges are gxsim's defaults; edit {ASSUMED_FILE} to set your own."
 
 
-def _points(answer: Sweep, most_rows: int) -> Grid:
-    plan, holding = answer.plan, _holding(answer)
-    first, *others = map(answer.of_measure, _figures(answer))
-    ordered = [*answer.ranking, *(one for one in first[1:] if not one["rank"])]
+def _rates_caveats(result: Sweep) -> Iterator[str]:
+    plan = result.plan
+    if plan.long_run is None:
+        if any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
+            yield f"failureRates affect only the measure {YEARLY}(product), not these runs."
+        return
+    if result.ranking and len({basis.rates for basis in result.bases.values()}) > 1:
+        yield f"Points use different rates; the best uses {result.bases[result.ranking[0]['point']].rates_text}."
+    else:
+        yield from rates_caveats(plan.long_run)
+    if plan.long_run.product and plan.long_run.failing:
+        yield f"Excluded, as down in the baseline: {fit_names(plan.long_run.failing, 60)}."
 
-    def cells(one: Row) -> Iterator[str | Cell]:
-        point = one["point"]
-        yield str(point)
-        yield from (value_text(value) for _, value in plan.values(point))
-        yield Cell(marked(one), "good" if one["like_best"] else "")
-        yield interval(one) or "–"
-        yield from (marked(own[point]) for own in others)
-        yield f"{sum(holds[point] for holds in holding.values())} of {len(holding)}" if holding and one["runs"] else "–"
-        yield str(one["runs"]) if plan.precision or len(answer.failed_runs) else "–"
 
-    shown, beside = ordered[:most_rows], enumerate(others, max(len(plan.dimensions), 2))
+def _sampling_caveats(result: Sweep) -> Iterator[str]:
+    plan = result.plan
+    if plan.precision is not None:
+        if imprecise := [point["point"] for point in result.of_measure() if point["runs"] and not point["precise"]]:
+            yield f"The precision of ±{plan.precision.text} was not reached at {_point_numbers(imprecise)}."
+    elif all(measure.is_yearly for measure in plan.measures):
+        return
+    elif are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
+        yield f"Only {counted(plan.runs, 'run')} per point sample the random faults; use --runs 30."
+    elif plan.runs == 1:
+        yield "Timings vary between runs. Use --runs 5 for intervals."
+
+
+def _details(result: Sweep) -> Iterator[Grid]:
+    yield _failed_runs_grid(result)
+    yield from (_effects_grid(result, index) for index in _metrics(result) if index or _has_study(result))
+    yield _expectations_grid(result)
+    yield _point_notes_grid(result)
+    yield _setup_grid(result)
+
+
+def _points_grid(result: Sweep) -> Grid:
+    plan, expectations = result.plan, _expectations(result).values()
+    first, *others = map(result.of_measure, _metrics(result))
+    points = [*result.ranking, *(point for point in first[1:] if not point["rank"])][:MAX_ROWS]
+    has_unequal_runs = bool(plan.precision or len(result.failed_runs))
+    rows = []
+    for point in points:
+        number = point["point"]
+        met = f"{sum(is_met[number] for is_met in expectations)} of {len(expectations)}"
+        rows.append(
+            row(
+                str(number),
+                *(shorten(value_text(value), 40) for _, value in plan.values(number)),
+                Cell(format_mean(point), "good" if point["like_best"] else ""),
+                format_interval(point) or "–",
+                *(format_mean(measure[number]) for measure in others),
+                met if expectations and point["runs"] else "–",
+                str(point["runs"]) if has_unequal_runs else "–",
+            )
+        )
+    columns = (
+        heading(POINTS["point"]),
+        *(Heading(axis.name, numeric=axis.notation is not None, stays=True) for axis in plan.dimensions),
+        Heading(plan.measures[0].text, numeric=True, stays=True),
+        Heading("95% interval", numeric=True, stays=True),
+        *(Heading(measure[0]["measure"], numeric=True, least_width=WIDE, stays=True) for measure in others),
+        Heading("Expectations met", numeric=True, stays=True),
+        Heading("Runs", numeric=True, stays=True),
+    )
+    return telling(Grid(name=POINTS.name, title="Points, best first", columns=columns, rows=tuple(rows)))
+
+
+def _axis_values(axis: Dimension) -> str:
+    texts = [value_text(value) for value in axis.values]
+    return f"{texts[0]} to {texts[-1]}" if axis.is_range or (axis.notation and len(texts) > 4) else fit_names(texts, 40)
+
+
+def _effects_grid(result: Sweep, index: int) -> Grid:
+    plan = result.plan
+    axes = {axis.name: axis for axis in plan.dimensions}
+    rows = []
+    for influence in result.influences(index):
+        effect = Cell(format_column(influence, "effect"))
+        if influence["effect"] == 0:
+            effect = Cell("none", "quiet")
+        elif _is_noise(influence):
+            effect = Cell(f"{effect.text} (noise)", "quiet")
+        elif round(influence["effect_error"] or 0, 9):
+            effect = Cell(f"{effect.text} ± {format_column(influence, 'effect_error')}")
+        rows.append(row(influence["axis"], _axis_values(axes[influence["axis"]]), effect, *_variance_shares(influence)))
+    is_partial = any(point["runs"] < plan.runs or math.isinf(point["mean"]) for point in result.of_measure(index)[1:])
     grid = Grid(
-        name=POINTS.name,
-        title="Points, the best first",
-        note=f"The best {most_rows} of {len(ordered)}; -o csv has all." * (len(ordered) > most_rows),
-        legend="?: it may be worse; -o csv says why."
-        * any("?" in marked(own[one["point"]]) for own in (first, *others) for one in shown),
+        name=SENSITIVITY.name,
+        title=f"Effects on {plan.measures[index].text}",
+        legend=f"Mean change {EFFECTS[plan.design.name]}{', over finite values only' if is_partial else ''}.",
         columns=(
-            heading(POINTS["point"]),
-            *(Heading(axis.name, numeric=axis.notation is not None, stays=True) for axis in plan.dimensions),
-            Heading(plan.measures[0].text, numeric=True, stays=True),
-            Heading("95 % interval", numeric=True, stays=True),
-            *(Heading(own[0]["measure"], True, WIDE * (place > 2), stays=True) for place, own in beside),
-            Heading("Expectations met", numeric=True),
-            heading(POINTS["runs"]),
+            heading(SENSITIVITY["axis"]),
+            Heading("Values", stays=True),
+            Heading("Effect", numeric=True, stays=True),
+            Heading("Variance alone", numeric=True, stays=True),
+            Heading("With interactions", numeric=True, stays=True),
         ),
-        rows=tuple(row(*cells(one)) for one in shown),
+        rows=tuple(rows),
     )
     return telling(grid)
 
 
-def _values(axis: Dimension) -> str:
-    texts = [*map(value_text, axis.values)]
-    return f"{texts[0]} to {texts[-1]}" if axis.is_range or (axis.notation and len(texts) > 4) else listed(texts, 4)
+def _variance_shares(influence: Row) -> tuple[str, str]:
+    if influence["total_percent"] is None:
+        return "–", "–"
+    error = f" ± {influence['total_error_percent']:.0f}" if influence["total_error_percent"] else ""
+    return f"{influence['alone_percent']:.0f}%", f"{influence['total_percent']:.0f}{error}%"
 
 
-def _influences(answer: Sweep, index: int) -> Grid:
-    plan, influences = answer.plan, answer.influences(index)
-    axes, idle = (
-        {axis.name: axis for axis in plan.dimensions},
-        [one["axis"] for one in influences if one["effect"] == 0],
-    )
-    lacking = sum(one["runs"] < plan.runs or math.isinf(one["mean"]) for one in answer.of_measure(index)[1:])
-    notes = [f"No effect: {listed(idle, len(idle))}."] * bool(idle)
-    notes += [f"Finite effects are without {counted(lacking, 'point')} of no finite value."] * bool(lacking)
+def _expectations_grid(result: Sweep) -> Grid:
+    failed = set(result.failed_runs.columns["point"])
+    rows = []
+    for index, is_met in _expectations(result).items():
+        baseline = result.of_measure(index)[0]
+        status = Cell("met", "good") if is_met[0] else Cell("not met", "bad")
+        if baseline["mean"] is None:
+            status = Cell("unknown", "warn")
+        outcomes = [is_met[point] for point in result.plan.points[1:] if point not in failed]
+        axis = next((influence["axis"] for influence in result.influences(index) if influence["effect"]), "–")
+        rows.append(row(baseline["measure"], status, f"{sum(outcomes)} of {len(outcomes)}", axis))
+    columns = (Heading("Expectation"), Heading("Baseline"), Heading("Points met", numeric=True), Heading("Main axis"))
+    legend = "An expectation is met at a point if every run meets it."
+    return Grid(name=POINTS.name, title="Expectations", legend=legend, columns=columns, rows=tuple(rows))
 
-    def cells(one: Row) -> Iterator[str]:
-        error = f" ± {amount(one['effect_error'], one['unit'])}" if round(one["effect_error"] or 0, 9) else ""
-        yield from (
-            one["axis"],
-            _values(axes[one["axis"]]),
-            amount(one["effect"], one["unit"]) + (_within_chance(one) or error),
+
+def _failed_runs_grid(result: Sweep) -> Grid:
+    groups = defaultdict[tuple[int, str], list[Row]](list)
+    for run in result.failed_runs.rows():
+        groups[run["point"], run["error"]].append(run)
+    rows = [
+        row(
+            f"{point}: {result.plan.label(point)}",
+            listed([str(run["seed"]) for run in runs]),
+            error,
+            runs[0]["command"],
         )
-        if one["total_percent"] is None:
-            yield from ("–" for _ in shares)
-        else:
-            error = f" ± {one['total_error_percent']:.0f}" if one["total_error_percent"] else ""
-            yield from (f"{one['alone_percent']:.0f} %", f"{one['total_percent']:.0f}{error} %")
-
-    shares = () if plan.design.name == MORRIS else ("alone_percent", "total_percent")
-    return Grid(
-        name=SENSITIVITY.name,
-        title=f"What moves {plan.measures[index].text}",
-        note=" ".join(notes),
-        legend=f"Effect: mean change {EFFECTS[plan.design.name]}." + " Shares are of the variance." * bool(shares),
-        columns=(heading(SENSITIVITY["axis"]), Heading("Values"), *headings(SENSITIVITY, "effect", *shares)),
-        rows=tuple(row(*cells(one)) for one in influences if one["effect"] != 0),
-    )
-
-
-def _comparisons(answer: Sweep) -> Grid:
-    rows, failed = [], set(answer.failed_runs.columns["point"])
-    for index, holds in _holding(answer).items():
-        played = [holds[point] for point in answer.plan.points[1:] if point not in failed]
-        if not (holds[0] and all(played)):
-            given = answer.of_measure(index)[0]
-            verdict = "met" if holds[0] else "unknown" if given["mean"] is None else "not met"
-            decides = next((one["axis"] for one in answer.influences(index) if one["effect"]), "–")
-            rows.append(row(given["measure"], verdict, f"{sum(played)} of {len(played)}", decides))
-    return Grid(
-        name=POINTS.name,
-        title="Expectations that are not met everywhere",
-        legend="Met: it holds in every run.",
-        columns=(Heading("Expectation"), Heading("As given"), Heading("Met at", numeric=True), Heading("Most by")),
-        rows=tuple(rows),
-    )
-
-
-def _failures(answer: Sweep, most_rows: int) -> Grid:
-    alike = defaultdict[tuple[int, str], list[Row]](list)
-    for failed in answer.failed_runs.rows():
-        alike[failed["point"], failed["error"]].append(failed)
+        for (point, error), runs in groups.items()
+    ]
     return Grid(
         name=FAILED_RUNS.name,
-        title="Runs without a result",
-        note="The table failed_runs has all." * (len(alike) > most_rows),
+        title="Failed runs",
         columns=(Heading("Point"), Heading("Seeds"), *headings(FAILED_RUNS, "error", "command")),
-        rows=tuple(
-            row(
-                f"{point}: {answer.plan.label(point)}",
-                listed([str(one["seed"]) for one in own]),
-                error,
-                own[0]["command"],
-            )
-            for (point, error), own in [*alike.items()][:most_rows]
-        ),
+        rows=tuple(rows[:MAX_ROWS]),
         records_below=2 * WIDE,
     )
 
 
-def _notes(answer: Sweep, most_rows: int) -> Grid:
+def _point_notes_grid(result: Sweep) -> Grid:
     points = defaultdict[str, list[str]](list)
-    for one in answer.point_notes.rows():
-        points[one["note"]].append(str(one["point"] or "all"))
-    return Grid(
-        name=POINT_NOTES.name,
-        title="Notes on single points",
-        note="The table point_notes has all." * (len(points) > most_rows),
-        columns=(Heading("Points"), heading(POINT_NOTES["note"])),
-        rows=tuple(row(listed(own), note) for note, own in [*points.items()][:most_rows]),
-    )
+    for point in filter(is_optimistic, result.of_measure()):
+        points[f"may be worse: {point['remark']}"].append(str(point["point"] or "baseline"))
+    for note in result.point_notes.rows():
+        points[note["note"]].append(str(note["point"] or "all"))
+    rows = tuple(row(listed(numbers), note) for note, numbers in points.items())
+    columns = (Heading("Points"), heading(POINT_NOTES["note"]))
+    return Grid(name=POINT_NOTES.name, title="Notes on points", columns=columns, rows=rows[:MAX_ROWS])
 
 
-def _axes(answer: Sweep) -> Grid:
-    return Grid(
-        name=SENSITIVITY.name,
-        title="Axes",
-        columns=(Heading("Axis"), Heading("Values"), Heading("Field")),
-        rows=tuple(
-            row(axis.name, _values(axis), ", ".join(field.text for field in axis.fields))
-            for axis in answer.plan.dimensions
-        ),
-    )
+def _setup_grid(result: Sweep) -> Grid:
+    plan = result.plan
+    measures = [plan.measures[index] for index in _metrics(result)]
+    sampling = f"{format_seeds(plan.seed(0), plan.runs)} at each point"
+    if plan.precision is not None:
+        sampling = f"from seed {plan.seed(0)}, until ±{plan.precision.text} or {plan.max_runs} runs per point"
+    rows = [
+        *(row("Axis", axis.name, ", ".join(field.text for field in axis.fields)) for axis in plan.dimensions),
+        *(row("Measure", measure.text, measure.meaning) for measure in measures),
+        row("Runs", str(result.played), sampling),
+    ]
+    if down := sorted(down_at_start(result.beginning)):
+        rows.append(row("Excluded", listed(down), "down in the baseline, so patterns in downtime() skip them"))
+    if plan.not_varied:
+        rows.append(row("Not varied", listed(plan.not_varied), "assumed, but without a default range"))
+    columns = (Heading("Item"), Heading("Name", stays=True), Heading("Detail", stays=True))
+    return Grid(name="study", title="Study", columns=columns, rows=tuple(rows))

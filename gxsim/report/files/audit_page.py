@@ -1,4 +1,4 @@
-"""An audit as files: a page, the document, and a CSV file for each table."""
+"""Write the files of ``audit --out``: page, JSON and tables."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from gxsim.report.page.files import write_texts
 
 
 def write_audit(audit: Audit, folder: Path) -> list[Path]:
-    """Write *audit* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
-    question = f"Is what the documentation says about {audit.name} true?"
+    """Write *audit* into *folder* and return the files. Raises ScenarioError."""
+    question = f"Does {audit.name} match its documentation?"
     texts = answer_texts(audit_answer(audit), audit.tables, name=audit.name, question=question)
     return write_texts(texts, folder, audit.case)

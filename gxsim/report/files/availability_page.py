@@ -1,4 +1,4 @@
-"""An answer on availability as files: a page, the document, the tables, and scenarios of the likeliest cut sets."""
+"""Write the files of ``availability --out``: page, JSON, tables and a Scenario for each top cause."""
 
 import os
 from collections.abc import Mapping
@@ -15,21 +15,21 @@ from gxsim.report.files.answer_page import answer_texts
 from gxsim.report.page.files import write_texts
 
 
-def write_availability(answer: Availability, folder: Path) -> list[Path]:
-    """Write *answer* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
-    question = "How many minutes a year is each Service down, and why?"
-    texts = answer_texts(availability_answer(answer), answer.tables, name="Availability", question=question)
-    texts |= {name: scenario_text(scenario, answer.case, folder) for name, scenario in answer.scenarios.items()}
-    return write_texts(texts, folder, answer.case)
+def write_availability(result: Availability, folder: Path) -> list[Path]:
+    """Write *result* into *folder* and return the files. Raises ScenarioError."""
+    question = "How long is each Service down per year, and why?"
+    texts = answer_texts(availability_answer(result), result.tables, name="Availability", question=question)
+    texts |= {name: scenario_text(scenario, result.case, folder) for name, scenario in result.scenarios.items()}
+    return write_texts(texts, folder, result.case)
 
 
 def scenario_text(scenario: Mapping[str, Any], case: Case, folder: Path) -> str:
-    """*scenario*, of a cut set of *case*, as a file in *folder*."""
+    """Serialise the *scenario* of a cut set as YAML, with paths relative to *folder*."""
     return msgspec.yaml.encode({**scenario, "spec": _base(case, folder) | scenario["spec"]}).decode()
 
 
 def _base(case: Case, folder: Path) -> dict[str, str]:
-    """The Scenario of *case* as the base of one in *folder*: a run takes only one."""
+    """Refer to the Scenario of *case* as a base, because a run accepts only one Scenario."""
     file = case.document.file if case.document else ""
     if not os.path.isfile(file):
         return {}

@@ -1,7 +1,7 @@
-"""JSON Schemas of gxsim's own kinds of files, made of the dataclasses that read them; ``make docs`` stores them.
+"""Generate JSON Schemas for gxsim's file kinds from the dataclasses that read them. ``make docs`` stores them.
 
-A schema checks each field alone. Names in the cluster, fields that exclude each other, and the bounds of amounts that
-have a unit, but for their sign, are left to the loader.
+A schema checks each field in isolation. The loader checks object names, mutually exclusive fields, and the bounds of
+amounts with a unit (other than their sign).
 """
 
 import dataclasses
@@ -28,7 +28,7 @@ from gxsim.util.units import DURATION_UNITS
 
 Schema = dict[str, Any]
 
-DRAFT = "http://json-schema.org/draft-07/schema#"  # the newest that all editors know; an identifier, never fetched
+DRAFT = "http://json-schema.org/draft-07/schema#"  # the newest that all editors support; an identifier, never fetched
 SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite, STUDY: Study}
 TYPES = {str: "string", int: "integer", float: "number", bool: "boolean"}
 BOUNDS = {"gt": ("exclusiveMinimum", "more than"), "ge": ("minimum", "at least"), "le": ("maximum", "at most")}
@@ -39,10 +39,10 @@ _HALF_OF_DAY = r"\d{1,2}(:[0-5]\d){0,2}\s*[aApP][mM]"
 
 
 def schema_text(kind: str) -> str:
-    """The file with the JSON Schema of documents of *kind*, one of SPECS."""
+    """Return the JSON Schema for *kind*, a key of ``SPECS``, as the content of a file."""
     definitions: dict[str, Schema] = {}
     spec = _fields(SPECS[kind], definitions)
-    name = {"type": ["string", "integer", "null"], "description": "Absent: the name of the file"}
+    name = {"type": ["string", "integer", "null"], "description": "Defaults to the file name"}
     metadata = {"type": ["object", "null"], "properties": {"name": name}, "additionalProperties": kind == SUITE}
     schema = {
         "$schema": DRAFT,
@@ -62,7 +62,7 @@ def schema_text(kind: str) -> str:
 
 
 def meaning(field: dataclasses.Field) -> str:
-    """The description of *field* with its bounds, and why it has no effect."""
+    """Describe *field*, including its bounds and the reason if it has no effect."""
     limits = [
         f"{words} {in_unit(field.metadata[key], field)}"
         for key, (_, words) in BOUNDS.items()
@@ -82,12 +82,12 @@ def _reference(name: str) -> Schema:
 
 
 def _text(pattern: str, expected: str) -> Schema:
-    """Texts that match *pattern* as a whole; editors show patternErrorMessage in place of the pattern."""
+    """Match strings against all of *pattern*. Editors show patternErrorMessage instead of the pattern."""
     return {"type": "string", "pattern": rf"^\s*({pattern})\s*$", "patternErrorMessage": f"Expected {expected}"}
 
 
 def _amounts() -> dict[str, Schema]:
-    """How amounts are written, by the unit of their field: the notations of ``gxsim.util.units``."""
+    """Return a schema per unit for the notations of ``gxsim.util.units``."""
     words = "|".join("".join(f"[{c}{c.upper()}]" if c.isascii() else c for c in unit) for unit in DURATION_UNITS)
     duration = rf"0|-?({_NUMBER}\s*(?!M(?![a-zA-Z]))({words})\s*)+"  # M may mean months
     in_bytes = rf"[+-]?{_NUMBER}\s*([KMGTPE]i|[kmgtpeKMGTPE][iI][bB]|[eE][+-]?\d{{1,3}}|[numkMGTPE])?"
@@ -101,19 +101,19 @@ def _amounts() -> dict[str, Schema]:
     }
 
 
-def _fields(cls: type, definitions: dict[str, Schema], *, of_fault: bool = False) -> Schema:
-    """The mapping that the dataclass *cls* is read from; *of_fault*: its parameters, which may be written as text."""
+def _fields(cls: type, definitions: dict[str, Schema], *, in_fault: bool = False) -> Schema:
+    """Return the schema of the dataclass *cls*. The parameters of a fault may also be written as strings."""
     hints = typing.get_type_hints(cls)
     properties, required = dict[str, Schema](), list[str]()
     for field in dataclasses.fields(cls):
         name = file_name(field.name, field.metadata["name"])
-        value = _value(hints[field.name], field, definitions, of_fault=of_fault)
+        value = _value(hints[field.name], field, definitions, in_fault=in_fault)
         if cls is Fault and name == "at":
             value = {"anyOf": [value, _text(_HALF_OF_DAY, "a time of day such as 2:30 pm")]}
         if cls in (BenchSuite, BenchCase) and name == "tolerance":
-            figures = dict.fromkeys((*TOLERATED, *FORMER_NAMES), value["additionalProperties"])
-            value = {"type": "object", "properties": figures, "additionalProperties": False}
-        value = {"allOf": [value]} if "$ref" in value else value  # what stands beside a $ref does not count
+            metrics = dict.fromkeys((*TOLERATED, *FORMER_NAMES), value["additionalProperties"])
+            value = {"type": "object", "properties": metrics, "additionalProperties": False}
+        value = {"allOf": [value]} if "$ref" in value else value  # siblings of $ref are ignored
         properties[name] = {"description": meaning(field), **value, **_default(field)}
         if field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
             required.append(name)
@@ -123,7 +123,7 @@ def _fields(cls: type, definitions: dict[str, Schema], *, of_fault: bool = False
     schema |= {"additionalProperties": others}
     if cls is Fault:
         properties["kind"]["enum"] = sorted({WORKFLOW, *(kind for kind, _ in FAULTS)})
-        schema["allOf"] = [*_rules_of_faults(definitions)]
+        schema["allOf"] = [*_rules_in_faults(definitions)]
     return schema
 
 
@@ -134,10 +134,10 @@ def _default(field: dataclasses.Field) -> Schema:
     return {"default": f"{value:.10g}s" if unit else value}
 
 
-def _value(hint: Any, field: dataclasses.Field, definitions: dict[str, Schema], *, of_fault: bool) -> Schema:
-    """What may stand in *field* where its type says *hint*, as ``gxsim.loader.files.fields`` reads it."""
+def _value(hint: Any, field: dataclasses.Field, definitions: dict[str, Schema], *, in_fault: bool) -> Schema:
+    """Return the schema for a value of type *hint*, as ``gxsim.loader.files.fields`` reads it."""
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
-    parts = [_value(one, field, definitions, of_fault=of_fault) for one in arguments if one is not Ellipsis]
+    parts = [_value(item, field, definitions, in_fault=in_fault) for item in arguments if item is not Ellipsis]
     if origin in (types.UnionType, typing.Union):
         return {"anyOf": parts}
     if origin is tuple and arguments[-1] is Ellipsis:
@@ -152,35 +152,36 @@ def _value(hint: Any, field: dataclasses.Field, definitions: dict[str, Schema], 
         return {"anyOf": [_expectation(), cited]}
     if dataclasses.is_dataclass(hint) and isinstance(hint, type):
         if hint.__name__ not in definitions:
-            definitions[hint.__name__] = {}  # a Fault has Faults
+            definitions[hint.__name__] = {}  # stops the recursion of nested Faults
             definitions[hint.__name__] = _fields(hint, definitions)
         return _reference(hint.__name__)
     if hint is Any:
         return {}
-    return {"type": "null"} if hint is type(None) else _scalar(hint, field, of_fault=of_fault)
+    return {"type": "null"} if hint is type(None) else _scalar(hint, field, in_fault=in_fault)
 
 
-def _scalar(hint: type, field: dataclasses.Field, *, of_fault: bool) -> Schema:
+def _scalar(hint: type, field: dataclasses.Field, *, in_fault: bool) -> Schema:
     declared = field.metadata
     if declared["choices"]:
         return {"enum": list(declared["choices"])}
     if hint is str:
-        return {"type": ["string", "number", "boolean"] if of_fault else "string"}
+        return {"type": ["string", "number", "boolean"] if in_fault else "string"}
     if hint is bool:
         texts = [spelling for word in ("true", "false") for spelling in (word, word.title(), word.upper())]
-        return {"enum": [True, False, *texts, 0, 1, "0", "1"]} if of_fault else {"type": "boolean"}
+        return {"enum": [True, False, *texts, 0, 1, "0", "1"]} if in_fault else {"type": "boolean"}
     if unit := unit_of(field.name):
         return _amount(unit, field)
     bounds = {keyword: declared[key] for key, (keyword, _) in BOUNDS.items() if declared[key] is not None}
-    is_share = hint is float and declared["le"] == 1
-    notations = [f"{_PERCENTAGE}%"] * is_share + [rf"[+-]?{_NUMBER}" if hint is float else r"[+-]?\d+"] * of_fault
+    notations = [f"{_PERCENTAGE}%"] if hint is float and declared["le"] == 1 else []
+    if in_fault:
+        notations.append(rf"[+-]?{_NUMBER}" if hint is float else r"[+-]?\d+")
     if notations:
         return _text("|".join(notations), "a number") | {"type": [TYPES[hint], "string"]} | bounds
     return {"type": TYPES[hint]} | bounds
 
 
 def _amount(unit: str, field: dataclasses.Field) -> Schema:
-    """An amount in *unit*, with the sign that *field* allows."""
+    """Return the schema for an amount in *unit*, with the sign that *field* allows."""
     declared = field.metadata
     written = _reference(unit)
     if declared["time_of_day"]:
@@ -202,15 +203,15 @@ def _expectation() -> Schema:
     return _text(pattern, "a comparison such as pending == 0 or unavailable(shop/web) < 90s")
 
 
-def _rules_of_faults(definitions: dict[str, Schema]) -> Iterator[Schema]:
-    """The actions of each kind of fault, and the parameters of each action."""
+def _rules_in_faults(definitions: dict[str, Schema]) -> Iterator[Schema]:
+    """Yield rules for the actions of each kind of fault, and for the parameters of each action."""
     actions = {WORKFLOW: list(STEPS)}
     for kind in FAULTS.values():
         names = [name for name in dict.fromkeys((kind.action, *ALIASES)) if ALIASES.get(name, name) == kind.action]
         actions.setdefault(kind.kind, []).extend(names)
         title = re.sub(r"\W", "", f"{kind.parameters.__name__}Of{kind.kind}{kind.action.title()}")
         title = title if dataclasses.fields(kind.parameters) else kind.parameters.__name__
-        definitions[title] = _fields(kind.parameters, definitions, of_fault=True)
+        definitions[title] = _fields(kind.parameters, definitions, in_fault=True)
         required = {"required": ["parameters"]} if "required" in definitions[title] else {}
         yield _rule(
             {"kind": [kind.kind], "action": names}, {"properties": {"parameters": _reference(title)}} | required
@@ -220,6 +221,6 @@ def _rules_of_faults(definitions: dict[str, Schema]) -> Iterator[Schema]:
 
 
 def _rule(values: Mapping[str, Iterable[str]], consequence: Schema) -> Schema:
-    """*consequence* holds where the fields have one of their *values*."""
+    """Require *consequence* if each field has one of its *values*."""
     properties = {name: {"enum": list(choices)} for name, choices in values.items()}
     return {"if": {"properties": properties, "required": list(values)}, "then": consequence}

@@ -1,4 +1,4 @@
-"""``gxsim.init``: writes a first Model and Scenario for a cluster, and the JSON Schemas that editors check them by."""
+"""Implement ``gxsim.init``: write a starter Model and Scenario, and JSON Schemas for editors."""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -22,15 +22,25 @@ from gxsim.model.base.notes import Note
 from gxsim.report.files.scaffold_files import MODEL, SCENARIO, SCHEMAS, model_lines, scenario_lines
 from gxsim.util.atomic_write import check_folder, check_not_input, write_files
 
-AS_FILE = "a Scenario names its input by path; save this in a file, and give that"
+NEEDS_FILE = "a Scenario refers to its input by path; save this input to a file first"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Starter:
-    """What ``init`` wrote: the files ``model`` and ``scenario``, and the folder ``schemas``.
+    """The files that ``init`` wrote.
 
-    The Scenario loses ``node`` for that ``reason``; ``command`` runs it from the current folder. ``not_taken`` are the
-    files of the input with a Model or Scenario, whose statements the new ones lack. ``notes`` are those on the input.
+    Attributes
+    ----------
+    model, scenario, schemas
+        Paths of the two files and of the folder with the JSON Schemas.
+    node, reason
+        The node that fails in the Scenario, and why it was picked.
+    command
+        Runs the Scenario from the current folder.
+    not_taken
+        Input files with a Model or Scenario whose settings were not copied.
+    notes
+        Notes on the input.
     """
 
     model: Path
@@ -53,30 +63,48 @@ def init(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Starter:
-    """Write a commented model.yaml and scenario.yaml for the cluster in *paths* into the folder *out*: both or none.
+    """Write a commented model.yaml and scenario.yaml for a cluster. On an error, neither is written.
 
-    *paths* are files, folders, archives or a bundled name. Files that are there are replaced only with *force*. The
-    other arguments are those of ``gxsim.load``; a Scenario cannot hold *node_shapes* and *variables*, so that the
-    ``command`` of the result repeats them. Raises ScenarioError.
+    Parameters
+    ----------
+    paths
+        Files, folders, archives or the name of a bundled example.
+    out
+        Folder to write to.
+    force
+        Overwrite existing files.
+    node_shapes, scheduler, variables, strict
+        As in ``gxsim.load``. A Scenario cannot hold node shapes or variables, so ``command`` repeats them.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or a file cannot be written.
+
+    Examples
+    --------
+    >>> starter = gxsim.init("cluster.json", "study")  # doctest: +SKIP
+    >>> gxsim.run(starter.scenario)  # doctest: +SKIP
     """
     if isinstance(paths, Case):
-        raise ScenarioError("case", "a Scenario names its input by path; give the files that the Case was loaded from")
+        raise ScenarioError("case", "a Scenario refers to its input by path; pass the files instead of a Case")
     given, folder = [Path(path_of(path)) for path in items_of(paths)], Path(out)
     for path in (*given, *map(Path, filter(None, [scheduler]))):
         if str(path) == STDIN or (path.exists() and not (path.is_file() or path.is_dir())):
-            raise ScenarioError(str(path), AS_FILE)
+            raise ScenarioError(str(path), NEEDS_FILE)
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
     _check_free({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
     case = case_of(given, node_shapes, variables, scheduler, strict=strict)
     if not case.objects:
-        raise ScenarioError(" ".join(map(str, given)), "the input has no object; give a snapshot or manifests")
+        raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
     placed = place(case)
     inputs = Inputs(variables or {})
     inputs.add(given)
     targets = [folder / MODEL, folder / SCENARIO, *schemas]
     bases = [layer.document for layer in layers] if _is_base(layers := _layers(inputs)) else []
-    check_not_input(targets, {one.file for one in (*inputs.objects, *case.objects, *bases)}, "write to another folder")
+    input_files = {document.file for document in (*inputs.objects, *case.objects, *bases)}
+    check_not_input(targets, input_files, "write to another folder")
     options = [word for shape in items_of(node_shapes) for word in ("--node-shape", shape)]
     options += [word for name, value in (variables or {}).items() for word in ("--set-var", f"{name}={value}")]
     subjects = subjects_of(placed.state)
@@ -84,7 +112,7 @@ def init(
     model = _content(model_lines(subjects, graph(case)))
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
     _write({folder / MODEL: model, folder / SCENARIO: scenario, **schemas}, folder)
-    stated = (one.file for one in (*case.own_documents, *inputs.needs) if one.kind != "Placement")
+    settings = (document.file for document in (*case.own_documents, *inputs.needs) if document.kind != "Placement")
     replaced = {os.path.realpath(target) for target in targets}
     return Starter(
         model=folder / MODEL,
@@ -93,7 +121,7 @@ def init(
         node=subjects.node.name,
         reason=subjects.reason,
         command=("gxsim", "run", _as_argument(folder / SCENARIO), *options),
-        not_taken=tuple(dict.fromkeys(file for file in stated if os.path.realpath(file) not in replaced)),
+        not_taken=tuple(dict.fromkeys(file for file in settings if os.path.realpath(file) not in replaced)),
         notes=placed.notes,
     )
 
@@ -104,42 +132,44 @@ def _stored_schemas() -> dict[str, bytes]:
 
 
 def _check_free(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
-    """Raise ScenarioError for the first path of *contents* at which something else is that may not be replaced."""
+    """Raise ScenarioError if writing *contents* would overwrite something different without *force*."""
     for path, content in contents.items():
         if path.exists() and not path.is_file():
-            raise ScenarioError(str(path), "is there, and is no file; write to another folder with ", Argument("out"))
+            raise ScenarioError(str(path), "exists and is not a file; choose another folder with ", Argument("out"))
         if os.path.lexists(path) and not force and not (path.is_file() and path.read_bytes() == content):
-            remedy = ("write to another folder with ", Argument("out"), ", or replace it with ", Argument("force"))
-            raise ScenarioError(str(path), "is there already; ", *remedy)
+            remedy = ("choose another folder with ", Argument("out"), ", or overwrite it with ", Argument("force"))
+            raise ScenarioError(str(path), "already exists; ", *remedy)
 
 
 def _named_files(
     given: Sequence[Path], inputs: Inputs, scheduler: str | Path | None, folder: Path
 ) -> dict[str, str | list[str]]:
-    """The fields by which a Scenario in *folder* names what is *given*, and what a Scenario in these *inputs* names."""
+    """Return the path fields of the new Scenario: the *given* files, and those of a Scenario among them."""
     files = {Path(document.file) for document in inputs.objects}
-    lists = {"manifests": [path for path in given if _is_read(path, files)], "overlays": [], "patches": []}
-    single = {FIELDS[kind]: Path(one.file) for kind in ("Placement", SCHEDULER) if (one := inputs.chosen(kind))}
+    lists = {"manifests": [path for path in given if _contains_any(path, files)], "overlays": [], "patches": []}
+    single = {FIELDS[kind]: Path(chosen.file) for kind in ("Placement", SCHEDULER) if (chosen := inputs.chosen(kind))}
     base, layers = {}, _layers(inputs)
     if _is_base(layers):
         file = layers[-1].document.file
-        base = {"base": bundled_name(file) or _seen_from(folder, Path(file))}
-        lists["manifests"] = [path for path in lists["manifests"] if not _is_read(path, [Path(file)])]
+        base = {"base": bundled_name(file) or _relative_path(folder, Path(file))}
+        lists["manifests"] = [path for path in lists["manifests"] if not _contains_any(path, [Path(file)])]
         single = {FIELDS[kind]: single[FIELDS[kind]] for kind in ("Placement", SCHEDULER) if inputs.named(kind)}
     for layer in () if base else layers:
-        scenario, beside = layer.scenario, layer.folder
-        stated = [beside / name for name in scenario.manifests]
-        lists["manifests"] += [path for path in stated if not any(_is_read(one, [path]) for one in given)]
-        lists["overlays"] += [beside / name for name in scenario.overlays]
-        lists["patches"] += [beside / name for name in scenario.patches]
+        scenario, parent = layer.scenario, layer.folder
+        manifests = [parent / name for name in scenario.manifests]
+        lists["manifests"] += [file for file in manifests if not any(_contains_any(path, [file]) for path in given)]
+        lists["overlays"] += [parent / name for name in scenario.overlays]
+        lists["patches"] += [parent / name for name in scenario.patches]
         for kind in ("Placement", SCHEDULER):
             if (name := getattr(scenario, FIELDS[kind])) and not inputs.named(kind):
-                single[FIELDS[kind]] = beside / name
+                single[FIELDS[kind]] = parent / name
     single |= {FIELDS[SCHEDULER]: Path(scheduler)} if scheduler else {}
     return {
         **base,
-        **{field: [*dict.fromkeys(_seen_from(folder, p) for p in paths)] for field, paths in lists.items() if paths},
-        **{field: _seen_from(folder, path) for field, path in single.items()},
+        **{
+            field: [*dict.fromkeys(_relative_path(folder, p) for p in paths)] for field, paths in lists.items() if paths
+        },
+        **{field: _relative_path(folder, path) for field, path in single.items()},
     }
 
 
@@ -148,24 +178,24 @@ def _layers(inputs: Inputs) -> list[Layer]:
 
 
 def _is_base(layers: Sequence[Layer]) -> bool:
-    """Whether the new Scenario builds on that of *layers*: it has a cluster which no list of files describes."""
+    """Return True if the new Scenario must extend *layers*, because no list of files describes their cluster."""
     return has_manifests(layers) and any(layer.scenario.base or layer.scenario.patches for layer in layers)
 
 
-def _is_read(path: Path, files: Iterable[Path]) -> bool:
-    """Whether *path* is one of *files*, or a folder with one."""
+def _contains_any(path: Path, files: Iterable[Path]) -> bool:
+    """Return True if *path* is one of *files* or a folder that contains one."""
     return any(Path(os.path.abspath(file)).is_relative_to(os.path.abspath(path)) for file in files)
 
 
-def _seen_from(folder: Path, path: Path) -> str:
-    """*path* relative to *folder*, so that both can move together; absolute where they share only the root."""
+def _relative_path(folder: Path, path: Path) -> str:
+    """Return *path* relative to *folder*, so that both can move together, unless they share only the root."""
     if not path.exists():  # in an archive
-        raise ScenarioError(str(path), AS_FILE)
-    real = path.parent.resolve() / path.name if path.is_file() else path.resolve()  # a link to a file may be renewed
+        raise ScenarioError(str(path), NEEDS_FILE)
+    real = path.parent.resolve() / path.name if path.is_file() else path.resolve()  # keep a file's symlink
     base = folder.resolve()
     text = Path(os.path.relpath(real, base) if real.parts[:2] == base.parts[:2] else real).as_posix()
     if text != text.encode(errors="replace").decode():
-        raise ScenarioError(str(path), "its path is no UTF-8 text, which a Scenario needs; rename it")
+        raise ScenarioError(str(path), "the path is not valid UTF-8, which a Scenario requires; rename it")
     return f"./{text}" if text == STDIN else text
 
 

@@ -1,4 +1,4 @@
-"""A study as files: a page with its pictures, the document, and the tables."""
+"""Write the files of ``sweep``: a page with charts, JSON and tables."""
 
 from pathlib import Path
 
@@ -12,20 +12,21 @@ from gxsim.report.files.answer_page import answer_texts
 from gxsim.report.files.sweep_pictures import sweep_pictures
 from gxsim.report.page.files import write_texts
 
-MOST_ROWS = 1000  # of a table on the page
-HEAD = "# The values that the run assumed. Copy this file, set your own ranges, and name it beside the same input.\n"
+HEADER = (
+    "# Values that the run assumed. Copy this file, edit the ranges, and pass it to gxsim sweep with the same input.\n"
+)
 
 
-def write_sweep(answer: Sweep, folder: Path) -> list[Path]:
-    """Write *answer* into *folder* as ``write`` does a run, and return the files; raises ScenarioError."""
-    plan = answer.plan
+def write_sweep(result: Sweep, folder: Path) -> list[Path]:
+    """Write *result* into *folder* and return the files. Raises ScenarioError."""
+    plan = result.plan
     texts = answer_texts(
-        sweep_answer(answer, MOST_ROWS),
-        answer.tables,
+        sweep_answer(result),
+        result.tables,
         name=plan.name,
         question=plan.study.question or f"How does {plan.measures[0].text} depend on these values?",
-        pictures=sweep_pictures(answer, PAPERS["notebook"]),
+        pictures=sweep_pictures(result, PAPERS["notebook"]),
     )
     if plan.not_varied is not None:
-        texts[ASSUMED_FILE] = HEAD + msgspec.yaml.encode(plan.document.value).decode()
+        texts[ASSUMED_FILE] = HEADER + msgspec.yaml.encode(plan.document.value).decode()
     return write_texts(texts, folder, plan.given.case)

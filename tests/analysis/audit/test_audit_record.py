@@ -1,6 +1,7 @@
 """``gxsim audit`` with a second input, the cluster as recorded."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.report.render import render
 from tests.support import builders
 
 SOURCE = {"source": "the audit of May"}
@@ -93,12 +95,11 @@ def test_a_statement_that_only_the_record_contradicts_fails(options, code):
 
 def test_the_first_lines_count_both():
     claims = [{"value": cpu, "measure": "node_cpu", "record": SOURCE} for cpu in (16, 16, 8, 4)]
-    output = CliRunner().invoke(app, ["audit", listed(*claims, SHAPE)]).stdout
-    assert " ".join(output.split()).startswith(
-        "Of 5 statements, 2 are contradicted by the model, 3 by the record, 1 by both. "
-        "By the model: 2 are contradicted, 3 hold. "
-        "By the record, operated.yaml: 3 are contradicted, 1 holds, 1 not recorded. Of May."
-    )
+    answer = render(gxsim.audit(listed(*claims, SHAPE)))
+    assert re.findall(r"\d+", answer.headline) == ["4", "5"]
+    assert re.findall(r"\d+", answer.facts[0]) == ["2", "3", "1"]  # by the model, the record, and both
+    assert [row[0].text for row in answer.table.rows] == ["s0", "s1", "s3", "s2"]
+    assert answer.caveats == ["Of May."]
 
 
 @pytest.mark.parametrize(

@@ -214,7 +214,7 @@ def test_a_pod_on_a_local_volume_is_never_rescheduled(calm, tmp_path):
 def test_availability_at_the_rates_of_the_model_depends_on_the_chosen_ones(calm):
     uptime = measured(calm, "availability(default/first)")
     assert 1 - uptime.value == pytest.approx(1.5 / 2400, rel=0.1)  # its node: 90 minutes in 100 days
-    assert "chosen" in uptime.depends_on
+    assert "failure rates" in uptime.depends_on
     assert "node" not in uptime.depends_on
 
 

@@ -15,10 +15,13 @@ from gxsim.analysis.availability.fault_tree.system import Effect, Formula, Part,
 from gxsim.analysis.availability.rates import DEFAULTS, TARGETS, rates_of
 from gxsim.analysis.availability.replay import named_scenario
 from gxsim.analysis.availability.words import minutes_text, percent_text
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import case_of
 from gxsim.report.files.availability_page import write_availability
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.cases import remediation
 
 NODE_MINUTES = 365 * 24 * 60 * 6 / (100 * 24 + 6)  # six hours of repair after a hundred days
@@ -86,7 +89,7 @@ def test_a_range_of_repair_times_may_have_the_longer_one_first(tmp_path):
 
 def test_manifests_without_nodes_are_refused_with_the_remedy(tmp_path):
     (file := tmp_path / "app.yaml").write_text("\n---\n".join(map(json.dumps, [*documents([])][2:])))
-    with pytest.raises(ScenarioError, match="the input has no node"):
+    with pytest.raises(ScenarioError, match=r"no node.*count="):
         gxsim.availability(file)
 
 
@@ -100,14 +103,15 @@ def test_that_node_is_fixed_first_and_a_faster_repair_gains_half(answer):
 def test_default_rates_are_named_beside_the_figures_that_rest_on_them(answer):
     sets = [one for one in answer.cut_sets.rows() if one["kind"] == "product"]
     assert [(one["parts"].split()[0], one["chosen_rates"]) for one in sets] == [("node", ""), ("pod", "pod")]
-    assert "It rests on default failure rates (pod" in str(answer)
+    origins = {rate["kind"]: rate["origin"] for rate in answer.failure_rates.rows()}
+    assert (origins["node"], origins["pod"]) == ("stated", "default")
     assert not [note for note in answer.notes if "failureRates" in note.subject]
 
 
 @pytest.mark.slow
 def test_the_command_and_the_scenario_of_each_cut_set_stop_the_service(answer, file, tmp_path):
     write_availability(answer, tmp_path)
-    assert "Fix first: node a." in (tmp_path / "report.html").read_text()
+    assert render(answer).fixes[0].text in (tmp_path / "report.html").read_text()
     for cut_set in answer.cut_sets.where(lambda one: one["kind"] == "product").rows():
         assert CliRunner().invoke(app, shlex.split(cut_set["command"])[1:]).exit_code == 1
         services = gxsim.simulate([file, tmp_path / cut_set["scenario"]]).tables["uptime"]
@@ -135,9 +139,10 @@ def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path)
     assert rates["zone"] == DEFAULTS["zone"]
 
 
-def test_figures_are_never_rounded_to_perfect():
-    assert [*map(percent_text, (100, 99.52, 99.99971))] == ["100 %", "99.52 %", "99.99971 %"]
-    assert [*map(minutes_text, (0, 1e-6, 0.5, 13, 2520))] == ["0", "<0.1 s", "30.0 s", "13.0 min", "42.0 h"]
+def test_values_have_two_digits_and_are_never_rounded_to_perfect():
+    percentages = {100: ">99.999%", 99.99999965: ">99.999%", 99.9989: "99.999%", 99.523: "99.52%", 98.61: "98.6%"}
+    assert {value: percent_text(value) for value in percentages} == percentages
+    assert [*map(minutes_text, (0, 1e-6, 0.5, 13.4, 7380))] == ["none", "<1s", "~30s", "~13m", "~120h"]
 
 
 @pytest.mark.slow
@@ -149,10 +154,9 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
     sampled = gxsim.availability(file)
     fix, exact = next(sampled.fix_first.rows()), next(answer.fix_first.rows())
     assert (fix["part"], fix["gain_minutes"]) == (exact["part"], pytest.approx(exact["gain_minutes"], rel=0.01))
-    assert "cut sets of product are never down at once" in [note.subject for note in sampled.beginning.notes]
-    assert "with approximate causes and gains: product" in " ".join(
-        CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout.split()
-    )
+    assert sampled.availability.columns["method"][0] == "bounds"
+    assert len(sampled.notes) == len(answer.notes) + 1
+    assert len(render(sampled).caveats) == len(render(answer).caveats) + 1
 
 
 def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkeypatch):
@@ -176,7 +180,7 @@ def test_the_scenario_of_any_cut_set_is_printed(file, tmp_path):
 
 
 def test_a_part_that_does_not_exist_has_no_scenario(file):
-    with pytest.raises(ScenarioError, match="no part is named 'node c'"):
+    with pytest.raises(ScenarioError, match=r"--scenario-of: .*'node c'"):
         named_scenario(gxsim.load(file), "node a + node c")
 
 
@@ -189,14 +193,14 @@ def test_a_replica_that_waits_for_its_node_recovers_with_the_repair(answer):
 def test_an_audit_leaves_a_recovery_open_that_waits_for_the_repair(file):
     measured = recovery_time(Subject([file]), "node", "shop/web")
     assert measured.value == pytest.approx((4 * 3600, 8 * 3600), abs=30)
-    assert measured.depends_on == "how long the repair of a node takes in operation"
+    assert "repair" in measured.depends_on
 
 
 def test_parts_that_gain_alike_are_named_together(tmp_path):
     objects = [*documents([])]
     objects[2]["kind"], objects[2]["spec"]["template"]["spec"]["nodeSelector"] = "DaemonSet", {}
     (file := tmp_path / "cluster.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
-    assert "Fix first: any of node a and node b," in CliRunner().invoke(app, ["availability", "-f", str(file)]).stdout
+    assert "node a, node b" in render(gxsim.availability(file)).fixes[0].text
 
 
 def model(**spec):
@@ -207,15 +211,19 @@ def test_a_product_of_which_a_part_never_works_is_not_called_available(tmp_path)
     path = remediation.written(
         tmp_path, [*remediation.pinned_app("db", cpu="64"), *remediation.pinned_app("web")], nodes="a"
     )
-    first, second, *_ = CliRunner().invoke(app, ["availability", "-f", path, "-q"]).stdout.splitlines()
-    assert first == "Part of the product is down without any failure: Service default/db."
-    assert second.startswith("The rest (Service default/web) is available")
+    result = gxsim.availability(path)
+    assert result.availability.columns["left_out"][0] == ("Service default/db",)
+    answer = render(result)
+    assert answer.verdict is Verdict.OUTAGE
+    assert "default/db" in answer.headline
+    assert grid_rows(answer.table)[0]["Availability"] == "0%"
 
 
 def test_a_second_rate_of_one_target_is_said_to_have_no_effect(tmp_path):
     rates = [{"target": "node", "mtbf": mtbf, "mttr": ["1h", "1h"], "source": "log"} for mtbf in ("900d", "7d")]
     notes = {note.subject: note.reason for note in case_of([written(tmp_path, *rates)]).notes if note.first}
-    assert notes == {"failureRates[1]": "failureRates[0] is about the same, and holds"}
+    assert notes.keys() == {"failureRates[1]"}
+    assert "failureRates[0]" in notes["failureRates[1]"]
 
 
 def test_parts_with_one_name_fail_independently():

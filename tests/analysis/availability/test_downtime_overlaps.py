@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.availability import capacity_conflicts as crowding
+from gxsim.analysis.availability.doubts import DoubtCode
 from gxsim.analysis.availability.fault_tree.exact import solve
 from gxsim.analysis.availability.structure import Structure
 from tests.support.cases.downtime import HOST, LOCAL, built, cost_of_overlap, need, parts_of, stateful
@@ -61,4 +62,5 @@ def test_a_wait_after_the_repair_changes_neither_the_rate_of_a_node_nor_its_impo
 def test_pairs_whose_room_was_not_tried_are_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(crowding, "MOST_PLACED", 0)
     (doubt,) = cluster(tmp_path, "room for one of two").doubts
-    assert doubt.endswith(f"too many to try, which last {3 * (2 / 102) ** 2 * 8760:.1f} h a year")
+    assert doubt.code is DoubtCode.UNTESTED_CAPACITY
+    assert f"~{3 * (2 / 102) ** 2 * 8760:.2g}h" in doubt.text

@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from gxsim.analysis.availability import structure as module
+from gxsim.analysis.availability.doubts import DoubtCode
 from gxsim.analysis.availability.fault_tree.system import Effect
 from gxsim.analysis.availability.gates import strong_components
 from gxsim.analysis.availability.replay import named_scenario
@@ -177,12 +178,12 @@ def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure
 def test_a_cycle_through_a_probe_is_named(tmp_path: Path):
     needs = [need("Deployment/web", "Service/cache", kind="ready"), need("Deployment/cache", "Service/web")]
     structure = built(tmp_path, [node("a"), *app("web"), *app("cache")], needs=needs)
-    assert any(doubt.startswith("the starts or probes of default/web wait") for doubt in structure.doubts)
+    assert any(code is DoubtCode.STARTUP_CYCLE and "default/web" in text for code, text in structure.doubts)
 
 
 def test_a_cluster_past_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(module, "MOST_NODES", 1)
-    with pytest.raises(ScenarioError, match="has 2 nodes, and availability is worked out for up to 1"):
+    with pytest.raises(ScenarioError, match=r"2 nodes.* 1;"):
         built(tmp_path, [node("a"), node("b"), *app("web")])
 
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from gxsim.analysis.availability.doubts import DoubtCode
 from tests.support.cases.downtime import (
     HOST,
     INGRESS,
@@ -28,7 +29,7 @@ from tests.support.small_runs import Object, app, node
 HOUR_S, WEB, DB = 3600.0, "Service default/web", "Service default/db"
 SERVERS = [node(f"n{i}", server=True) for i in range(3)]
 ONE_DB, TWO_DBS = ([*NODES, LOCAL, *stateful("db", replicas)] for replicas in (1, 2))
-ERASED = "erases the data"
+ERASED = DoubtCode.UNKNOWN_RESTORE
 STORE = {"name": "own", "namespace": "default", "workload": "db", "source": "chosen"}
 VOTERS = {"name": "votes", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
 
@@ -183,38 +184,40 @@ def two_workloads(*ports_of_second: str) -> list[Object]:
     return objects
 
 
-DOUBTS = {  # a cluster that it concerns, and a similar one that it does not
-    "for its auth-url": tuple((annotated(url), {}) for url in ("https://$host/auth", "http://web.default.svc/auth")),
-    "externalIPs": ((web_with(externalIPs=["10.0.0.1"]), {}), (THREE_WEBS, {})),
-    "only some have its port 98": ((two_workloads("a"), {}), (two_workloads("a", "b"), {})),
-    "hostPath does not move": (keeping(HOST_PATH), PINNED),
-    "internalTrafficPolicy": (calling_agent("Local"), calling_agent("Cluster")),
-    "has no known Service": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),
-    "but no user": (in_one_region(has_servers=True), in_one_region(has_servers=False)),
-    "NFS server": tuple(keeping({"nfs": {"server": host, "path": "/"}}) for host in ("nas.example.com", "n1")),
-    "reads no Route": (([*THREE_WEBS, *TRAEFIK, ROUTE], {}), ([*THREE_WEBS, ROUTE], {})),
-    "has no Ingress": (([*THREE_WEBS, *TRAEFIK], {}), (THREE_WEBS, {})),
-    "outside the cluster": (calling_host("answer"), calling_host("telemetry")),
-    "whether each has all data": ((POSTGRES, {}), (POSTGRES, {"stores": [STORE]})),
-    "start empty": (keeping({"emptyDir": {}}), keeping({"hostPath": {"path": "/var/log"}})),
-    "may take all their copies": (on_longhorn("1"), on_longhorn("2")),
-    "wait for what needs them in turn": (admitting("hook"), admitting("web")),
-    "more memory than their node has": (using("5Gi"), using("1Gi")),
-    "come back without their log": (without_volumes(), without_volumes(rejoinsEmpty=True)),
-    "are preempted": (([*NODES, *FULL], {}), ([*SERVERS, *FULL], {})),
-    "stay in one node or zone": (([*NODES[:2], *app("web", 2)], {}), ([*NODES, *app("web", 2)], {})),
-    "default/db comes back by itself": (beside_pending("web"), beside_pending("db")),
-    "until one is promoted": (promoted_after("2m"), promoted_after("0s")),
-    "played for single failures only": ((ON_SERVER, probing()), ([NODES[0], *ON_SERVER[1:]], probing())),
+DOUBTS = {  # by DoubtCode and variant: a cluster that it concerns, and a similar one that it does not
+    "INGRESS_ANNOTATION": tuple((annotated(url), {}) for url in ("https://$host/auth", "http://web.default.svc/auth")),
+    "EXTERNAL_IPS": ((web_with(externalIPs=["10.0.0.1"]), {}), (THREE_WEBS, {})),
+    "PARTIAL_PORT": ((two_workloads("a"), {}), (two_workloads("a", "b"), {})),
+    "HOST_PATH": (keeping(HOST_PATH), PINNED),
+    "LOCAL_TRAFFIC_POLICY": (calling_agent("Local"), calling_agent("Cluster")),
+    "UNKNOWN_INGRESS_CONTROLLER": (([*THREE_WEBS, INGRESS], {}), ([*THREE_WEBS, INGRESS, *TRAEFIK], {})),
+    "CLUSTER_UNREACHABLE": (in_one_region(has_servers=True), in_one_region(has_servers=False)),
+    "EXTERNAL_DEPENDENCY NFS": tuple(
+        keeping({"nfs": {"server": host, "path": "/"}}) for host in ("nas.example.com", "n1")
+    ),
+    "UNKNOWN_ROUTES Route": (([*THREE_WEBS, *TRAEFIK, ROUTE], {}), ([*THREE_WEBS, ROUTE], {})),
+    "UNKNOWN_ROUTES no Ingress": (([*THREE_WEBS, *TRAEFIK], {}), (THREE_WEBS, {})),
+    "EXTERNAL_DEPENDENCY host": (calling_host("answer"), calling_host("telemetry")),
+    "UNKNOWN_REPLICATION": ((POSTGRES, {}), (POSTGRES, {"stores": [STORE]})),
+    "EPHEMERAL_DATA": (keeping({"emptyDir": {}}), keeping({"hostPath": {"path": "/var/log"}})),
+    "VOLUME_REPLICAS": (on_longhorn("1"), on_longhorn("2")),
+    "STARTUP_CYCLE": (admitting("hook"), admitting("web")),
+    "OUT_OF_MEMORY": (using("5Gi"), using("1Gi")),
+    "LOST_CONSENSUS_LOG": (without_volumes(), without_volumes(rejoinsEmpty=True)),
+    "PREEMPTION": (([*NODES, *FULL], {}), ([*SERVERS, *FULL], {})),
+    "COLOCATED_REPLICAS": (([*NODES[:2], *app("web", 2)], {}), ([*NODES, *app("web", 2)], {})),
+    "MANUAL_RECOVERY": (beside_pending("web"), beside_pending("db")),
+    "FAILOVER_TIME": (promoted_after("2m"), promoted_after("0s")),
+    "FAILING_PROBES": ((ON_SERVER, probing()), ([NODES[0], *ON_SERVER[1:]], probing())),
 }
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", DOUBTS)
-def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory: pytest.TempPathFactory, words: str):
-    concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[words])
-    assert [words in doubt for doubt in concerned.doubts if ERASED not in doubt] == [True]
-    assert not [doubt for doubt in other.doubts if ERASED not in doubt]
+@pytest.mark.parametrize("name", DOUBTS)
+def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory: pytest.TempPathFactory, name: str):
+    concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[name])
+    assert [doubt.code for doubt in concerned.doubts if doubt.code is not ERASED] == [DoubtCode[name.split()[0]]]
+    assert not [doubt for doubt in other.doubts if doubt.code is not ERASED]
 
 
 @pytest.mark.parametrize("is_off_node", [True, False])
@@ -222,7 +225,7 @@ def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp
     backup = STORE | {"every": "1d", "keep": 3, "restore": ["20m", "20m"], "offNode": is_off_node}
     objects, timings = [*ONE_DB, *app("agent", kind="DaemonSet")], [{"labels": {"app": "db"}, "ready": "40m"}]
     structure = built(tmp_path, objects, backups=[backup], podTimings=timings)
-    assert any(ERASED in doubt for doubt in structure.doubts) != is_off_node
+    assert any(doubt.code is ERASED for doubt in structure.doubts) != is_off_node
     of_disk = (one for one in structure.system.effects if structure.system.parts[one.part].kind == "disk")
     assert max(one.after_repair_s for one in of_disk) == pytest.approx(2400 + 1200 * is_off_node, abs=10)
 

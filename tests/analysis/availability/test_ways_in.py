@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.availability.doubts import DoubtCode
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.outage.ingress_paths import WaysIn
-from gxsim.report.failures.score import score_lines
 from tests.support.cases.downtime import INGRESS, NODES, THREE_WEBS, TRAEFIK, annotated, built, entering, need, web_with
 from tests.support.small_runs import app, write
 
@@ -55,13 +55,13 @@ def test_a_closed_service_with_callers_in_the_cluster_keeps_its_row(tmp_path):
     objects = [*ROUTED, *app("front", 3), admitting(OWN_NAMESPACE)]
     structure = built(tmp_path, objects, needs=[need("Deployment/front", "Service/web")])
     assert not structure.failing
-    assert ["users cannot reach default/web" in doubt for doubt in structure.doubts] == [True]
+    assert [(code, "default/web" in text) for code, text in structure.doubts] == [(DoubtCode.BLOCKED_INGRESS, True)]
 
 
 @pytest.mark.slow
 def test_the_score_names_a_service_that_no_user_reaches(tmp_path):
-    (line,) = score_lines(gxsim.survive(write(tmp_path, [*ROUTED, admitting()], [], "1h")).score)
-    assert "users cannot reach default/web" in line
+    score = gxsim.survive(write(tmp_path, [*ROUTED, admitting()], [], "1h")).score
+    assert [closed.service for closed in score.closed] == ["default/web"]
 
 
 @pytest.mark.slow

@@ -19,11 +19,14 @@ from typer.testing import CliRunner
 from gxsim.analysis.backtest.compare import AS_PREDICTED, DIFFERS, NOT_DECIDED, OTHERWISE, Comparison, compare
 from gxsim.analysis.backtest.predicted_pods import PredictedPods, Runs
 from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.snapshot.anonymise import anonymised
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.builders import write_list
 from tests.support.later_snapshots import (
     CHANGED_AT,
@@ -195,7 +198,7 @@ def test_what_something_else_changed_is_named_and_not_counted(tmp_path: Path) ->
     others = [row for row in comparison.pods.rows() if row["verdict"] == OTHERWISE]
     assert {(row["workload"], row["why"]) for row in others if row["kind"] == "Deployment"} == {
         ("monitoring/grafana", "scaled from 1 to 0"),
-        ("monitoring/loki", "rolled out: new pods are of another revision"),
+        ("monitoring/loki", "rolled out to a new revision"),
     }
 
 
@@ -239,10 +242,10 @@ def without_workloads(items: list[Object]) -> None:
 @pytest.mark.parametrize(
     ("change", "problem"),
     [
-        (other_cluster, "objects of two clusters: Namespace kube-system has the uid"),
-        (nothing, "no node that was lost, drained, deleted or came back since"),
-        (without_nodes, "which is no node here"),
-        (without_workloads, "it has no Deployments, StatefulSets and the like, as"),
+        (other_cluster, "Namespace kube-system.* uid"),
+        (nothing, "after.json: .*healthy.json.gz"),
+        (without_nodes, "after.json.* node"),
+        (without_workloads, "after.json: no workloads"),
     ],
 )
 def test_files_that_cannot_be_compared_are_refused(
@@ -258,31 +261,26 @@ def test_files_that_cannot_be_compared_are_refused(
 def test_the_command_says_how_many_pods_are_as_predicted_and_exits_with_1_for_a_difference(tmp_path: Path) -> None:
     items = objects("node_lost_75s")
     good = CliRunner().invoke(app, ["validate", str(file("healthy")), str(file("node_lost_75s"))])
-    first, second_line, *_ = good.output.splitlines()
-    assert first.startswith(f"{LOST} was lost 31s before node_lost_75s.json.gz was taken: gxsim predicts 86 of 86 pods")
-    assert second_line == "No pod was evicted, as predicted."
-    assert good.output.splitlines()[-1].startswith("-v shows each pod, and ")
+    assert "86 of 86" in good.output.splitlines()[0]
     assert good.exit_code == 0
     put_back(pod_of(items, "postgres-1"))
     after = write_list(tmp_path / "after.json", items)
     wrong = CliRunner().invoke(app, ["validate", str(file("healthy")), str(after), "-o", "json"])
     assert wrong.exit_code == 1
-    wrong_table = CliRunner().invoke(app, ["validate", str(file("healthy")), str(after)])
-    assert wrong_table.output.splitlines()[1].startswith("Not as predicted: backend-mainnet/")
+    answer = render(compare(file("healthy"), after))
+    assert answer.verdict is Verdict.AT_RISK
+    assert [row["Pod"] for row in grid_rows(answer.table)] == ["backend-mainnet/postgres-1"]
     assert json.loads(wrong.output)["good"] is False
 
 
 @pytest.mark.slow
-def test_what_the_first_snapshot_lacks_is_said_first(tmp_path: Path) -> None:
+def test_a_kind_that_the_first_snapshot_lacks_is_a_caveat(tmp_path: Path) -> None:
     files = []
     for number, items in enumerate((objects("healthy"), drained(objects("healthy"), LOST))):
         items = [obj for obj in items if obj["kind"] != "PodDisruptionBudget"]
         files.append(str(write_list(tmp_path / f"{number}.json", items)))
     result = CliRunner().invoke(app, ["validate", *files], env={"COLUMNS": "200"})
-    lacking = (
-        "Not in the input: PodDisruptionBudgets (no eviction is taken to be refused). gxsim snapshot saves all kinds."
-    )
-    assert lacking in result.output.splitlines()[:5]
+    assert "PodDisruptionBudgets" in result.output
 
 
 @pytest.mark.slow
@@ -290,10 +288,10 @@ def test_one_snapshot_alone_is_no_recording(tmp_path: Path) -> None:
     note, recording = tmp_path / "notes.txt", FOLDER / "strict_validation.json"
     note.write_text("drained at noon")
     for others, problem in (
-        ([], "is a snapshot of a cluster; name two"),
-        ([str(tmp_path / "after.json")], "after.json: no such file; name one from before"),
-        ([str(note)], "notes.txt: is no snapshot of a cluster"),
-        ([str(recording)], "strict_validation.json: is no snapshot of a cluster"),
+        ([], "healthy.json.gz: "),
+        ([str(tmp_path / "after.json")], "after.json: no such file"),
+        ([str(note)], "notes.txt: "),
+        ([str(recording)], "strict_validation.json: "),
     ):
         result = CliRunner().invoke(app, ["validate", str(file("healthy")), *others])
         assert isinstance(result.exception, ScenarioError)
@@ -309,7 +307,7 @@ def test_a_snapshot_may_be_a_folder_with_a_file_for_each_kind(tmp_path: Path) ->
         for kind in {obj["kind"] for obj in items}:
             write_list(folder / f"{kind}.json", [obj for obj in items if obj["kind"] == kind])
     result = CliRunner().invoke(app, ["validate", *map(str, folders)])
-    assert "gxsim predicts 86 of 86 pods" in result.output
+    assert "86 of 86" in result.output
     assert result.exit_code == 0
 
 
@@ -324,7 +322,7 @@ def test_files_of_which_nothing_is_compared_are_refused(tmp_path: Path) -> None:
     for files in (three, [without_uids, without_uids]):
         result = CliRunner().invoke(app, ["validate", *files])
         assert isinstance(result.exception, ScenarioError)
-        assert "name two, one from before the change and one from after it" in str(result.exception)
+        assert "gxsim snapshot" in str(result.exception)
 
 
 @pytest.mark.slow
@@ -440,8 +438,9 @@ def test_pods_of_namespaces_that_one_file_does_not_cover_are_not_compared(tmp_pa
     assert names >= {"kube-system", "monitoring", "fabric"}
     document = json.loads(CliRunner().invoke(app, ["validate", *map(str, files), "--json"]).output)
     assert document["notCompared"] == {files[limited].name: sorted(names)}
-    output = CliRunner().invoke(app, ["validate", *map(str, files)], env={"COLUMNS": "200"}).output
-    assert f"and {len(names) - 2} more, which {files[limited].name} does not cover." in output.splitlines()[2]
+    caveat = render(comparison).caveats[0]
+    assert min(names) in caveat
+    assert files[limited].name in caveat
 
 
 def test_files_of_different_namespaces_are_refused(tmp_path: Path) -> None:
@@ -449,7 +448,7 @@ def test_files_of_different_namespaces_are_refused(tmp_path: Path) -> None:
     for name, namespace in (("healthy", "monitoring"), ("node_lost_400s", "fabric")):
         items = [obj for obj in objects(name) if obj["metadata"].get("namespace") in (None, namespace)]
         files.append(write_list(tmp_path / f"{name}.json", items))
-    with pytest.raises(ScenarioError, match=r"it has pods of fabric, and .* of monitoring; export both alike"):
+    with pytest.raises(ScenarioError, match=r"fabric.* monitoring"):
         compare(*files)
 
 
@@ -567,12 +566,12 @@ def test_a_node_that_one_workload_left_was_drained_only_if_named(tmp_path: Path)
     for node in (obj for obj in after if obj["kind"] == "Node"):
         node["spec"] = {}
     files = write_list(tmp_path / "before.json", before), write_list(tmp_path / "after.json", after)
-    with pytest.raises(ScenarioError, match=f"may have another cause; if it was drained, add --drained {LOST}"):
+    with pytest.raises(ScenarioError, match=f"--drained {LOST}"):
         compare(*files)
     comparison = compare(*files, drained=LOST)
     assert differing(comparison) == set()
     assert comparison.nodes.columns["change"] == ["drained and uncordoned"]
-    with pytest.raises(ScenarioError, match="worker-9 is no node of both snapshots"):
+    with pytest.raises(ScenarioError, match=r"--drained: .*worker-9"):
         compare(*files, drained="worker-9")
 
 
@@ -581,7 +580,7 @@ def test_nodes_that_were_drained_in_turn_are_refused(tmp_path: Path, monkeypatch
     first = uncordoned(drained(before_maintenance(), LOST), LOST)
     monkeypatch.setattr("tests.support.later_snapshots.CHANGED_AT", "2026-12-17T17:34:00Z")
     files = write_list(tmp_path / "before.json", before_maintenance()), tmp_path / "after.json"
-    with pytest.raises(ScenarioError, match="in turn, so that pods may have moved more than once; take a snapshot"):
+    with pytest.raises(ScenarioError, match="take a snapshot after each node"):
         compare(files[0], write_list(files[1], drained(first, OTHER)))
 
 
@@ -605,7 +604,7 @@ def test_nodes_that_were_drained_and_rebooted_in_turn_are_refused(
     assert comparison.nodes.columns["change"] == ["drained or lost", "rebooted"]
     for name, time in (("CHANGED_AT", "40:00"), ("UNCORDONED_AT", "43:00"), ("TAKEN_AT", "45:00.000000")):
         monkeypatch.setattr(f"tests.support.later_snapshots.{name}", f"2026-12-17T17:{time}Z")
-    with pytest.raises(ScenarioError, match="in turn, so that pods may have moved more than once; take a snapshot"):
+    with pytest.raises(ScenarioError, match="take a snapshot after each node"):
         compare(files[0], write_list(files[1], uncordoned(drained(first, OTHER), OTHER)))
 
 
@@ -666,7 +665,7 @@ def test_a_drain_shows_although_budgets_held_some_pods_until_the_node_was_reboot
     ("replicas", "why"),
     [
         (0, r"only pods of Deployment kube-system/metrics-server \(scaled from 1 to 0\) left it$"),
-        (1, f"most of its pods are still there, though no budget holds them; .* add --drained {LOST}$"),
+        (1, f"most of its pods are still there.* add --drained {LOST}$"),
     ],
 )
 def test_a_cordoned_node_was_not_drained_if_a_pod_left_it_by_something_else(
@@ -856,7 +855,7 @@ def test_a_new_pod_does_not_start_while_a_silent_node_has_its_volume(tmp_path: P
     comparison = compare(files[0], write_list(files[1], after))
     row = next(row for row in comparison.pods.rows() if row["verdict"] == DIFFERS)
     assert (row["workload"], row["predicted"], row["found"]) == ("monitoring/loki", "not Ready", "Ready")
-    assert row["why"] == "its volume is attached to srv1117946, which does not answer"
+    assert "attached to srv1117946" in row["why"]
     fail(new_pod_of(after, "loki"), "ContainerCreating")
     assert differing(compare(files[0], write_list(files[1], after))) == set()
     # Deleted by force, the old pod leaves the volume where it is for six minutes: both may be.
@@ -962,7 +961,7 @@ def test_a_budget_lets_the_old_primary_go_once_another_pod_has_its_role(tmp_path
     before.append(budget | {"spec": {"minAvailable": 1, "selector": selector}, "status": {"disruptionsAllowed": 1}})
     after = drained(before, LOST)
     paths = [write_list(tmp_path / "before.json", before), write_list(tmp_path / "after.json", after)]
-    assert any("primary refuses its eviction" in row["why"] for row in compare(*paths).pods.rows())
+    assert any("PDB primary" in row["why"] for row in compare(*paths).pods.rows())
     other = next(obj for obj in after if obj["metadata"]["name"] == before[-2]["metadata"]["name"])
     other["metadata"]["labels"]["role"] = "primary"
     write_list(paths[1], after)

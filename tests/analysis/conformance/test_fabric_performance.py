@@ -87,18 +87,18 @@ def test_conditions_of_a_measurement_cost_capacity(cells: dict) -> None:
 @pytest.mark.parametrize(
     ("cells", "reason"),
     [
-        ({"fabric_version": "0.6"}, "no release"),
-        ({"fabric_version": "1.x"}, "no release"),
-        ({"fabric_version": "2.2 + state in memory"}, "no release"),
-        ({"phase": "order"}, "another phase"),
-        ({"state_database": "RocksDB"}, "another state database"),
+        ({"fabric_version": "0.6"}, "release"),
+        ({"fabric_version": "1.x"}, "release"),
+        ({"fabric_version": "2.2 + state in memory"}, "release"),
+        ({"phase": "order"}, "phase"),
+        ({"state_database": "RocksDB"}, "state database"),
         ({"logical_cpus": ""}, "neither CPUs nor block size"),
         ({"achieved_tps": "", "latency_avg_s": 3}, "no rate"),
         ({"achieved_tps": "", "latency_avg_s": 3, "submitted_tps": 150, "note": "above saturation"}, "no rate"),
     ],
 )
 def test_a_row_without_stated_conditions_is_left_out_with_its_reason(cells: dict, reason: str) -> None:
-    assert why_left_out(row(**cells)).startswith(reason)
+    assert reason in why_left_out(row(**cells))
 
 
 @pytest.mark.parametrize(

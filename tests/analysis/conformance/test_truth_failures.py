@@ -105,7 +105,7 @@ def test_an_action_nobody_knows_is_a_disagreement() -> None:
     recorded["events"].append({"t_ms": 1.0, "kind": "Action", "name": "operator", "what": "pulls the plug"})
     wrong = [check for check in FAMILY.replay(recorded) if not check.agreed]
     assert [(check.name, check.detail) for check in wrong] == [
-        ("e/e_drain_pdb r2_min3of3_blocks: action pulls the plug", "gxsim does not know this action")
+        ("e/e_drain_pdb r2_min3of3_blocks: action pulls the plug", "unsupported action")
     ]
 
 
@@ -121,9 +121,7 @@ def test_the_sentence_of_an_action_does_not_count() -> None:
 def test_a_verb_or_a_kind_that_cannot_be_replayed_is_a_disagreement(action: dict) -> None:
     recorded = document("e_drain_pdb__r2_min3of3_blocks")
     recorded["events"].append({"t_ms": 1.0, "kind": "Action", "name": "operator", "what": "odd", "action": action})
-    assert [check.detail for check in FAMILY.replay(recorded) if not check.agreed] == [
-        "gxsim does not know this action"
-    ]
+    assert [check.detail for check in FAMILY.replay(recorded) if not check.agreed] == ["unsupported action"]
 
 
 def test_a_deployment_that_is_paused_by_a_patch_rolls_no_further_until_it_is_resumed() -> None:

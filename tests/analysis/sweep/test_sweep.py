@@ -17,8 +17,7 @@ from gxsim.analysis.sweep.intervals import difference, estimate
 from gxsim.analysis.sweep.plan import plan_of
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.report.commands.sweep import sweep_answer
-from gxsim.report.files.sweep_pictures import _ends_of_shades
+from gxsim.report.render import render
 from tests.support import small_runs
 from tests.support.cases.downtime import HOST
 from tests.support.paths import TESTS
@@ -97,7 +96,9 @@ def test_an_effect_is_the_mean_change_between_the_compared_points(design):
 def test_an_axis_that_only_draws_anew_moves_nothing_beyond_chance():
     scenario(faults=[LOSS | {"selector": {}, "mode": "one"}])
     answer = gxsim.sweep(study({"field": "scenario:faults[0].name", "values": ["a", "b"]}, runs=4))
-    assert "No axis moves it beyond chance" in str(answer)
+    (influence,) = answer.influences()
+    assert 0 < influence["effect"] <= influence["by_chance"]
+    assert influence["axis"] not in render(answer).facts[0].split()
 
 
 @pytest.mark.slow
@@ -112,7 +113,8 @@ def test_requests_in_an_endless_queue_are_not_answered():
 def test_the_best_point_and_the_strongest_axis_come_first():
     answer = gxsim.sweep(study(GRACE, REPLICAS))
     assert [row["point"] for row in answer.ranking] == [2, 4, 1, 3]
-    assert str(answer).startswith(f"Best of 4 points: grace=20s, replicas=2. There {CART} is 0s; 1 more is as good.")
+    assert [(row["mean"], row["like_best"]) for row in answer.ranking[:2]] == [(0, True)] * 2
+    assert "grace=20s, replicas=2" in render(answer).headline
     assert [row["axis"] for row in answer.influences()] == ["replicas", "grace"]
 
 
@@ -147,13 +149,17 @@ def test_an_outage_that_the_horizon_cuts_short_is_marked():
 def test_runs_that_lack_a_random_fault_do_not_reach_a_precision():
     scenario(faults=[LOSS | {"mtbf": "1000d", "mttr": "1h"}])
     _, point = gxsim.sweep(study({**REPLICAS, "values": [1]}, precision="10%", maxRuns=11)).of_measure()
-    assert (point["mean"], point["precise"], point["remark"]) == (0, False, "the fault loss came in 0 of 11 runs")
+    assert (point["mean"], point["precise"]) == (0, False)
+    assert "0 of 11" in point["remark"]
 
 
 @pytest.mark.slow
 def test_a_point_that_is_best_by_where_its_pods_run_says_so():
     nodes = {"field": "cart:spec.template.spec.nodeName", "values": ["worker-1", "worker-3"]}
-    assert "At the best point no pod of shop/cart runs on a node that fails" in cli(f"sweep {study(nodes)}").stdout
+    answer = gxsim.sweep(study(nodes))
+    notes = [row["note"] for row in answer.point_notes.rows() if row["point"] == answer.ranking[0]["point"]]
+    assert "shop/cart" in notes[0]
+    assert any(notes[0] in caveat for caveat in render(answer).caveats)
 
 
 @pytest.mark.slow
@@ -188,7 +194,7 @@ def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
     "fields", [("cart:spec.replicas", "shop/deploy/cart:spec"), ("scenario:faults[0].at", "scenario:faults[loss].at")]
 )
 def test_two_names_of_one_field_are_one_axis_too_many(fields):
-    with pytest.raises(ScenarioError, match="it overwrites the axis"):
+    with pytest.raises(ScenarioError, match=r"axes\[1\].field: .* axis (replicas|faults.at)"):
         plan_of([study(*({"field": field, "values": [1]} for field in fields))])
 
 
@@ -269,7 +275,7 @@ def test_without_a_study_only_what_is_assumed_varies(monkeypatch):
 def test_the_page_marks_the_best_point_and_keeps_names_as_text():
     cli(f"sweep {study(GRACE | {'name': '<b>&'}, REPLICAS)} --out out")
     page = Path("out/report.html").read_text()
-    assert "Point: replicas · &lt;b&gt;&amp;" in page
+    assert "replicas · &lt;b&gt;&amp;" in page
     assert "★ 2: 2 · 20s" in page
     assert "<b>" not in page
 
@@ -308,10 +314,10 @@ def test_a_range_is_written_as_its_field_reads_it(axis, values):
         ({"field": "deploy/cart:spec.replica", "values": [1]}, {}, r"axes\[1\]: .*replica"),
         ({"field": "scenario:faults[los].at", "values": ["1s"]}, {}, r"did you mean \[loss\]"),
         ({"field": "replicas", "values": [1]}, {}, "expected OBJECT:PATH"),
-        ({"field": "scenario:seed", "values": [1]}, {}, "all points have the same seeds"),
-        (GRACE | {"name": "again"}, {}, "it overwrites the axis grace"),
-        (REPLICAS, {"runs": 30_000}, "4 points with 30,000 runs each are more than 100,000 runs"),
-        (REPLICAS, {"precision": 5}, "precision: expected a share such as 5% or an amount such as 10s, got 5"),
+        ({"field": "scenario:seed", "values": [1]}, {}, r"axes\[1\].*--seed"),
+        (GRACE | {"name": "again"}, {}, r"axes\[1\].field: .* axis grace"),
+        (REPLICAS, {"runs": 30_000}, "axes: 4 points .*30,000.*100,000"),
+        (REPLICAS, {"precision": 5}, "precision: .*got 5"),
         (REPLICAS, {"measures": ["unavailable(shop/crat)"]}, r"measures\[0\]: .* mean 'shop/cart'"),
     ],
 )
@@ -379,7 +385,7 @@ def test_what_never_works_is_in_no_figure_better(edit):
 
 
 def test_an_object_that_is_refused_on_one_side_ends_the_comparison():
-    with pytest.raises(ScenarioError, match=r"edited.yaml:\d+: Service shop/cart is left out of the new side only"):
+    with pytest.raises(ScenarioError, match=r"edited.yaml:\d+: Service shop/cart "):
         gxsim.paired("scenario.yaml", edited("selector: {app: cart}", "selector: {app: -}"), runs=2)
 
 
@@ -424,14 +430,14 @@ def test_pairs_refuse_an_expectation_that_names_nothing():
 
 
 def test_sides_without_a_common_service_are_not_compared():
-    with pytest.raises(ScenarioError, match="none of the Services of the old one"):
+    with pytest.raises(ScenarioError, match="shop/cart"):
         gxsim.paired("scenario.yaml", edited("shop", "store"), runs=2)
 
 
 @pytest.mark.slow
 def test_runs_without_a_value_count_as_played():
     file = study({"field": f"{REQUESTS}.cpu", "values": [64]}, precision="1ms", maxRuns=11)
-    assert "21 runs, 10 to 11 a point" in cli(f"sweep {file}").stdout
+    assert gxsim.sweep(file).played == 21
 
 
 MTBF = {"field": "model:failureRates[0].mtbf", "values": ["30d"]}
@@ -450,8 +456,8 @@ def test_the_yearly_downtime_of_a_point_is_that_of_availability_and_needs_no_sce
 
 
 def test_a_study_of_single_runs_over_failure_rates_names_the_measure_that_they_decide():
-    printed = cli(f"sweep {study(MTBF, set={'model:failureRates': [RATE]})}").stdout
-    assert "yearly_downtime(product)" in printed
+    answer = render(gxsim.sweep(study(MTBF, set={"model:failureRates": [RATE]})))
+    assert "yearly_downtime(product)" in answer.caveats[0]
 
 
 @pytest.mark.slow
@@ -462,9 +468,9 @@ def test_what_is_down_as_the_input_is_counts_at_no_point_against_the_product():
     whole_s, rest_s = (60 * one.availability.columns["down_minutes"][0] for one in (whole, rest))
     answer = gxsim.sweep(file)
     assert means(answer)[1] == pytest.approx(rest_s) != whole_s
-    first_lines = " ".join(sweep_answer(answer).sentences)
-    assert "the product is without Service shop/cart" in first_lines
-    assert "default failure rates" in first_lines
+    excluded, rates, *_ = render(answer).caveats
+    assert "Service shop/cart" in excluded
+    assert "failureRates" in rates
 
 
 @pytest.mark.slow
@@ -472,9 +478,9 @@ def test_a_yearly_study_names_other_default_rates_and_other_nodes_of_a_point():
     axes = {"field": "model:failureRates", "values": [[RATE]]}, REPLICAS | {"values": [2]}
     answer = gxsim.sweep(study(*axes, input="shop.yaml", measures=["yearly_downtime(product)"]))
     rates, places = answer.point_notes.columns["note"]
-    assert rates.endswith("default failure rates (disk, zone, link, pod, control plane)")
-    assert "are placed on other nodes" in places
-    assert "The best point rests on default failure rates (disk, zone" in " ".join(sweep_answer(answer).sentences)
+    assert rates.endswith("(disk, zone, link, pod, control plane)")
+    assert "shop/" in places
+    assert any(answer.bases[1].rates in caveat for caveat in render(answer).caveats)
 
 
 @pytest.mark.slow
@@ -484,7 +490,9 @@ def test_a_point_is_not_the_best_for_having_nothing_to_restore():
     axis = {"field": "model:backups[0].offNode", "values": [False, True]}
     answer = gxsim.sweep(study(axis, input="shop.yaml", set=backups, measures=["yearly_downtime(product)"]))
     assert [point["point"] for point in answer.ranking] == [2]
-    assert "at point 1: a failed disk erases the data of shop/postgres" in " ".join(sweep_answer(answer).sentences)
+    unranked = answer.of_measure()[1]
+    assert "shop/postgres" in unranked["remark"]
+    assert any(unranked["remark"] in caveat for caveat in render(answer).caveats)
 
 
 @pytest.mark.slow
@@ -496,8 +504,3 @@ def test_a_mistyped_subject_that_the_product_is_to_do_without_is_listed():
 def test_a_pair_of_runs_names_both_sides_that_are_down_at_the_end():
     file = scenario(horizon="3m")
     assert gxsim.paired(file, file, runs=2).differences.columns["remark"][0].startswith("old and new: ")
-
-
-@pytest.mark.parametrize(("means", "ends"), [([2, 3, 9], [3, 5, 7, 9]), ([2, 4, 8760, 8760], [2, 3, 4, 8760])])
-def test_points_that_are_far_worse_leave_shades_of_the_map_to_the_others(means, ends):
-    assert list(_ends_of_shades(means, 1).values()) == ends

@@ -164,7 +164,7 @@ def test_names_stay_text_in_yaml_and_in_the_printed_command(folder):
     (folder / (name := "it's: #1 ${IMAGE}\u2028.yaml")).write_text(APP)
     words = ["init", "-f", name, "--out=-a b", "--node-shape", f"{SHAPE},name=1e3,zone=on", "--set-var", "IMAGE=a;b"]
     command = CliRunner().invoke(app, words, catch_exceptions=False).stdout.partition("Next: gxsim ")[2]
-    printed = CliRunner().invoke(app, [*shlex.split(command), "-q", "--no-advise"], catch_exceptions=False).stdout
+    printed = CliRunner().invoke(app, [*shlex.split(command), "--json", "--no-advise"], catch_exceptions=False).stdout
     assert "no_endpoint(no/null)" in printed
 
 
@@ -184,7 +184,7 @@ def test_the_files_do_no_harm_in_the_folder_of_the_cluster(folder):
 def test_a_file_that_is_there_is_replaced_only_by_force(folder, name):
     (folder / "gxsim-schemas").mkdir()
     (folder / name).write_text("mine")
-    with pytest.raises(gxsim.ScenarioError, match="is there already"):
+    with pytest.raises(gxsim.ScenarioError, match=f"{name}: .*force"):
         gxsim.init("shop.yaml")
     assert (folder / name).read_text() == "mine"
     assert not (folder / "model.yaml").exists()
@@ -195,7 +195,7 @@ def test_a_file_that_is_there_is_replaced_only_by_force(folder, name):
 def test_what_cannot_be_named_or_run_is_refused_and_nothing_is_written(folder):
     (folder / "app.yaml").write_text(APP)
     (folder / "shop.yaml").rename("model.yaml")
-    for paths, problem in (("-", "save this in a file"), ("app.yaml", "no node"), ("model.yaml", "of the input")):
+    for paths, problem in (("-", "^-: "), ("app.yaml", "no node"), ("model.yaml", "^model.yaml: ")):
         with pytest.raises(gxsim.ScenarioError, match=problem):
             gxsim.init(paths, force=True)
     assert sorted(os.listdir()) == ["app.yaml", "model.yaml"]

@@ -28,7 +28,7 @@ Row = dict[str, Any]
 _FULL_DISK = re.compile(r"disk of (\S+) at (100|\d?\d)%")
 # Beginnings of the names that gxsim gives to the series of a Model, and that no known program exports.
 OF_THE_MODEL = ("fabric_", "http_", "outbox_", "projector_", "database_query_")
-WITHOUT_NODES = not_measured("The input has no nodes, so that nothing runs.", lacking="the nodes")
+WITHOUT_NODES = not_measured("The input has no nodes, so nothing runs.", lacking="the nodes")
 
 
 class Seen(NamedTuple):
@@ -83,7 +83,7 @@ def _of_alert(measure: Callable[[Seen, str], Measured], subject: Subject, alert:
     rule = next(row for row in tables["alert_rules"] if row["alert"] == alert)
     command = "" if _FULL_DISK.fullmatch(failure) else subject.command("alerts", *["--matrix"] * bool(failure))
     if rule["verdict"] == UNKNOWN:
-        return not_measured(f"{alert}: {rule['why']}.", lacking="series that gxsim does not have", command=command)
+        return not_measured(f"{alert}: {rule['why']}.", lacking="series that gxsim does not simulate", command=command)
     alerts = [row for row in tables["alerts"] if row["alert"] == alert and row["failure"]]
     return replace(measure(Seen(rule, alerts, command), failure), read_from=(written.source,))
 
@@ -130,7 +130,7 @@ def _fires_without_need(seen: Seen, _: str) -> Measured:
 
 def _needs_correction(seen: Seen, _: str) -> Measured:
     problem = seen.rule["problem"]
-    evidence = f"{seen.rule['alert']}: {problem or 'it has none of the faults that gxsim knows'}."
+    evidence = f"{seen.rule['alert']}: {problem or 'no known defect'}."
     return Measured(value=bool(problem), evidence=evidence, command=seen.command)
 
 
@@ -138,7 +138,7 @@ def _is_scraped(subject: Subject, metric: str) -> Measured:
     if metric in MISNAMED:
         return Measured(value=False, evidence=f"No program exports {metric}; the name is {MISNAMED[metric]}.")
     if not alerting_rules(subject.once(setup_of)):
-        return not_measured("The input does not show its Prometheus with rules.", lacking="Prometheus's configuration")
+        return not_measured("The input has no Prometheus with rules.", lacking="Prometheus's configuration")
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
     names, replicas = {metric, f"{metric}_count"}, subject.once(_runs).calm.watch.replicas
@@ -148,7 +148,7 @@ def _is_scraped(subject: Subject, metric: str) -> Measured:
         why = f"No target has {metric} in a run without faults." if is_known else f"gxsim does not simulate {metric}."
         return not_measured(why, lacking="what the programs export")
     if metric.startswith(OF_THE_MODEL):
-        evidence = f"{listed(jobs, 3)} would scrape {metric}, which gxsim takes the programs of the Model to export."
+        evidence = f"{listed(jobs, 3)} would scrape {metric}, which the programs of the Model are assumed to export."
         return Measured(value=True, evidence=evidence, depends_on="whether the programs export it under this name")
     return Measured(value=True, evidence=f"Prometheus has {metric} from {listed(jobs, 3)}.")
 
@@ -161,15 +161,17 @@ MEASURES = {
         "whether it fires for a failure of an hour: one as `gxsim alerts --matrix` names it, or `disk of NODE at 90%`",
         partial(_of_alert, _fires_for),
     ),
-    "fires_after": Measure(DURATION, _IN_FAILURE, "when it does", partial(_of_alert, _fires_after)),
-    "notified_of": Measure(NAMES, _IN_FAILURE, "the receivers that get it then", partial(_of_alert, _notified_of)),
+    "fires_after": Measure(
+        DURATION, _IN_FAILURE, "how long after the failure it fires", partial(_of_alert, _fires_after)
+    ),
+    "notified_of": Measure(NAMES, _IN_FAILURE, "the receivers that are notified", partial(_of_alert, _notified_of)),
     "fires_without_need": Measure(
         TRUTH, ("ALERT",), "whether it fires while nothing fails", partial(_of_alert, _fires_without_need)
     ),
     "needs_correction": Measure(
         TRUTH,
         ("ALERT",),
-        "whether its rule has a known fault, such as a rate in place of a ratio",
+        "whether its rule has a known defect, such as a rate instead of a ratio",
         partial(_of_alert, _needs_correction),
     ),
     "is_scraped": Measure(TRUTH, ("METRIC",), "whether Prometheus has series of this name", _is_scraped),

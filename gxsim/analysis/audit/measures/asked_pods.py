@@ -203,4 +203,4 @@ def as_far_as_shown(subject: Subject, patterns: str, measured: Measured) -> Meas
     if not shown or all(pattern.partition("/")[0] in shown for pattern in patterns.split()):
         return measured
     least = measured.bounds[0] if measured.bounds else measured.value if isinstance(measured.value, int | float) else 0
-    return replace(measured, depends_on=f"the namespaces beside {listed(sorted(shown), 2)}", bounds=(least, math.inf))
+    return replace(measured, depends_on=f"namespaces other than {listed(sorted(shown), 2)}", bounds=(least, math.inf))

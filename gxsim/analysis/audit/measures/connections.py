@@ -47,7 +47,7 @@ def _between(measure: Callable[..., Measured], subject: Subject, source: str, ta
     """*measure* of the parties that *source* and *target* name, where the input has them and their policies."""
     parties = subject.once(_connections).parties
     if lacking := [*dict.fromkeys(filter(None, map(parties.lacking_namespace, f"{source} {target}".split())))]:
-        return not_measured(f"The input has no workload in {listed(lacking)}.", lacking="the manifests of these")
+        return not_measured(f"The input has no workload in {listed(lacking)}.", lacking="their manifests")
     try:
         sources, targets = (parties_matching(parties, side.split(), "") for side in (source, target))
         if not (sources and targets):

@@ -11,7 +11,7 @@ from gxsim.loader.files.fields import unknown_name
 from gxsim.simulation.raft.profiles import PROFILES
 from gxsim.util.units import human_duration
 
-_WITHOUT_GROUPS = not_measured("The input shows no consensus group.", lacking="the consensusGroups of a Model")
+_WITHOUT_GROUPS = not_measured("The input has no consensus group.", lacking="the consensusGroups of a Model")
 
 
 def _groups(subject: Subject) -> dict[str, dict[str, Any]]:
@@ -22,7 +22,9 @@ def _group(subject: Subject, name: str) -> dict[str, Any]:
     """Its row of the table ``consensus_groups``."""
     groups = subject.once(_groups)
     if name not in groups:
-        problem = f"no consensus group with members is named {name!r} (consensusGroups of a Model name others)"
+        problem = (
+            f"no consensus group with members is named {name!r} (declare others under consensusGroups in the Model)"
+        )
         raise ValueError(f"{problem}; {unknown_name(name, groups)}")
     return groups[name]
 
@@ -32,9 +34,7 @@ def _count(column: str, subject: Subject, name: str) -> Measured:
         return _WITHOUT_GROUPS
     row = _group(subject, name)
     members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
-    evidence = (
-        f"{row['needed']} of {row['members']} are a majority and {row['up']} are up, so any {members} may be lost"
-    )
+    evidence = f"{row['needed']} of {row['members']} form a quorum and {row['up']} are up, so any {members} can fail"
     evidence += f"; of their {row['nodes']} nodes {'only ' * (nodes < members)}{nodes}."
     return Measured(value=row[column], evidence=evidence, command=subject.command("quorum"))
 
@@ -57,12 +57,12 @@ def _heartbeat(subject: Subject, name: str) -> Measured:
 
 MEASURES = {
     "voters": Measure(NUMBER, ("GROUP",), "Members of the consensus group", partial(_count, "members")),
-    "majority": Measure(NUMBER, ("GROUP",), "Members that it needs", partial(_count, "needed")),
+    "majority": Measure(NUMBER, ("GROUP",), "Members needed for quorum", partial(_count, "needed")),
     "spare_members": Measure(
-        NUMBER, ("GROUP",), "Members that it may lose, whichever they are", partial(_count, "tolerates_members")
+        NUMBER, ("GROUP",), "Member failures that it always tolerates", partial(_count, "tolerates_members")
     ),
     "spare_nodes": Measure(
-        NUMBER, ("GROUP",), "Nodes that it may lose, whichever they are", partial(_count, "tolerates_nodes")
+        NUMBER, ("GROUP",), "Node failures that it always tolerates", partial(_count, "tolerates_nodes")
     ),
     "heartbeat": Measure(DURATION, ("GROUP",), "Time between two heartbeats of its leader", _heartbeat),
 }

@@ -71,7 +71,7 @@ def _lines(subject: Subject, part: str, entries: Iterable[Growth | Backup], fiel
 
 
 def _lacks(part: str, patterns: str) -> Measured:
-    return not_measured(f"Nothing of {patterns} is in the Model's {part}.", lacking=f"{part} in the Model")
+    return not_measured(f"The Model has no {part} for {patterns}.", lacking=f"{part} in the Model")
 
 
 def _without_backup(subject: Subject, patterns: str, value: float) -> Measured:
@@ -118,7 +118,7 @@ def _monthly_growth(subject: Subject, patterns: str) -> Measured:
     how = month.how if len(entries) <= 2 else f"{len(entries)} entries of growth on {len(own)} volumes"
     return Measured(
         value=month.amount,
-        evidence=f"By the Model {how} make {span(*month.amount)} a month.",
+        evidence=f"In the Model, {how} add {span(*month.amount)} a month.",
         depends_on=_chosen_amounts(entries),
         bounds=(stated.amount[0] if stated else 0.0, math.inf),
         command=forecast_command(subject),
@@ -167,7 +167,7 @@ def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measure
     has_job = any(own.cron and own.namespace in namespaces for own in subject.placed.state.cluster.workloads)
     evidence = f"The interval is an input of the Model{'' if has_job else ', and no CronJob is there'}"
     evidence += f"; a restore loses up to {lost}"
-    evidence += "." if all(backup.off_node for backup in backups) else ", and a lost disk takes the copies along."
+    evidence += "." if all(backup.off_node for backup in backups) else ", and a disk failure also destroys the copies."
     return Measured(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=forecast_command(subject))
 
 
@@ -210,7 +210,7 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
     for backup in _backups_of(subject, patterns, name):
         store, saved = figures.store_of(cluster, backup), figures.saved_by(cluster, backup)
         if not (store and saved and (took := figures.restore(cluster, backup, store))):
-            why = f"The Model does not say how much {backup.name} holds, or how fast that comes back."
+            why = f"The Model does not say how much {backup.name} holds, or how fast it restores."
             return not_measured(why, lacking="growth and restoreRate in the Model")
         rate = f"the rate of a restore, {AS_GIVEN}" * is_chosen(store.source)
         restores.append((took, _chosen_amounts(saved) or rate))
@@ -276,17 +276,20 @@ MEASURES = {
     ),
     "retention": Measure(DURATION, ("PODS",), "After how long their data is removed, or never", _retention),
     "backup_interval": Measure(
-        DURATION, _OF_BACKUP, "Time between two copies; without BACKUP of the first that saves them", _backup_interval
+        DURATION,
+        _OF_BACKUP,
+        "Interval between backups; BACKUP defaults to the first that covers them",
+        _backup_interval,
     ),
-    "backups_kept": Measure(NUMBER, _OF_BACKUP, "Copies that are kept", _backups_kept),
-    "backup_reach": Measure(DURATION, _OF_BACKUP, "How far back the kept copies reach, at least", _backup_reach),
-    "backup_size": Measure(BYTES, _OF_BACKUP, "Size of the kept copies of one volume, of the largest", _backup_size),
-    "restore_time": Measure(DURATION, _OF_BACKUP, "Time to bring the data of a copy back, the longest", _restore_time),
+    "backups_kept": Measure(NUMBER, _OF_BACKUP, "Number of backups retained", _backups_kept),
+    "backup_reach": Measure(DURATION, _OF_BACKUP, "Minimum period that the retained backups cover", _backup_reach),
+    "backup_size": Measure(BYTES, _OF_BACKUP, "Size of the retained backups of the largest volume", _backup_size),
+    "restore_time": Measure(DURATION, _OF_BACKUP, "Longest time to restore a backup", _restore_time),
     "writes_lost": Measure(
         DURATION,
         ("PODS", "LOSS"),
-        "How far back acknowledged writes are gone after `pod crash`, `node lost`, `claim deleted` or `disk lost`",
+        "Window of acknowledged writes lost (RPO) after `pod crash`, `node lost`, `claim deleted` or `disk lost`",
         _writes_lost,
     ),
-    "data_replicas": Measure(NUMBER, ("PODS",), "Further copies of their data in other pods", _data_replicas),
+    "data_replicas": Measure(NUMBER, ("PODS",), "Additional copies of their data in other pods", _data_replicas),
 }

@@ -63,7 +63,7 @@ def _delay_within_node(subject: Subject) -> Measured:
     return Measured(
         value=network.same_node_delay_s,
         evidence=f"The Model has {in_ms(network.same_node_delay_s)} one way between pods of one node.",
-        depends_on="network.sameNodeDelay of the Model, which is chosen" * is_chosen(network.source),
+        depends_on="network.sameNodeDelay of the Model, which is assumed" * is_chosen(network.source),
         read_from=model_lines(subject, "network", "sameNodeDelay"),
     )
 
@@ -128,11 +128,11 @@ def _call_latency(subject: Subject, caller: str, service: str, statistic: str = 
     light_s, station = node_delays(straight(model.network), nodes)[ends], model.station_of(service)
     service_s = station.service_time_s if station and not station.assumed else 0.0
     value_s, least_s = of_calls(node_delays(model.network, nodes)[ends]) + service_s, of_calls(light_s)
-    evidence = f"All calls stay in their region; the Model has {in_ms(service_s)} of service, and no wait."
+    evidence = f"All calls stay in their region; the Model has {in_ms(service_s)} of service time and no queueing."
     if least_s:
         evidence = (
             f"{shares[light_s > 0].sum() / shares.sum():.0%} of the calls from {_own(caller)} to {_own(service)} leave "
-            f"their region: light needs {in_ms(least_s)} there and back ({statistic})."
+            f"their region: light needs {in_ms(least_s)} for a round trip ({statistic})."
         )
     of_station = entry_lines(subject, "stations", "serviceTime", step=station.step) if station else ()
     open_inputs = filter(None, (open_delays(model.network), f"the time that {_own(service)} takes"))

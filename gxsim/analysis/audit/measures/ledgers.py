@@ -101,7 +101,7 @@ def _block_interval(subject: Subject, ledger: Ledger) -> Measured:
     if series is None or (value_s := _quantile(series.block_intervals, 0.5)) is None:
         return _without_writes(ledger)
     inputs = next(input_table(subject.case.model, [ledger]).rows())
-    chosen = "the rate of writes, which is chosen"
+    chosen = "the rate of writes, which is assumed"
     if inputs["contradicted_by"]:
         chosen += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
     return Measured(
@@ -135,7 +135,7 @@ def _write_latency(subject: Subject, ledger: Ledger, span: str, statistic: str =
 
 MEASURES = {
     "outbox_poll": Measure(
-        DURATION, ("CHANNEL",), "Pause between two looks at the outbox", partial(_of_channel, _outbox_poll)
+        DURATION, ("CHANNEL",), "Polling interval of the outbox", partial(_of_channel, _outbox_poll)
     ),
     "block_interval": Measure(
         DURATION,

@@ -36,28 +36,28 @@ def in_the_long_run(subject: Subject, pattern: str) -> Measured:
         )
     failing = [one.name for one in own if one in structure.failing]
     if not (own := [one for one in own if one not in structure.failing]):
-        return not_measured(f"Down without any failure: {listed(failing)}.", lacking="their repair", command=command)
+        return not_measured(f"Already down: {listed(failing)}.", lacking="their repair", command=command)
     system = replace(structure.system, subjects={one.name: structure.system.subjects[one.key] for one in own})
     results = exact_results(system)
     if len(results) < len(own):
-        return not_measured("It is too large to solve exactly.", lacking="a sampled figure", command=command)
+        return not_measured("Too large to solve analytically.", lacking="a sampled estimate", command=command)
     name = max(sorted(results), key=lambda name: rounded(results[name].unavailability))
     worst = results[name]
     evidence = f"{name} is down {minutes_text(worst.unavailability * YEAR_MINUTES)} a year"
     for part, importance in sorted(worst.importance.items(), key=lambda item: -rounded(item[1].gain))[:1]:
-        evidence += f", {importance.fussell_vesely:.0%} of it by {structure.failures[part].title}"
+        evidence += f", {importance.fussell_vesely:.0%} of it due to {structure.failures[part].title}"
     longer = {one.name: structure.may_fail[one.key] for one in own if one.key in structure.may_fail}
     kinds = (system.parts[part].kind for part in parts_below(system, [*system.subjects.values(), *longer.values()]))
     chosen = chosen_kinds(rates_of(subject.case), kinds)
     solved = exact_results(replace(system, subjects=longer))
     most = max([worst.unavailability, *(solved[key].unavailability if key in solved else 1.0 for key in longer)])
-    inferred = "inferred needs, by which it may fail longer" * (rounded(most) > rounded(worst.unavailability))
-    rates = f"failure rates that are chosen: {', '.join(chosen)}" if chosen else ""
-    from_start = f"{listed(failing, 2)}, down without any failure" if failing else ""
-    doubts = (f"further time down ({doubt})" for doubt in structure.doubts)
+    inferred = "inferred dependencies, which may add downtime" * (rounded(most) > rounded(worst.unavailability))
+    rates = f"assumed failure rates: {', '.join(chosen)}" if chosen else ""
+    from_start = f"{listed(failing, 2)}, already down" if failing else ""
+    doubts = (f"additional downtime ({doubt.text})" for doubt in structure.doubts)
     return Measured(
         value=1 - worst.unavailability,
-        evidence=f"{evidence}{f'; {len(failing)} more never work' * bool(failing)}.",
+        evidence=f"{evidence}; {len(failing)} more already down." if failing else f"{evidence}.",
         depends_on=" and ".join(filter(None, (rates, inferred))),
         bounds=None if chosen else (1 - most, 1 - worst.unavailability),
         holding_depends_on=" and ".join(filter(None, (from_start, open_placement(subject), *doubts))),
@@ -69,12 +69,12 @@ def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
     """How long the slowest replica of these workloads is down after the failure of any one *target*."""
     kinds, command = {name: kind for kind, name in TARGETS.items()}, subject.command("availability", "-v")
     if target not in kinds:
-        raise ValueError(f"nothing is named {target!r}; {unknown_name(target, list(kinds))}")
+        raise ValueError(f"unknown target {target!r}; {unknown_name(target, list(kinds))}")
     workloads, structure = workloads_of(subject, patterns), subject.once(_structure, kinds[target])
     if isinstance(structure, ScenarioError):
         return not_measured(f"No recovery: {structure}.", lacking="what gxsim availability needs", command=command)
     if not (rows := [row for row in recovery_rows(structure) if row["workload"] in workloads]):
-        why = f"No failure of a {target} stops a pod of {patterns} that a Service or consensus group needs."
+        why = f"No failure of a {target} stops a pod of {patterns} that a Service or consensus group depends on."
         return not_measured(why, lacking="a scenario in which one fails", command=command)
     found = []
     for back in dict.fromkeys(row["back"] for row in rows):

@@ -61,7 +61,7 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
     idle = [name for name in sizes if name not in used]
     asked = node_names(subject, patterns)
     if others := [node.name for node in subject.placed.state.nodes if node.name not in asked]:
-        evidence += f"{listed([*sizes], 3)}; the list leaves out {listed(others, 2)}, which the input has too."
+        evidence += f"{listed([*sizes], 3)}; the statement omits {listed(others, 2)}, which the input has too."
         return Measured(value=sum(sizes.values()), evidence=evidence, read_from=lines)
     evidence += counted(len(sizes), "Ready node") + (
         f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
@@ -111,7 +111,7 @@ def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
 
 _NODES, _SIZES = ("[NODES]",), {"cpu": CPU, "memory": MEMORY, "disk": DISK, "pods": PODS}
 MEASURES = {
-    "nodes": Measure(NUMBER, _NODES, "Nodes, Ready or not; NODES are names or patterns", _count),
+    "nodes": Measure(NUMBER, _NODES, "Number of nodes, Ready or not; NODES are names or patterns", _count),
     **{
         f"node_{word}": Measure(
             resource.kind, _NODES, f"Capacity of each node: {word}", partial(_capacity, resource, of_each=True)

@@ -43,7 +43,7 @@ def _nodes_of(subject: Subject, patterns: str) -> Measured:
     pods = named_pods(subject, patterns)
     names, chosen_by = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
     evidence = f"{patterns} runs on {listed(sorted(names), 3) if names else 'no node'}"
-    evidence += f" by {chosen_by}; no rule of the manifests asks for that." if chosen_by else "."
+    evidence += f" by {chosen_by}; no scheduling rule requires it." if chosen_by else "."
     measured = Measured(value=names, evidence=evidence, depends_on=chosen_by, command=subject.command("place", "-v"))
     return unless_input_lacks(subject, pods, measured)
 
@@ -60,7 +60,7 @@ def _by_rule(nodes_of: NodesOf, verb: str, subject: Subject, patterns: str) -> M
     state = subject.placed.state
     rows = np.flatnonzero(np.any([subject.once(nodes_of, pod.template) for pod in pods], axis=0)).tolist()
     names = frozenset(state.nodes[row].name for row in rows)
-    which = "every node alike" if len(names) == len(state.nodes) > 1 else listed(sorted(names) or ["no node"], 3)
+    which = "every node equally" if len(names) == len(state.nodes) > 1 else listed(sorted(names) or ["no node"], 3)
     evidence = f"The node affinity of {counted(len(pods), 'pod')} {verb} {which}"
     if nodes_of is allowed_nodes and len(names) == 1:
         evidence += "; without that node they stay Pending."
@@ -116,7 +116,7 @@ def _most_per_node(subject: Subject, patterns: str) -> Measured:
         return replace(now, evidence=f"{evidence}; required rules allow no two on one.")
     if not (chosen_by := _chosen_by(subject, pods)):
         return replace(now, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
-    evidence += f" by {chosen_by}; no required anti-affinity keeps their successors apart."
+    evidence += f" by {chosen_by}; no required anti-affinity keeps replacement pods apart."
     allowed = np.any([subject.once(allowed_nodes, pod.template) for pod in pods], axis=0)
     least = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # however they are spread
     return replace(now, evidence=evidence, depends_on=chosen_by, bounds=(least, by_node.total()))
@@ -134,9 +134,9 @@ MEASURES = {
     "preferred_nodes": Measure(
         NAMES,
         _PODS,
-        "Those of them that the preferred node affinity of any of these pods scores highest, and above another",
+        "The allowed nodes that the preferred node affinity of any of these pods ranks above the others",
         partial(_by_rule, _preferred_to_others, "prefers"),
     ),
-    "most_per_node": Measure(NUMBER, _PODS, "The most of these pods on one node", _most_per_node),
+    "most_per_node": Measure(NUMBER, _PODS, "Maximum number of these pods on one node", _most_per_node),
     "kept_apart": Measure(TRUTH, _PODS, "Whether required anti-affinity allows no two of them on a node", _kept_apart),
 }

@@ -137,13 +137,13 @@ MEASURES = {
     "cluster_admins": Measure(
         NUMBER,
         ("ACCOUNTS",),
-        "those of them that a binding lets do everything; `gxsim check` has the ways to get there",
+        "those that are bound to cluster-admin permissions; `gxsim check` lists escalation paths",
         partial(_accounts_with, lambda grant, _: makes_account_admin(grant), "do everything in the cluster"),
     ),
     "accounts_across_namespaces": Measure(
         NUMBER,
         ("ACCOUNTS",),
-        "those of them with rights outside their namespace, beyond those of every account",
+        "those with permissions outside their namespace, beyond the defaults",
         partial(_accounts_with, _is_elsewhere, "use the API outside its namespace"),
     ),
     "runs_as_non_root": Measure(TRUTH, ("WORKLOADS",), "whether each container has runAsNonRoot", _runs_as_non_root),

@@ -38,7 +38,7 @@ def _bound(subject: Subject, namespace: str, kind: Kind, keys: tuple[str, ...]) 
     quotas = [quota for quota in map(quota_of, written) if not quota.scopes]
     bounds = [(float(quota.hard[key].value), key, quota.name) for quota in quotas for key in keys if key in quota.hard]
     if not bounds:
-        return Measured(value=math.inf, evidence=f"No ResourceQuota bounds {keys[0]} for all of {namespace}.")
+        return Measured(value=math.inf, evidence=f"No ResourceQuota limits {keys[0]} for all of {namespace}.")
     amount, key, name = min(bounds)
     return Measured(
         value=amount,
@@ -60,8 +60,8 @@ def _of_objects(subject: Subject, namespace: str, plural: str) -> Measured:
 def _claims(subject: Subject, patterns: str) -> Measured:
     claims = claims_of(subject, patterns)
     refused = sum(key not in subject.placed.state.storage.claims for key in claims)
-    evidence = f"{patterns} asks for {counted(len(claims), 'volume claim')}"
-    evidence += f"; the pods of {refused} that are not made never start." if refused else "."
+    evidence = f"{patterns} requests {counted(len(claims), 'PVC')}"
+    evidence += f"; the pods of {refused} rejected PVCs never start." if refused else "."
     command = subject.command("place") if refused else forecast_command(subject)
     return as_far_as_shown(subject, patterns, Measured(value=len(claims), evidence=evidence, command=command))
 
@@ -81,7 +81,7 @@ def _in_rollouts(resource: Resource, subject: Subject, patterns: str, counting: 
     one, every = steady + max(surges, default=0), steady + sum(surges)
     amounts = [shown(resource.kind, amount) for amount in (steady, one, every)]
     evidence = (
-        f"The {resource.name} {counting} are {amounts[0]} at rest, {amounts[1]} in one rollout "
+        f"The {resource.name} {counting} are {amounts[0]} normally, {amounts[1]} in one rollout "
         f"and {amounts[2]} with all {len(surges)} at once."
     )
     lines = *amount_lines(subject, pods, resource, counting), *workload_lines(subject, each, "spec", "strategy")
@@ -104,7 +104,7 @@ MEASURES = {
     "count_quota": Measure(
         NUMBER, ("NAMESPACE", "OBJECTS"), "How many they allow, such as of pods or persistentvolumeclaims", _of_objects
     ),
-    "claim_count": Measure(NUMBER, ("PODS",), "Volume claims that these workloads ask for, admitted or not", _claims),
+    "claim_count": Measure(NUMBER, ("PODS",), "PVCs that these workloads request, admitted or not", _claims),
     **{
         f"rollout_{resource.name}": Measure(
             resource.kind,

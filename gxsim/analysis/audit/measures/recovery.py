@@ -64,7 +64,7 @@ def _restarted(subject: Subject, patterns: str) -> Measured:
     workloads, results = workloads_of(subject, patterns), subject.once(played_with_seeds)
     by_run = [own for result in results if (own := [*_restarts(result, workloads)])]
     if not by_run:
-        return not_measured(f"No pod of {patterns} fails in the run.", lacking="a scenario in which one does")
+        return not_measured(f"No pod of {patterns} fails in the run.", lacking="a scenario in which one fails")
     slowest = [max(restarts, key=lambda restart: restart[0]) for restarts in by_run]
     times_s, rows = [time_s for time_s, _ in slowest], [row for _, row in slowest]
     evidence = f"The containers start again after {_times(times_s)}, and the pod answers after "
@@ -84,7 +84,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
         by_run.append([row for row in _lost(result, workloads) if row["node"] in nodes and row["kind"] != "DaemonSet"])
     if not (by_run := [*filter(None, by_run)]):  # the seed also breaks ties of the scheduler
         return not_measured(
-            f"No node with a pod of {patterns} is lost in the run.", lacking="a scenario that loses one"
+            f"No node with a pod of {patterns} fails in the run.", lacking="a scenario in which one fails"
         )
     rows = [row for own in by_run for row in own]
     moved_s = [row["without_s"] for row in rows if row["outcome"] == "moved"]
@@ -102,7 +102,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
     measured = Measured(
         value=(math.inf, math.inf) if tied else (min(moves_s), max(moves_s)),
         evidence=f"Of the lost pods {'; '.join(parts)}.",
-        depends_on="a scenario in which the node is away for longer" * is_open,
+        depends_on="a scenario in which the node is down for longer" * is_open,
         bounds=(least_s, math.inf),
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
@@ -150,7 +150,7 @@ def _stay_available(subject: Subject, patterns: str) -> Measured:
 
 def _rate_of(subject: Subject, target: str) -> FailureRate | None:
     if target not in TARGETS:
-        raise ValueError(f"nothing is named {target!r}; {unknown_name(target, TARGETS)}")
+        raise ValueError(f"unknown target {target!r}; {unknown_name(target, TARGETS)}")
     return next((rate for rate in subject.case.model.failure_rates if rate.target == target), None)
 
 
@@ -158,7 +158,7 @@ def _repair_time(subject: Subject, target: str) -> Measured:
     rate, lacking = _rate_of(subject, target), f"how long the repair of a {target} takes in operation"
     if rate is None:
         return not_measured(f"The Model's failureRates have no {target}.", lacking=lacking)
-    evidence = f"The Model has {shown_range(DURATION, *rate.mttr_s)} as an input; nothing in a cluster decides it."
+    evidence = f"The Model has {shown_range(DURATION, *rate.mttr_s)} as an input; the cluster does not determine it."
     lines = entry_lines(subject, "failureRates", "mttr", target=target)
     return Measured(value=rate.mttr_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
@@ -168,7 +168,7 @@ def _daily_failures(subject: Subject, target: str) -> Measured:
     if rate is None or rate.mtbf_s is None:
         return not_measured(f"The Model's failureRates have no mtbf of a {target}.", lacking=lacking)
     evidence = (
-        f"The Model has one failure in {human_duration(rate.mtbf_s)} as an input; nothing in a cluster decides it."
+        f"The Model has one failure in {human_duration(rate.mtbf_s)} as an input; the cluster does not determine it."
     )
     lines = entry_lines(subject, "failureRates", "mtbf", target=target)
     return Measured(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)
@@ -192,12 +192,12 @@ def _availability(subject: Subject, pattern: str) -> Measured:
     rows = [_least_available(result, pattern) for result in results]
     shares, fewest = [row["available_percent"] / 100 for row in rows], min(row["outages"] for row in rows)
     horizon = human_duration(subject.case.scenario.horizon_s)
-    doubt = "inferred needs, by which it may fail longer" * any(row["may_fail_s"] for row in rows)
+    doubt = "inferred dependencies, which may add downtime" * any(row["may_fail_s"] for row in rows)
     return Measured(
         value=(min(shares), max(shares)),
         evidence=f"At the scenario's rates {rows[0]['object']} fails {fewest} times or more in {horizon} "
         f"({counted(len(rows), 'run')}); no other failure counts.",
-        depends_on=doubt if fewest >= ENOUGH_OUTAGES else f"chance, until a run has {ENOUGH_OUTAGES} outages",
+        depends_on=doubt if fewest >= ENOUGH_OUTAGES else f"random variation, until a run has {ENOUGH_OUTAGES} outages",
         bounds=(0.0, max(shares)) if fewest >= ENOUGH_OUTAGES else None,
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
@@ -210,7 +210,7 @@ def _cost_of_one_failure(subject: Subject, pattern: str) -> Measured:
     tables, worst = result.tables, _least_available(result, pattern)
     name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2
     if not worst["failing_s"]:
-        return not_measured(f"Nothing makes {pattern} fail for certain in this run.", lacking=_RATES)
+        return not_measured(f"{pattern} has no confirmed outage in this run.", lacking=_RATES)
     cause = f"The scenario stops {name} for {human_duration(down_s[0])}"
     losses, repair = list(tables["node_losses"].rows()), _rate_of(subject, "node")
     if repair and len(losses) == 1 and (back_s := losses[0]["back_s"]) and down_s[0] >= back_s - losses[0]["lost_s"]:
@@ -239,14 +239,14 @@ MEASURES = {
     "stay_available": Measure(
         NUMBER,
         ("PODS",),
-        "Fewest pods of a workload that its update strategy and its disruption budget keep available",
+        "Fewest pods of a workload that its update strategy and its PDB keep available",
         _stay_available,
     ),
     "availability": Measure(
         SHARE,
         ("SERVICES",),
         "Share of the time in which a Service works: at the `mtbf` of the scenario's faults, else at the Model's "
-        "`failureRates`; it depends where these are absent or chosen",
+        "`failureRates`; it depends where these are absent or assumed",
         _availability,
         is_promised=True,
     ),
@@ -254,7 +254,7 @@ MEASURES = {
         DURATION,
         ("TARGET", "PODS"),
         "Longest time until a replica answers again after any one `node`, `pod` or other target of `failureRates` "
-        "fails, as `gxsim availability` plays them; it depends where a replica waits for the repair",
+        "fails, as `gxsim availability` simulates them; it depends where a replica waits for the repair",
         recovery_time,
     ),
     "repair_time": Measure(DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _repair_time),

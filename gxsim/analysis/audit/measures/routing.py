@@ -55,7 +55,7 @@ def _edge_rate_limit(subject: Subject, name: str) -> Measured:
     lines = entry_lines(subject, "edges", "rateLimit", name=name)
     if edge.rate_limit is None:
         return Measured(value=math.inf, evidence=f"The edge {name} of the Model has no rate limit.", read_from=lines)
-    burst = f"no burst: a request within {in_ms(1 / edge.rate_limit)} of the last is refused"
+    burst = f"no burst: a request within {in_ms(1 / edge.rate_limit)} of the last is rejected"
     burst = f"a burst of {edge.burst}" if edge.burst else burst
     evidence = f"The edge {name} of the Model lets {edge.rate_limit:g}/s pass from each address, with {burst}."
     return Measured(value=edge.rate_limit, evidence=evidence, read_from=lines)
@@ -85,7 +85,7 @@ def _route_port(subject: Subject, name: str) -> Measured:
         return Measured(value=ports[0], evidence=f"{leads}.", read_from=lines)
     return Measured(
         value=ports[0],
-        evidence=f"{leads}; it has no ready pod, so each request is refused.",
+        evidence=f"{leads}; it has no ready pod, so every request fails.",
         depends_on=f"a workload behind {service.name}",
         read_from=lines,
     )
@@ -100,7 +100,7 @@ def _balancing(subject: Subject, name: str) -> Measured:
     )
     if station and station.upstream:
         evidence = f"In the Model the callers of {name} choose a pod themselves, as an nginx upstream does."
-        depends_on = "the chosen upstream" * is_chosen(station.upstream.source)
+        depends_on = "the assumed upstream" * is_chosen(station.upstream.source)
         return Measured(value=station.upstream.policy, evidence=evidence, depends_on=depends_on, read_from=lines)
     if service.headless:
         return not_measured(f"{name} is headless: kube-proxy has no part in its calls.", lacking="what its callers do")

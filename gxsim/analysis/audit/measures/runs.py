@@ -68,7 +68,7 @@ def open_placement(subject: Subject) -> str:
     hits_places = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
     pods = (pod for pod in matching_pods(subject, "*") if pod.node)
     is_open = hits_places and any(placed_by(subject, pod) == BY_SCHEDULER for pod in pods)
-    return "where the pods run, which a snapshot or a Placement says" * is_open
+    return "where the pods run, which a snapshot or a Placement provides" * is_open
 
 
 def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
@@ -79,7 +79,7 @@ def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
 def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
-        return not_measured("Nothing is made to fail.", lacking="a failure: name a Scenario with faults under scenario")
+        return not_measured("No failure is simulated.", lacking="a failure: name a Scenario with faults under scenario")
     results = subject.once(played_with_seeds)
     command = run_command(subject, results)
 
@@ -92,7 +92,7 @@ def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
 
     seen = [asked(result, ">=", "" if kind is TEXT else 0.0) for result in results]
     if why := next((one.why_unknown for one in seen if one.why_unknown), ""):
-        return not_measured(f"The run does not say: {why}.", lacking="the scenario", command=command)
+        return not_measured(f"The run is inconclusive: {why}.", lacking="the scenario", command=command)
     evidence, placed = _evidence(name, argument, results), open_placement(subject)
     if isinstance(seen[0].observed, str):
         words = " or ".join(sorted({str(one.observed) for one in seen}))
@@ -126,7 +126,7 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
         worst = max(lost, key=lambda row: row["without_s"])
         end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
         away = f"{human_duration(worst['without_s'])} ({end})"
-        return f"{where} a pod of {worst['workload']} is away for up to {away}, its start-up included."
+        return f"{where} a pod of {worst['workload']} is down for up to {away}, its start-up included."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):
@@ -138,7 +138,7 @@ def _doubt(verdict: Verdict) -> str:
     """What keeps the value of a run from being a bound."""
     if verdict.may_fail_s:
         first, *others = verdict.may_fail_s
-        return f"the inferred needs of {first}" + f" and {len(others)} more" * bool(others)
+        return f"the inferred dependencies of {first}" + f" and {len(others)} more" * bool(others)
     return f"the scenario: {verdict.why_unknown}" if verdict.why_unknown else ""
 
 

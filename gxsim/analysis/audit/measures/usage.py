@@ -105,8 +105,8 @@ def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when
     if not when:
         return share
     check_word(when, TIMES_OF_DAY)
-    known = f"; that figure gives {share.value:.0%}" if isinstance(share.value, float) else ""
-    why = f"The input has at most one figure of usage for each pod, and none for the {when} hours{known}."
+    known = f"; that value gives {share.value:.0%}" if isinstance(share.value, float) else ""
+    why = f"The input has at most one usage value for each pod, and none for the {when} hours{known}."
     return replace(not_measured(why, lacking="usage over the day", command=share.command), bounds=(0.0, 1.0))
 
 

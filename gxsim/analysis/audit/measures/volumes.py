@@ -46,7 +46,9 @@ def forecast_command(subject: Subject) -> str:
 
 def _without_size(claims: dict[str, AskedClaim]) -> Measured | None:
     keys = sorted(key for key, claim in claims.items() if not claim.size_bytes)
-    return not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the claims' sizes") if keys else None
+    return (
+        not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the sizes of the PVCs") if keys else None
+    )
 
 
 def _sum(total_bytes: int) -> str:
@@ -58,11 +60,11 @@ def _claimed(subject: Subject, patterns: str, node: str = "") -> Measured:
     claims = claims_of(subject, patterns, node)
     total, where = sum(claim.size_bytes for claim in claims.values()), f" on {node}" * bool(node)
     refused = sum(key not in subject.placed.state.storage.claims for key in claims)
-    evidence = f"The claims{where} are {counted_claims([*claims.values()])} = {_sum(total)}"
-    evidence += f"; the cluster has not made {refused} of them." if refused else "."
+    evidence = f"The PVCs{where} are {counted_claims([*claims.values()])} = {_sum(total)}"
+    evidence += f"; the cluster has not created {refused} of them." if refused else "."
     return _without_size(claims) or Measured(
         value=total,
-        evidence=evidence if claims else f"No volume claim of {patterns} is in the input{where}.",
+        evidence=evidence if claims else f"No PVC of {patterns} is in the input{where}.",
         command=forecast_command(subject),
     )
 
@@ -73,7 +75,7 @@ def _claim_size(subject: Subject, patterns: str) -> Measured:
     return _without_size(claims) or Measured(
         value=(min(sizes), max(sizes)),
         of_each=True,
-        evidence=f"The claims of {patterns} are {counted_claims([*claims.values()]) or 'none'}.",
+        evidence=f"The PVCs of {patterns} are {counted_claims([*claims.values()]) or 'none'}.",
         command=forecast_command(subject),
     )
 
@@ -84,7 +86,7 @@ def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
     if disks is None:
         return not_measured(f"The sum of the disks is unknown: {NO_DISK_SIZE}.", lacking="the sizes of the disks")
     total = sum(claim.size_bytes for claim in claims.values())
-    sums = f"{len(claims)} claims ask for {_sum(total)} of {decimal(disks)} of disks"
+    sums = f"{len(claims)} PVCs request {_sum(total)} of {decimal(disks)} of disks"
     return _without_size(claims) or Measured(
         value=max(disks - total, 0) if left else total / disks,
         evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
@@ -101,13 +103,13 @@ def _made(subject: Subject, patterns: str) -> list[Claim]:
 def _unseen(claims: list[Claim], patterns: str) -> Measured | None:
     if claims and not any(claim.assumed for claim in claims):
         return None
-    return not_measured(f"The input does not show the volume claims of {patterns}.", lacking="the claims")
+    return not_measured(f"The input does not show the PVCs of {patterns}.", lacking="the claims")
 
 
 def _access_modes(subject: Subject, patterns: str) -> Measured:
     claims = _made(subject, patterns)
     modes = frozenset(mode for claim in claims for mode in claim.access_modes)
-    evidence = f"{len(claims)} claims ask for {listed(sorted(modes), 3)}."
+    evidence = f"{len(claims)} PVCs request {listed(sorted(modes), 3)}."
     lines = (
         *object_lines(subject, "PersistentVolumeClaim", (claim.key for claim in claims), "spec", "accessModes"),
         *workload_lines(subject, _with_templates(subject, patterns), "spec", "volumeClaimTemplates"),
@@ -129,7 +131,7 @@ def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject:
     classes = {own.name: own for own in state.cluster.storage_classes if not own.missing}
     names = sorted({claim.storage_class or "" for claim in claims})
     if absent := [name or "none" for name in names if name not in classes]:
-        why = f"Claims of {patterns} have a class that is not in the input: {listed(absent, 2)}."
+        why = f"PVCs of {patterns} have a class that is not in the input: {listed(absent, 2)}."
         return not_measured(why, lacking="the StorageClass")
     values = {read(classes[name]) for name in names}
     is_flag = values <= {True, False}
@@ -138,7 +140,7 @@ def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject:
     return Measured(
         value=all(values) if is_flag else frozenset(words),
         evidence=f"StorageClass {listed(names, 2)} has {field}: {', '.join(words)}; "
-        f"{local} of its {len(claims)} claims are tied to one node's disk.",
+        f"{local} of its {len(claims)} PVCs are tied to one node's disk.",
         read_from=object_lines(subject, "StorageClass", names, field),
     )
 
@@ -147,33 +149,33 @@ MEASURES = {
     "claimed": Measure(
         BYTES,
         ("PODS", "[NODE]"),
-        "Sum of the volume claims that these workloads ask for, admitted or not; with NODE, of those on its disk",
+        "Total size of the PVCs that these workloads request, admitted or not; with NODE, of those on its disk",
         _claimed,
     ),
-    "claim_size": Measure(BYTES, ("PODS",), "Size of each volume claim of these workloads", _claim_size),
+    "claim_size": Measure(BYTES, ("PODS",), "Size of each PVC of these workloads", _claim_size),
     "claimed_share": Measure(
         SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_of_disks, left=False)
     ),
     "unclaimed": Measure(
-        BYTES, ("PODS",), "What their claims leave of the disks of all nodes", partial(_of_disks, left=True)
+        BYTES, ("PODS",), "What their PVCs leave of the disks of all nodes", partial(_of_disks, left=True)
     ),
-    "access_modes": Measure(NAMES, ("PODS",), "Access modes of their claims", _access_modes),
+    "access_modes": Measure(NAMES, ("PODS",), "Access modes of their PVCs", _access_modes),
     "provisioner": Measure(
         NAMES,
         ("PODS",),
-        "Provisioners of the StorageClasses of their claims",
+        "Provisioners of the StorageClasses of their PVCs",
         partial(_of_classes, "provisioner", lambda own: own.provisioner),
     ),
     "reclaim_policy": Measure(
         NAMES,
         ("PODS",),
-        "Reclaim policies of the StorageClasses of their claims",
+        "Reclaim policies of the StorageClasses of their PVCs",
         partial(_of_classes, "reclaimPolicy", lambda own: own.reclaim_policy),
     ),
     "expandable": Measure(
         TRUTH,
         ("PODS",),
-        "Whether the StorageClasses of all their claims allow a volume to be expanded",
+        "Whether the StorageClasses of all their PVCs allow a volume to be expanded",
         partial(_of_classes, "allowVolumeExpansion", lambda own: own.allow_volume_expansion),
     ),
 }

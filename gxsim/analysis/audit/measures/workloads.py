@@ -123,7 +123,7 @@ MEASURES = {
     "pods": Measure(
         NUMBER,
         ("PODS", "[NODES]"),
-        "Pods that the workloads matching patterns such as `shop/*` ask for, admitted or not; with NODES, those there",
+        "Pods that the workloads matching patterns such as `shop/*` request, admitted or not; with NODES, those there",
         _count,
     ),
     "ready_pods": Measure(NUMBER, ("PODS",), "Those that are ready; of manifests, those that get a node", _ready),

@@ -94,7 +94,7 @@ class Manifest(dict[str, Any]):
         """*value* itself; raises ValueError."""
         typed(_Identity, value)
         if _has_null_item(value):
-            raise ValueError("a list in it has an item that is null")
+            raise ValueError("a list has a null item")
         return cls(value)
 
 
@@ -120,7 +120,7 @@ class StoredObject(ReadObject):
         try:
             cluster([result])
         except READ_ERRORS as error:
-            raise ValueError(f"it cannot be read: {error}") from None
+            raise ValueError(f"cannot be read: {error}") from None
         return result
 
 

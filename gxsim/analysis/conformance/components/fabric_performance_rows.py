@@ -99,11 +99,11 @@ def why_left_out(row: Row) -> str:
     """Why the conditions of *row* do not count as stated; empty if they do."""
     changes = {change.strip() for change in row.fabric_version.split("+")[1:]} - {PARALLEL, CACHE, BULK}
     if row.release is None or any(not change.startswith("all three") for change in changes):
-        return "no release of Fabric from 1.0 on"
+        return "not a Fabric release of 1.0 or later"
     if row.phase not in (ALL, QUERY, COMMIT):
-        return "another phase than all, query and commit"
+        return "the phase is not all, query or commit"
     if row.state_database and not re.search("level|couch", row.state_database, re.IGNORECASE):
-        return "another state database than goleveldb and CouchDB"
+        return "the state database is not goleveldb or CouchDB"
     if row.logical_cpus is None and row.max_message_count is None:
         return "neither CPUs nor block size"
     if row.achieved_tps is None and row.latency_s is None:

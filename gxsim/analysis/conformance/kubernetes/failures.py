@@ -47,7 +47,7 @@ def replay_fitted(document: Object) -> list[Check]:
 
 
 def _checks(recording: Recording, compared: list[Comparison]) -> list[Check]:
-    unknown = [("action", what, False, "gxsim does not know this action") for what in unknown_actions(recording)]
+    unknown = [("action", what, False, "unsupported action") for what in unknown_actions(recording)]
     return [
         Check(name=f"{recording.letter}/{recording.name}: {name} {what}", agreed=good, detail=detail)
         for name, what, good, detail in (*unknown, *compared)

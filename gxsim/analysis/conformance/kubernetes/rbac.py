@@ -70,7 +70,7 @@ def _difference(review: _Review, decision: Decision) -> str:
     """What differs: the answer, or the binding that the server names, which is any one of those that allow."""
     if decision.allowed != review.allowed:
         recorded = "allowed" if review.allowed else "refused"
-        return f"{review.spec.user} was {recorded} {review.spec.request}; gxsim says otherwise"
+        return f"{review.spec.user} was {recorded} {review.spec.request}; gxsim disagrees"
     if review.allowed:
         is_named = any(review.reason.startswith(_reason(grant)) for grant in decision.grants)
         is_of_fork = '"system:openshift:' in review.reason

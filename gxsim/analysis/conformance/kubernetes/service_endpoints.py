@@ -54,7 +54,7 @@ def _replay(recording: _Recording) -> Iterator[Check]:
         for port in recorded.ports:
             name = f"{recorded.service} {port.protocol} {port.port}"
             if (key := (recorded.service, port.port, port.protocol)) not in ports:
-                raise ScenarioError("services", f"{name} is no port of a Service of objects")
+                raise ScenarioError("services", f"{name} is not a port of any Service in objects")
             endpoints = sorted(_endpoints(state, *ports[key]))
             listed = sorted((row[0], *row[2:]) for row in port.endpoints if row[0] not in orphans)
             yield _check(f"endpoints of {name}", endpoints, listed)

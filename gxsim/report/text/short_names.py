@@ -1,0 +1,27 @@
+"""Fit names into a table cell or a one-line sentence."""
+
+from collections.abc import Sequence
+
+from gxsim.report.text.formatting import plural
+
+
+def shorten(text: str, width: int) -> str:
+    """Cut the middle out of *text* if it is longer than *width*. Names tend to differ at their ends."""
+    if len(text) <= width:
+        return text
+    tail = (width - 1) // 2
+    return f"{text[: width - 1 - tail]}…{text[len(text) - tail :]}"
+
+
+def fit_names(names: Sequence[str], width: int) -> str:
+    """List as many *names* as fit *width*, and count the rest: ``shop/cart, shop/web, 4 others``."""
+    for count in range(min(len(names), width), 1, -1):
+        text = ", ".join(names[:count]) + _others(len(names) - count)
+        if len(text) <= width:
+            return text
+    others = _others(len(names) - 1)
+    return shorten(names[0], width - len(others)) + others if names else ""
+
+
+def _others(count: int) -> str:
+    return f", {count} {plural(count, 'other', 'others')}" if count else ""
