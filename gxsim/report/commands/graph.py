@@ -28,7 +28,7 @@ def graph_answer(result: GraphAnswer) -> Answer:
     unknown = sum(state == UNKNOWN for state in result.known.values())
     if unknown and not edges:
         verdict = Verdict.UNKNOWN
-    facts = [f"Dependencies of {unknown} of {counted(len(result.known), 'workload')} are unknown."] if unknown else []
+    facts = [f"Dependencies are unknown for {unknown} of {counted(len(result.known), 'workload')}."] if unknown else []
     fixes = [Fix("Allow the denied connections in the NetworkPolicies; gxsim reach explains each.")] if denied else []
     if unknown or any(edge.origin == INFERRED for edge in edges):
         fixes.append(Fix("Save the graph with -o yaml, correct it, and pass it back with -f."))

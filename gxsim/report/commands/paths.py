@@ -58,7 +58,8 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     verdict, headline, facts = _summarise(result, failures, problems)
     main, *others = _main_grids(result, failures)
     if failures and main.name != "request_failures":
-        facts.insert(0, f"Main cause: {describe_cause(result, failures[0])} at {failures[0].step or 'the edge'}.")
+        place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
+        facts.insert(0, f"Main cause: {describe_cause(result, failures[0])}{place}.")
     if not assumed:
         facts += [*_describe_bottleneck(result), *_describe_latency(result)]
     facts += _describe_single_pods(result)
@@ -90,13 +91,12 @@ def _summarise(
     findings += [(problem.verdict, problem.text) for problem in problems]
     findings += [(Verdict.AT_RISK, text) for text in _describe_paths_at_risk(result, failures)]
     findings += [(Verdict.DEGRADED, text) for text in _describe_other_runs(result, failures)]
-    findings.sort(key=lambda finding: -finding[0])
-    sentences = [text for _, text in findings]
     sent, horizon = int(result.traffic.tally.sent.sum()), duration(result.traffic.horizon_s)
     if not sent:
-        findings.append((Verdict.UNKNOWN, ""))
-        sentences.append(f"No request is sent in {horizon}.")
-    elif not failures:
+        findings.append((Verdict.UNKNOWN, f"No request is sent in {horizon}."))
+    findings.sort(key=lambda finding: -finding[0])
+    sentences = [text for _, text in findings]
+    if sent and not failures:
         sentences.insert(min(len(sentences), 1), f"All {sent:,} simulated requests in {horizon} succeed.")
     return max((verdict for verdict, _ in findings), default=Verdict.OK), sentences[0], sentences[1:]
 
@@ -225,6 +225,8 @@ def _fixes(
     for call in denied:
         target = "DNS" if call["lookup"] else call["called"]
         yield Fix(f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies.")
+    if failures and failures[0].cause == "edge_down":
+        yield Fix("Put a health-checking load balancer in front of the nodes, or shorten the DNS TTL.")
     yield from advice_fixes(result.tables, command)
     yield from map(Fix, serving_fixes(result.traffic.plan))
     yield from (Fix(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)

@@ -73,9 +73,9 @@ def _judge(groups: Sequence[Group]) -> tuple[Verdict, str]:
     if down := [group for group in groups if group["tolerates_members"] < 0]:
         return Verdict.PERMANENT_OUTAGE, f"{subject(down)} {plural(len(down), 'has', 'have')} no quorum."
     missing = sum(group["members"] - group["up"] for group in groups)
-    already = f"; {counted(missing, 'member')} {plural(missing, 'is', 'are')} already down" if missing else ""
+    already = f"; {counted(missing, 'member')} {plural(missing, 'is', 'are')} down" if missing else ""
     if fragile := [group for group in groups if group["tolerates_nodes"] == 0]:
-        headline = f"One node failure can break the quorum of {subject(fragile)}{already}."
+        headline = f"One node failure can stop {subject(fragile)}{already}."
         return Verdict.DEGRADED if missing else Verdict.AT_RISK, headline
     count = groups[0]["tolerates_nodes"]
     failure = "any one node fails" if count == 1 else f"any {count} nodes fail"

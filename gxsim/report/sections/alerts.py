@@ -51,7 +51,7 @@ def coverage_grid(result: Alerting) -> Grid:
         )
     columns = (
         Heading("Failure"),
-        Heading("Services down", numeric=True, least_width=104),
+        Heading("Outages", numeric=True, least_width=104, meaning="Services that go down"),
         Heading("First alert"),
         Heading("Fires", numeric=True),
         Heading("Notified", numeric=True),
@@ -68,7 +68,7 @@ def firing_grid(result: Alerting) -> Grid:
         rows.append(
             row(
                 first["alert"],
-                _first_of([subject.rpartition("/")[2] for subject in subjects]) if subjects else "–",
+                _describe_subjects(subjects),
                 _delays(group, "fires_after_s") if first["failure"] else Cell("baseline", "warn"),
                 first["receiver"] or "–",
                 _notified(group, is_unknown=first["notifications"] is None),
@@ -169,6 +169,11 @@ def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row
 def _first_of(names: Sequence[str]) -> str:
     first, *others = dict.fromkeys(names)
     return f"{first} +{len(others)}" if others else first
+
+
+def _describe_subjects(subjects: Sequence[str]) -> str:
+    names = list(dict.fromkeys(subjects))
+    return f"{len(names)} objects" if len(names) > 1 else "".join(names) or "–"
 
 
 def _delays(rows: Sequence[Row], column: str) -> str:

@@ -1,1 +1,1 @@
-"""Text and figures for request paths and Fabric channels."""
+"""Tables and plots about simulated requests and Fabric channels. Start with ``problems`` and ``request_grids``."""

@@ -109,7 +109,7 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
     sent, clock_s = int(result.traffic.tally.sent.sum()), result.case.scenario.clock_s
     rows = tuple(
         row(
-            step_name(group.step.replace(f"{namespace}/", "") if namespace else group.step) or "–",
+            step_name(group.step.replace(f"{namespace}/", "") if namespace else group.step) or _unnamed_step(group),
             Cell(f"{group.failed:,}", "bad" if group.is_certain else "warn"),
             format_share(group.failed, sent),
             time_of_day(group.from_s, clock_s) if group.from_s else "start",
@@ -127,6 +127,10 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
         Heading("Cause"),
     )
     return Grid(name="request_failures", title="Failed requests", columns=columns, rows=rows)
+
+
+def _unnamed_step(group: FailureGroup) -> str:
+    return "(entry point)" if group.cause == "edge_down" else "–"
 
 
 def describe_cause(result: PathsAnswer, group: FailureGroup) -> str:
