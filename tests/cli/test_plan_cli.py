@@ -84,7 +84,8 @@ def test_each_answer_fits_a_hundred_columns_and_has_every_table_as_json(command:
 def test_a_quota_is_told_by_its_name_and_what_it_lacks() -> None:
     printed = answer("headroom-workload").printed(Format.table)
     assert "quota backend-mainnet" in " ".join(printed.split())
-    assert "any" in printed  # every loss leaves the same, as it is the quota that binds
+    columns = answer("headroom-workload").document["tables"]["headroom"]["columns"]
+    assert "any" in columns["worst_loss"]  # the quota binds, whichever node fails
 
 
 @pytest.mark.slow

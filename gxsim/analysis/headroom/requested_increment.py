@@ -125,7 +125,8 @@ def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None,
         policy = priority.manifest.get("preemptionPolicy") or template.preemption_policy
         template = replace(template, priority=priority.value, preemption_policy=policy)
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}"
-    short = f"of {human_cpu(cpu)}/{human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
+    unit = "" if cpu < 1000 else " CPU"  # millicores need no label
+    short = f"of {human_cpu(cpu)}{unit}/{human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
     return OnePod(name=f"{name} ({size})", single=template, size=short)
 
 

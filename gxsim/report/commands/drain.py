@@ -17,7 +17,7 @@ from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.drain import detail_grids
 from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, time_range
 from gxsim.report.text.formatting import counted, duration, listed, plural
-from gxsim.report.text.wrapping import is_command
+from gxsim.report.text.wrapping import commands_in
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
@@ -80,7 +80,8 @@ def _answer(
     plan: Plan, impacts: Sequence[Impact], namespace: str, *, command: Sequence[str], with_fixes: bool, **fields: Any
 ) -> Answer:
     advice = plan.advice if with_fixes else {}
-    verdicts = [derive_verdict(is_blocked=plan.done_runs < plan.runs), *(impact.verdict for impact in impacts)]
+    course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
+    verdicts = [course, *(impact.verdict for impact in impacts)]
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
     endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
     # The row of a Service that stays down already names the cause of its Pending pods.
@@ -132,6 +133,8 @@ def _worst_harm(impacts: Sequence[Impact], where: str) -> str:
     if services := names(Kind.SERVICE, *outages):
         down.append(f"{counted(len(services), 'Service')}{where}")
     if permanent := len(names(Kind.SERVICE, Verdict.PERMANENT_OUTAGE)):
+        if permanent == len(services) == len(down):
+            return f"takes down {down[0]}, which stays down"
         return f"takes down {listed(down)}; {permanent} {plural(permanent, 'stays', 'stay')} down"
     if down:
         times_s = [time_s for impact in impacts if impact.verdict is Verdict.OUTAGE for time_s in impact.downtimes_s]
@@ -203,7 +206,7 @@ def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
         if impact.remedy and impact.remedy not in NO_ACTION and impact.verdict is not Verdict.OK:
             workloads[impact.remedy].append(impact.name)
     for remedy, names in workloads.items():
-        if is_command(remedy):
+        if any(map(remedy.startswith, commands_in(remedy))):
             yield Fix(f"Run {remedy}.")
             continue
         max_length = max(30, MAX_FIX_LENGTH - len(f"For , {remedy}."))
@@ -229,7 +232,7 @@ def _caveats(plan: Plan) -> Iterator[str]:
     if plan.beginning is not None and plan.beginning.lacks_pods:
         yield "The snapshot has no pods, so their placement is simulated."
     if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
-        yield "A drain times out if pods stop or start as slowly as they may."
+        yield "With the slowest pod timings, a drain times out."
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
             yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."

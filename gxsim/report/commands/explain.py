@@ -43,7 +43,9 @@ def _scheduling_answer(result: Explained) -> Answer:
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
         facts=list(_scheduling_facts(result, fitting, plugins)),
-        fixes=[] if result.chosen else [Fix("Resolve the reason on one node, or add a node that the pod fits.")],
+        fixes=[]
+        if result.chosen
+        else [Fix("Add a node that the pod fits, or relax its requests or scheduling rules.")],
         details=lambda: [_scores_grid(nodes, plugins)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_of_namespace=True,
@@ -137,7 +139,7 @@ def _failure_answer(result: ExplainedFailure) -> Answer:
 
 
 def _root_cause(result: ExplainedFailure) -> Iterator[str]:
-    if not (causes := list(result.causes.rows())):
+    if len(causes := list(result.causes.rows())) < 2:
         return
     if (until_s := causes[-1]["until_s"]) is None:
         yield f"Root cause: {result.first_cause}."

@@ -11,6 +11,7 @@ from gxsim.analysis.review.diff import Review
 from gxsim.analysis.review.findings import ERROR, FINDINGS, WARNING
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
+from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits, join_names
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.whatif import (
@@ -24,6 +25,7 @@ from gxsim.report.capacity.whatif import (
 )
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
@@ -59,7 +61,12 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         status="UNSAFE" if review.verdict.is_error else "",
         headline=_headline(result, review, difference, namespace),
         table=_findings_grid(review) if has_findings else next(iter(moves_grids(difference)), None),
-        facts=[*_outage_facts(difference), *_capacity_facts(result), *cost_lines(difference.cost, unknown=False)],
+        facts=[
+            *_cause_facts(difference),
+            *_outage_facts(difference),
+            *_capacity_facts(result, review),
+            *cost_lines(difference.cost, unknown=False),
+        ],
         fixes=list(_fixes(difference)),
         next_command=_next_command(review, difference),
         caveats=[
@@ -124,6 +131,14 @@ def _findings_grid(review: Review) -> Grid:
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
 
 
+def _cause_facts(difference: Difference) -> Iterator[str]:
+    """Yield the message behind the first rejected object, or else the first unready workload."""
+    if update := next(difference.refused_updates.rows(), None):
+        yield f"API server: {update['why']}"
+    elif rollout := next((rollout for rollout in difference.unready_rollouts.typed_rows() if rollout["why"]), None):
+        yield f"{name_in(rollout['workload'])}: {short_refusal(rollout['why'], all_nodes=False).rstrip('.')}."
+
+
 def _outage_facts(difference: Difference) -> Iterator[str]:
     outages = [*difference.drain_gaps.rows(), *difference.interrupted_services.rows()]
     if temporary := sorted((outage for outage in outages if outage["none_s"]), key=lambda outage: -outage["none_s"]):
@@ -131,15 +146,17 @@ def _outage_facts(difference: Difference) -> Iterator[str]:
         yield f"Down during the change: {names} ({approximate_range([outage['none_s'] for outage in temporary])})."
 
 
-def _capacity_facts(result: WhatIf) -> Iterator[str]:
+def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
+    """Yield the changes of capacity that no finding reports, such as improvements."""
+    rules = review.findings.columns["rule"]
     survival = result.difference.survival.columns
     old, new = (max(filter(None, survival[f"{side}_pending"]), default=0) for side in ("old", "new"))
-    if old != new:
+    if old > new or (old < new and "capacity" not in rules):
         yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (was {old})."
     metrics = {metric["figure"]: metric for metric in result.figures.rows()}
     now, n_minus_1 = (metrics[FIGURES[name][1]] for name in ("headroom", "headroom_n1"))
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
-    if before != after and None not in (*before, *after):
+    if before != after and None not in (*before, *after) and "headroom" not in rules:
         yield (
             f"Headroom: {before[0]:.0f} → {after[0]:.0f} median pods; "
             f"{before[1]:.0f} → {after[1]:.0f} with one node down."
@@ -150,7 +167,7 @@ def _fixes(difference: Difference) -> Iterator[Fix]:
     if difference.loses_control_plane:
         yield Fix("Keep a majority of the control-plane nodes.")
     if rejected := difference.refused_updates.columns["object"]:
-        yield Fix(f"Correct {join_names(rejected, 50)}; -v has the API server's message.")
+        yield Fix(f"Correct {join_names(rejected, 80)}.")
     obstacles = difference.drain_obstacles.columns["node"]
     removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
     if removed and (obstacles or len(difference.drain_gaps) or len(difference.interrupted_services)):

@@ -250,7 +250,9 @@ def _job_impacts(plan: Plan, namespace: str) -> Iterator[Impact]:
     for job in plan.jobs.rows():
         if is_in_namespace(job["object"], namespace):
             effect = "fails" if job["fewest_failed"] else "may fail"
-            cause = f"{job['kind']} is interrupted" if job["kind"] == "Job" else "a Job of this CronJob is interrupted"
+            cause = f"{job['kind']} is interrupted"
+            if job["assumed_run_s"] is not None:
+                cause += " (run time assumed)"
             yield Impact(Verdict.WARNING, Kind.JOB, job["object"], effect, cause)
 
 

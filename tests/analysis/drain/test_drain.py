@@ -7,8 +7,10 @@ import yaml
 
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.drain.drain import DrainPlan, drain
-from gxsim.report.failures.drain import drain_details, drain_grids, drain_sentences
+from gxsim.report.render import render
+from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
+from tests.support.answers import grid_rows
 from tests.support.builders import yaml_stream
 from tests.support.cases.dependencies import application, own
 from tests.support.cases.shop import CNPG, NODES, PRIMARIES, budget, cloudnative_pg, deployment, made, node
@@ -40,8 +42,12 @@ def drained(folder: Path, objects: str, *nodes: str) -> DrainPlan:
 
 
 def remedies(plan: DrainPlan) -> list[str]:
-    """What to do about pods that a budget holds for good."""
-    return [row["remedy"] for row in plan.obstacles.rows() if row["why"].startswith("never evicted")]
+    """Return the fixes for the pods that a PDB blocks."""
+    return [row["remedy"] for row in plan.obstacles.rows() if row["blocks"] and row["cause"] == "budget"]
+
+
+def impacts(plan: DrainPlan) -> list[str]:
+    return [row["Impact"] for row in grid_rows(render(plan, with_fixes=False).table)]
 
 
 def test_a_crash_looping_pod_is_evicted_as_others_are(tmp_path: Path) -> None:
@@ -49,18 +55,15 @@ def test_a_crash_looping_pod_is_evicted_as_others_are(tmp_path: Path) -> None:
     assert plan.nodes.columns["evicted"] == [2]
     found = {row["pod"]: (row["successor_node"] != "", row["outcome"]) for row in plan.pods.rows()}
     assert found == {"shop/web-abc-0": (True, "not Ready before"), "shop/web-abc-1": (True, "moved")}
-    assert any("not Ready before" in cell.text for grid in drain_details(plan) for row in grid.rows for cell in row)
 
 
 @pytest.mark.slow
 def test_more_replicas_of_what_crashes_free_no_budget(tmp_path: Path) -> None:
-    web, one = deployment("web", [0, 1]), yaml_stream(budget({"app": "web"}, minAvailable=1))
-    assert remedies(drained(tmp_path, crashing(web, "web-abc-0", "web-abc-1") + one, "node-0")) == [
-        "repair the pod, which is not Ready, or set unhealthyPodEvictionPolicy: AlwaysAllow in PDB pdb"
-    ]
-    assert remedies(drained(tmp_path, crashing(web, "web-abc-1") + one, "node-0")) == [
-        "repair shop/web-abc-1 first, as the budget counts healthy pods"
-    ]
+    web, pdb = deployment("web", [0, 1]), yaml_stream(budget({"app": "web"}, minAvailable=1))
+    (remedy,) = remedies(drained(tmp_path, crashing(web, "web-abc-0", "web-abc-1") + pdb, "node-0"))
+    assert "unhealthyPodEvictionPolicy: AlwaysAllow" in remedy
+    (remedy,) = remedies(drained(tmp_path, crashing(web, "web-abc-1") + pdb, "node-0"))
+    assert "repair shop/web-abc-1" in remedy
     always = yaml_stream(budget({"app": "web"}, minAvailable=1, unhealthyPodEvictionPolicy="AlwaysAllow"))
     assert drained(tmp_path, crashing(web, "web-abc-0", "web-abc-1") + always, "node-0").done
 
@@ -69,10 +72,8 @@ def test_more_replicas_of_what_crashes_free_no_budget(tmp_path: Path) -> None:
 def test_a_switchover_frees_the_budget_of_a_primary(tmp_path: Path, kind: str) -> None:
     database, role, other = PRIMARIES[kind]
     plan = drained(tmp_path, yaml_stream(*database(2), budget(role, minAvailable=1)), "node-0")
-    assert remedies(plan) == [
-        f"switch over {kind} db to another pod, such as {other}: the budget holds the pod with this role; "
-        "some operators do so once the node is cordoned"
-    ]
+    (remedy,) = remedies(plan)
+    assert (f"switch over {kind} db" in remedy, other in remedy) == (True, True)
     assert plan.helped_s is not None
     assert plan.helped_s < 60
 
@@ -91,7 +92,7 @@ def test_a_budget_that_cannot_be_computed_for_a_job_says_what_works(tmp_path: Pa
     }
     plan = drained(tmp_path, yaml_stream(job, pod, budget(labels, maxUnavailable=1), long), "node-0")
     reason = "jobs.batch does not implement the scale subresource"
-    assert set(remedies(plan)) == {f"edit PDB pdb: only a minAvailable that is a number works here, as {reason}"}
+    assert {("minAvailable" in remedy, reason in remedy) for remedy in remedies(plan)} == {(True, True)}
 
 
 @pytest.mark.slow
@@ -103,16 +104,15 @@ def test_a_plan_that_still_blocks_a_node_is_no_help(tmp_path: Path) -> None:
 
 def test_pods_of_an_operator_are_scaled_in_its_own_object(tmp_path: Path) -> None:
     plan = drained(tmp_path, yaml_stream(*cloudnative_pg(2), budget(CNPG, minAvailable=2)), "node-0")
-    assert remedies(plan) == ["set Cluster db to 3 pods, and back after the drain"]
+    assert ["Cluster db to 3" in remedy for remedy in remedies(plan)] == [True]
     assert plan.helped_s is not None
 
 
 def test_a_budget_of_an_operator_is_relaxed_in_its_own_object(tmp_path: Path) -> None:
     none = budget(CNPG, maxUnavailable=0)
     none["metadata"]["ownerReferences"] = cloudnative_pg(1)[0]["metadata"]["ownerReferences"]
-    assert remedies(drained(tmp_path, yaml_stream(*cloudnative_pg(2), none), "node-0")) == [
-        "relax PDB pdb through Cluster db: it allows no eviction, however many replicas there are"
-    ]
+    (remedy,) = remedies(drained(tmp_path, yaml_stream(*cloudnative_pg(2), none), "node-0"))
+    assert "PDB pdb through Cluster db" in remedy
 
 
 def test_a_node_that_a_budget_blocks_is_drained_after_one_that_frees_it(tmp_path: Path) -> None:
@@ -122,22 +122,22 @@ def test_a_node_that_a_budget_blocks_is_drained_after_one_that_frees_it(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("selector", "until", "said"),
+    ("selector", "until", "impact"),
     [
-        ("kubernetes.io/hostname: node-0", "uncordon", "until uncordon"),
-        ("disk: ssd", "longer", "after uncordon, too"),
+        ("kubernetes.io/hostname: node-0", "uncordon", "down until uncordon"),
+        ("disk: ssd", "longer", "down even after uncordon"),
     ],
     ids=["its node alone", "a label that no node has any more"],
 )
 def test_an_uncordoned_node_takes_only_pods_that_it_does_not_refuse(
-    tmp_path: Path, selector: str, until: str, said: str
+    tmp_path: Path, selector: str, until: str, impact: str
 ) -> None:
     plan = drained(tmp_path, deployment("web", [0], spec=f", nodeSelector: {{{selector}}}"), "node-0")
     assert (plan.pods.columns["until"], plan.services.columns["until"]) == ([until], [until])
-    assert str([drain_sentences(plan), drain_grids(plan), drain_details(plan)]).count(said) == 3
-    [obstacle] = plan.obstacles.rows()
-    assert (obstacle["why"] == "its node selector or affinity matches no node") == (until == "longer")
-    assert ("does not bring it back" in obstacle["remedy"]) == (until == "longer")
+    assert impacts(plan) == [impact]
+    [obstacle] = plan.obstacles.typed_rows()
+    assert obstacle["why"].code is ReasonCode.SELECTOR_MATCHES_NO_NODE
+    assert ("node-0" in obstacle["remedy"]) == (until == "longer")
 
 
 def test_a_service_of_bare_pods_is_away_for_good(tmp_path: Path) -> None:
@@ -148,7 +148,7 @@ def test_a_service_of_bare_pods_is_away_for_good(tmp_path: Path) -> None:
     )
     plan = drained(tmp_path, alone, "node-0")
     assert (plan.pods.columns["until"], plan.services.columns["until"]) == (["never"], ["never"])
-    assert "until uncordon" not in str([drain_sentences(plan), drain_grids(plan), drain_details(plan)])
+    assert impacts(plan) == ["down permanently", "deleted"]
 
 
 def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> None:
@@ -160,11 +160,14 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
     path.write_text(node(0, "a", cpu="4") + node(1, "a", cpu="4") + high + large)
     (obstacle,) = drain(case_of(path), ["node-0"]).obstacles.rows()
     assert (obstacle["node"], obstacle["pod"], obstacle["cause"]) == ("node-0", "shop/mailer-abc-0", "preempted")
-    assert obstacle["why"] == "shop/pay preempts it on node-1, and no other node fits"
+    assert ("shop/pay" in obstacle["why"], "node-1" in obstacle["why"]) == (True, True)
 
 
-def test_requests_that_fail_are_said_right_after_the_duration(tmp_path: Path) -> None:
+def test_a_request_path_that_fails_is_the_first_row(tmp_path: Path) -> None:
     cluster = saved(tmp_path, "cluster.json", *map(builders.node, "ab"), *application("web", "a"))
     path = {"name": "buy", "share": 1, "steps": ["shop/web"], "source": "chosen"}
     plan = drain(case_of([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
-    assert drain_sentences(plan)[1].startswith("No request is answered until uncordon, as they need ")
+    assert [cell.text for cell in render(plan, with_fixes=False).table.rows[0][:2]] == [
+        "path buy",
+        "down until uncordon",
+    ]

@@ -8,11 +8,16 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim import ScenarioError, drain, upgrade
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
-from gxsim.report.failures.drain import drain_sentences
-from gxsim.report.failures.upgrade import upgrade_lines
+from gxsim.report.render import render
 from tests.support.builders import pdb
 from tests.support.cases.capacity import PROBE, job, timings, workers, workload, written
+
+
+def impacts(plan) -> dict[str, str]:
+    """Return the worst impact on each object."""
+    return {name.text: impact.text for name, impact, _ in reversed(render(plan, with_fixes=False).table.rows)}
 
 
 def test_stated_ranges_give_the_times_of_their_ends(tmp_path: Path) -> None:
@@ -24,9 +29,7 @@ def test_stated_ranges_give_the_times_of_their_ends(tmp_path: Path) -> None:
     assert 5 < plan.duration_s < 25
     assert plan.services.columns["fastest_none_s"] == plan_with(stop="5s", ready="20s").services.columns["none_s"]
     assert plan.services.columns["slowest_none_s"] == plan_with(stop="25s", ready="8m").services.columns["none_s"]
-    assert drain_sentences(plan)[0].startswith(
-        "The drain of n1 takes 5s to 25s (one draw and both ends of the ranges in pod"
-    )
+    assert plan.is_drawn
 
 
 def test_a_service_that_only_slow_starts_take_away_is_named_with_its_longest_outage(tmp_path: Path) -> None:
@@ -34,7 +37,7 @@ def test_a_service_that_only_slow_starts_take_away_is_named_with_its_longest_out
     plan = upgrade(written(tmp_path, *workers(2), *web, timings(stop=["1s", "25s"], ready=["20s", "8m"])), surge=1)
     # The second pod is evicted 5 minutes after the quickest drain, 3 minutes before the first successor is Ready.
     assert plan.services.columns["slowest_away_s"] == [pytest.approx(180, abs=5)]
-    assert upgrade_lines(plan)[1].startswith("1 Service can be away: default/web for up to 2m5")
+    assert impacts(plan) == {"web": "down up to ~3m"}
 
 
 def test_the_start_of_a_daemon_set_after_a_reboot_is_a_range(tmp_path: Path) -> None:
@@ -49,12 +52,12 @@ def test_a_majority_that_only_slow_starts_cost_is_named(tmp_path: Path) -> None:
     store = [one | {"provisioner": "ebs.csi.aws.com"} if "provisioner" in one else one for one in store]
     plan = upgrade(written(tmp_path, *workers(3), *store, timings(ready=["1s", "6m"])), surge=1)
     assert plan.keeps_quorum is False
-    assert upgrade_lines(plan)[2].startswith("Quorum can be lost: default/zk for up to ")
+    assert impacts(plan)["zk"].startswith("no quorum up to ")
 
 
 def test_a_drain_of_two_members_names_the_lost_majority(tmp_path: Path) -> None:
     plan = drain(written(tmp_path, *workers(3), *workload("zk", 3, local=True, image="zookeeper:3.9")), ["n1", "n2"])
-    assert "Quorum is lost: default/zk until uncordon." in " ".join(drain_sentences(plan))
+    assert impacts(plan)["zk"] == "no quorum until uncordon"
 
 
 @pytest.mark.slow
@@ -62,7 +65,7 @@ def test_a_time_out_that_only_slow_starts_reach_is_named(tmp_path: Path) -> None
     objects = *workload("web", 2, readinessProbe=PROBE), pdb("web", maxUnavailable=1), timings(ready=["1s", "130s"])
     plan = drain(written(tmp_path, *workers(4), *objects), ["n1", "n2"], timeout_s="2m")
     assert (plan.done_runs, plan.slowest_duration_s) == (1, None)
-    assert "In some cases a drain does not end within the time-out." in " ".join(drain_sentences(plan))
+    assert render(plan, with_fixes=False).verdict >= Verdict.WARNING
 
 
 @pytest.mark.slow
@@ -83,19 +86,19 @@ def test_runs_keep_the_first_one_and_name_the_seed_of_the_longest(tmp_path: Path
 
 def test_a_single_run_says_that_it_is_one(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(2), *workload("web", 1))
-    assert "One run (seed 1)" in CliRunner().invoke(app, ["drain", "n1", "-f", str(path)]).stdout
-    assert "; one run)" in upgrade_lines(upgrade(path))[0]
+    assert [plan.beginning.one_run.seed for plan in (drain(path, "n1"), upgrade(path))] == [1, 1]
 
 
 def test_no_run_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ScenarioError, match="runs: expected a whole number from 1 to 10,000, got 0"):
+    with pytest.raises(ScenarioError, match=r"runs.*\b0"):
         drain(written(tmp_path, *workers(1)), "n1", runs=0)
 
 
 def test_jobs_that_fail_for_good_are_named_and_those_that_are_tried_again_are_not(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(1), job("migrate"), job("patient", backoffLimit=6), timings(run="2h"))
-    assert upgrade_lines(upgrade(path))[1].endswith(" Failing for good: Job default/migrate.")
-    assert "Failing for good: Job default/migrate." in drain_sentences(drain(path, "n1"))
+    for plan in (upgrade(path), drain(path, "n1")):
+        assert plan.jobs.columns["object"] == ["default/migrate"]
+        assert impacts(plan)["migrate"] == "fails"
 
 
 def test_a_job_that_fails_anyway_is_not_put_down_to_the_upgrade(tmp_path: Path) -> None:
@@ -104,5 +107,6 @@ def test_a_job_that_fails_anyway_is_not_put_down_to_the_upgrade(tmp_path: Path) 
 
 
 def test_an_assumed_run_time_does_not_hide_a_job_that_would_fail(tmp_path: Path) -> None:
-    line = upgrade_lines(upgrade(written(tmp_path, *workers(1), job("migrate")), surge=1))[1]
-    assert line.endswith("Job default/migrate in some cases (assumed: run time of default/migrate).")
+    plan = upgrade(written(tmp_path, *workers(1), job("migrate")), surge=1)
+    assert impacts(plan) == {"migrate": "may fail"}
+    assert plan.jobs.columns["assumed_run_s"] != [None]

@@ -6,8 +6,10 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim import ScenarioError, drain, upgrade
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
-from gxsim.report.failures.upgrade import upgrade_lines
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.builders import pdb, resource
 from tests.support.cases.capacity import node, timings, workers, workload, written
 
@@ -16,7 +18,7 @@ def test_servers_go_first_and_three_of_them_keep_etcd(tmp_path: Path) -> None:
     plan = upgrade(written(tmp_path, *workers(2), *(node(f"s{n}", server=True) for n in "123"), *workload("web", 2)))
     assert plan.nodes.columns["node"] == ["s1", "s2", "s3", "n1", "n2"]
     assert plan.duration_s == pytest.approx(5 * 300, abs=60)
-    assert upgrade_lines(plan)[1:] == ["No Service is away.", "Quorum holds throughout: etcd (at least 2 of 3 up)."]
+    assert (len(plan.services), plan.keeps_quorum, plan.quorums.columns["lowest_up"]) == (0, True, [2])
 
 
 def test_a_single_node_takes_everything_with_it_for_its_reboot(tmp_path: Path) -> None:
@@ -70,15 +72,15 @@ def test_a_surge_gives_the_room_that_a_budget_waits_for(tmp_path: Path) -> None:
 
 def test_a_surge_deletes_local_volumes(tmp_path: Path) -> None:
     plan = upgrade(written(tmp_path, *workers(2), *workload("db", 1, local=True)), surge=1)
-    assert upgrade_lines(plan)[1] == "1 Service is away: default/db for good."
+    assert (plan.services.columns["lasts"], plan.verdict) == ([True], Verdict.DATA_LOSS)
     assert plan.obstacles.columns["cause"] == ["volume"]
 
 
-def test_a_bare_pod_is_named_in_the_first_line(tmp_path: Path) -> None:
+def test_a_deleted_bare_pod_is_a_warning(tmp_path: Path) -> None:
     pod = resource("Pod", "debug", spec={"containers": [{"name": "main", "image": "app:1"}]})
-    assert upgrade_lines(upgrade(written(tmp_path, *workers(2), pod)))[0].endswith(
-        "The upgrade deletes 1 bare pod for good."
-    )
+    answer = render(upgrade(written(tmp_path, *workers(2), pod)))
+    assert answer.verdict is Verdict.WARNING
+    assert [row["Impact"] for row in grid_rows(answer.table)] == ["deleted"]
 
 
 def test_a_negative_surge_is_refused(tmp_path: Path) -> None:
@@ -166,21 +168,19 @@ def test_a_surge_replaces_the_nodes_of_a_consensus_group_of_pods(tmp_path: Path)
 def test_a_lost_quorum_gives_exit_code_1_on_request(tmp_path: Path, servers: str, words: str, code: int) -> None:
     path = written(tmp_path, *(node(f"s{n}", server=True) for n in servers))
     result = CliRunner().invoke(app, ["drain", *words.split(), "-f", str(path)])
-    assert ("Quorum is lost" in result.stdout, result.exit_code) == (len(servers) == 2, code)
+    assert ("no quorum" in result.stdout, result.exit_code) == (len(servers) == 2, code)
 
 
-def test_the_answer_has_three_sentences_with_the_harm_first_and_the_nodes_need_v(tmp_path: Path) -> None:
-    path = str(written(tmp_path, node("s1", server=True), *workers(2)))
-    brief, usual, full = (
-        CliRunner().invoke(app, ["drain", "--all", "-f", path, *more]) for more in (["-q"], [], ["-v"])
-    )
-    assert [line.split(" is ")[0] for line in brief.stdout.splitlines()[1:]] == ["Quorum", "The API server"]
-    assert ("\nNodes\n" in usual.stdout, "\nNodes\n" in full.stdout) == (False, True)
+def test_the_api_server_and_quorum_come_first_and_the_nodes_are_details(tmp_path: Path) -> None:
+    answer = render(upgrade(written(tmp_path, node("s1", server=True), *workers(2))), with_fixes=False)
+    assert [row["Affected"] for row in grid_rows(answer.table)] == ["API server", "etcd"]
+    assert "upgrades" in [grid.name for grid in answer.details()]
+    assert len(answer.document()["summary"]) == 3
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", ["--all", "n1"])
 def test_a_drain_that_ends_is_blocked_by_nothing(tmp_path: Path, nodes: str) -> None:
-    path = str(written(tmp_path, *workers(1), *workload("web", 1)))
-    text = CliRunner().invoke(app, ["drain", nodes, "-f", path]).stdout
-    assert ("Blocked by" in text, "Side effects" in text) == (False, True)
+    path = written(tmp_path, *workers(1), *workload("web", 1))
+    plan = upgrade(path) if nodes == "--all" else drain(path, nodes)
+    assert (plan.done, plan.obstacles.columns["blocks"]) == (True, [False])

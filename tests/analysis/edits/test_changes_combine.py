@@ -5,7 +5,6 @@ from collections import Counter
 import pytest
 
 import gxsim
-from gxsim.report.capacity.whatif import change_verdict
 from tests.support import builders
 from tests.support.builders import resource
 from tests.support.cases.web_app import saved
@@ -92,7 +91,7 @@ def test_a_scale_up_after_another_change(tmp_path, snapshot, first, replicas, po
 
 def test_a_later_change_does_not_hide_what_refuses_pods(tmp_path, snapshot):
     answer = gxsim.whatif([snapshot, saved(tmp_path, "q.json", QUOTA)], scale="deploy/web=5", add_node="like=a")
-    assert "its new pods are refused (exceeded quota: q" in change_verdict(answer.difference)[0]
+    assert "exceeded quota: q" in answer.difference.unready_rollouts.columns["why"][0]
 
 
 def test_new_defaults_replace_no_pod(tmp_path, snapshot):

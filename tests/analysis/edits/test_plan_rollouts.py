@@ -8,7 +8,8 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.cli import app
-from gxsim.report.capacity.whatif import change_verdict
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 
 IMAGE = "deploy/api:spec.template.spec.containers[0].image=api:2"
 NODES = "".join(
@@ -69,23 +70,26 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def verdict(difference: Difference) -> str:
-    return "\n".join(change_verdict(difference))
+def unready(difference: Difference) -> list[tuple[str, int]]:
+    return [(row["workload"], row["unready"]) for row in difference.unready_rollouts.rows()]
+
+
+def permanently_down(difference: Difference) -> list[str]:
+    return [row["service"] for row in difference.interrupted_services.rows() if row["for_good"]]
 
 
 def test_a_rollout_that_waits_for_its_own_old_pods_gets_stuck(file: Path) -> None:
     """One more pod beside three that may not share a node, while none of them may go."""
     file.write_text(file.read_text().replace("maxUnavailable: 1", "maxUnavailable: 0"))
     found = gxsim.whatif(file, set=IMAGE).difference
-    text = "The rollout of Deployment default/api gets stuck: 1 new pod does not get ready, as no node fits"
-    assert verdict(found).startswith(text)
+    assert (unready(found), found.unready_rollouts.columns["stuck"]) == ([("Deployment default/api", 1)], [True])
     assert found.fails
     assert not len(found.interrupted_services)
 
 
 def test_a_rollout_without_trouble_says_so(file: Path) -> None:
     answer = gxsim.whatif(file, set=IMAGE)
-    assert verdict(answer.difference) == "All new pods get ready, and every Service keeps a ready endpoint on the way."
+    assert (answer.difference.rolled_out, unready(answer.difference)) == (True, [])
     assert not answer.difference.fails
     state = answer.after.state
     assert {state.templates[index].containers[0].image for index in state.pod_template[state.pod_active]} == {"api:2"}
@@ -111,7 +115,7 @@ def test_a_preempted_pod_without_a_controller_is_gone(tmp_path: Path) -> None:
     (tmp_path / "urgent.yaml").write_text(urgent)
     answer = gxsim.whatif(tmp_path / "cluster.yaml", apply=tmp_path / "urgent.yaml")
     assert [(row["pod"], row["node"]) for row in answer.after.pods().rows()] == [("default/urgent", "ash")]
-    assert verdict(answer.difference) == "Pod default/cheap: 1 pod preempted to make room."
+    assert list(answer.difference.preempted.rows()) == [{"workload": "Pod default/cheap", "pods": 1}]
 
 
 @pytest.mark.parametrize(
@@ -125,19 +129,16 @@ def test_a_preempted_pod_without_a_controller_is_gone(tmp_path: Path) -> None:
         ("image: logs", "image: other", "", ""),
     ],
 )
-def test_what_the_api_server_refuses_is_said_first(tmp_path: Path, old: str, new: str, name: str, why: str) -> None:
+def test_an_update_that_the_api_server_rejects(tmp_path: Path, old: str, new: str, name: str, why: str) -> None:
     assert old in STORE
     before, after = tmp_path / "old.yaml", tmp_path / "new.yaml"
     before.write_text(NODES + STORE)
     after.write_text(NODES + STORE.replace(old, new))
-    result = CliRunner().invoke(app, ["whatif", "-f", str(before), "--apply", str(after)], env={"COLUMNS": "400"})
-    headline, first = result.output.splitlines()[:2]
-    assert headline.startswith("The change is not safe: the API server refuses") == bool(name)
-    assert first.startswith(f"The API server refuses to change {name}, which stays as it is") == bool(name)
-    assert (why in first, result.exit_code) == (True, int(bool(name)))
-    result = CliRunner().invoke(app, ["diff", str(before), str(after)], env={"COLUMNS": "400"})
-    assert result.output.startswith(f"The change is not safe: the API server refuses to change {name}") == bool(name)
-    assert (why in result.output, result.exit_code) == (True, int(bool(name)))
+    result = gxsim.whatif(before, apply=after)
+    for difference in (result.difference, gxsim.diff(before, after)):
+        rejected = [(row["object"], row["exists"], why in row["why"]) for row in difference.refused_updates.rows()]
+        assert (rejected, difference.fails) == ([(name, True, True)] if name else [], bool(name))
+    assert why in " ".join(render(result).facts)
 
 
 def both(file: Path, text: str) -> list[Difference]:
@@ -154,19 +155,21 @@ def test_a_claim_grows_where_its_class_allows_it(file: Path) -> None:
 
 def test_the_pods_of_an_invalid_update_stay(file: Path) -> None:
     for found in both(file, file.read_text().replace('image: "api:1"', f'image: "api:2", {ABOVE_LIMIT}')):
-        assert verdict(found).startswith("The API server refuses to change Deployment default/api, which stays as it")
+        assert [(row["object"], row["exists"]) for row in found.refused_updates.rows()] == [
+            ("Deployment default/api", True)
+        ]
         assert (len(found.moves), found.fails, len(found.interrupted_services)) == (0, True, 0)
 
 
-def test_a_new_object_that_is_refused_is_said_first_and_once(file: Path) -> None:
+def test_a_new_object_that_is_rejected_is_reported_once(file: Path) -> None:
     new = file.with_name("new.yaml")
     spec = f"{{containers: [{{name: c, image: c, {ABOVE_LIMIT}}}]}}"
     new.write_text(f"{{apiVersion: v1, kind: Pod, metadata: {{name: one}}, spec: {spec}}}")
-    result = CliRunner().invoke(app, ["whatif", "-f", str(file), "--apply", str(new)], env={"COLUMNS": "400"})
-    assert result.output.splitlines()[1].startswith(
-        "The API server refuses to create Pod default/one: spec.containers[0]"
-    )
-    assert ("\n".join(result.output.splitlines()[1:10]).count("default/one"), result.exit_code) == (1, 1)
+    result = gxsim.whatif(file, apply=new)
+    answer = render(result)
+    assert [row["Rule"] for row in grid_rows(answer.table)] == ["refused"]
+    assert ("spec.containers[0]" in answer.facts[0], result.fails_on()) == (True, True)
+    assert not [note for note in answer.beginning.notes if "default/one" in note.subject]
 
 
 def test_a_file_to_apply_does_not_give_its_objects_twice(file: Path) -> None:
@@ -177,7 +180,7 @@ def test_a_file_to_apply_does_not_give_its_objects_twice(file: Path) -> None:
 
 def test_a_selector_that_matches_no_pod_takes_the_service_down(file: Path) -> None:
     for found in both(file, file.read_text().replace("selector: {app: api}, ports", "selector: {app: v2}, ports")):
-        assert (verdict(found), found.fails) == ("default/api stays down.", True)
+        assert (permanently_down(found), found.fails) == (["default/api"], True)
 
 
 @pytest.mark.slow
@@ -192,7 +195,7 @@ def test_a_selector_for_the_next_version_has_no_endpoint_until_its_first_pod_is_
 def test_a_service_whose_workload_is_deleted_is_named(file: Path) -> None:
     new = file.with_name("new.yaml")
     new.write_text(NODES + API.partition("---\n")[2])
-    assert verdict(gxsim.diff(file, new)) == "default/api stays down."
+    assert permanently_down(gxsim.diff(file, new)) == ["default/api"]
 
 
 @pytest.mark.parametrize(
@@ -213,11 +216,10 @@ def test_a_node_that_goes_is_drained_first(file: Path) -> None:
     found = gxsim.whatif(file, remove_node="ash").difference
     (gap,) = found.drain_gaps.rows()
     assert (gap["service"], 60 <= gap["none_s"] <= 110, found.fails) == ("default/api", True, False)
-    assert verdict(found).startswith("Down during the drain: default/api for 1m")
     budget = "spec: {minAvailable: 1, selector: {matchLabels: {app: api}}}"
     budget = f"---\n{{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {{name: api}}, {budget}}}"
     file.write_text(file.read_text() + budget)
-    assert verdict(gxsim.whatif(file, remove_node="ash").difference).startswith("A drain of ash does not end: default/")
+    assert gxsim.whatif(file, remove_node="ash").difference.drain_obstacles.columns["blocks"] == [True]
 
 
 def test_a_new_node_ends_the_rollout_that_was_stuck_without_it(file: Path) -> None:
@@ -236,12 +238,12 @@ def test_a_stateful_set_goes_on_once_its_pending_pod_has_a_node(
     file.write_text(NODES + store.replace("image: logs", "image: logs, resources: {requests: {cpu: 3}}"))
     answer = gxsim.whatif(file, scale="logs=6", add_node=f"like=ash,count={nodes}")
     assert (len(answer.after.pods()), answer.after.waiting) == (pods, pending)
-    assert verdict(answer.difference).startswith("StatefulSet default/logs: 1 new pod" if pending else "All new pods")
+    assert unready(answer.difference) == ([("StatefulSet default/logs", 1)] if pending else [])
 
 
 def test_pods_without_room_are_in_the_verdict_on_a_node_that_goes(file: Path) -> None:
     found = gxsim.whatif(file, remove_node="ash").difference
-    assert verdict(found).startswith("Deployment default/api: 1 new pod does not get ready, as no node fits")
+    assert unready(found) == [("Deployment default/api", 1)]
 
 
 @pytest.mark.parametrize(
@@ -253,7 +255,8 @@ def test_a_quota_in_manifests_holds_for_what_follows_it(file: Path, hard: str, r
         f"{NODES}{{apiVersion: v1, kind: ResourceQuota, metadata: {{name: q}}, spec: {{hard: {{{hard}}}}}}}"
     )
     for found in both(file, f"{file.read_text()}\n---\n{STORE}"):
-        assert verdict(found).startswith(f"The API server refuses to create {refused}")
+        assert found.refused_updates.columns["object"][0].startswith(refused)
+        assert not found.refused_updates.columns["exists"][0]
 
 
 @pytest.mark.parametrize("field", ["priorityClassName", "runtimeClassName"])
@@ -262,7 +265,7 @@ def test_a_class_that_the_input_lacks_is_named(file: Path, field: str) -> None:
     new = file.with_name("new.yaml")
     new.write_text(API.replace("SURGE", "1").replace("      affinity:", f"      {field}: hihg\n      affinity:"))
     result = CliRunner().invoke(app, ["whatif", "-f", str(file), "--apply", str(new)], env={"COLUMNS": "400"})
-    assert "hihg" in "".join(result.output.splitlines()[:6])
+    assert "hihg" in result.output
 
 
 @pytest.mark.slow
@@ -276,14 +279,15 @@ def test_a_class_that_the_input_lacks_is_named(file: Path, field: str) -> None:
 def test_a_rollout_that_does_not_begin_is_no_success(file: Path, field: str, why: str) -> None:
     file.write_text(NODES + STORE.replace("serviceName: logs", f"serviceName: logs\n  {field}"))
     for found in both(file, file.read_text().replace("image: logs", "image: other")):
-        assert verdict(found).startswith("StatefulSet default/logs does not roll out")
-        assert why in verdict(found)
+        assert [(row["workload"], why in row["why"]) for row in found.held_rollouts.rows()] == [
+            ("StatefulSet default/logs", True)
+        ]
 
 
 @pytest.mark.slow
 def test_the_verdict_counts_what_is_pending_after_all_changes(file: Path) -> None:
     found = gxsim.whatif(file, scale="api=6", add_node="like=ash").difference
-    assert verdict(found).startswith("Deployment default/api: 2 new pods do not get ready, as no node fits")
+    assert unready(found) == [("Deployment default/api", 2)]
 
 
 def test_a_twin_does_not_reach_the_disks_of_its_original(file: Path) -> None:

@@ -17,7 +17,7 @@ def chain(path: Path, at: str) -> dict[str, dict[str, Any]]:
 def test_the_node_of_a_lost_standby_is_the_first_cause_of_what_its_wal_fills(tmp_path: Path) -> None:
     rows = chain(scenario(tmp_path, replicated(), stop("b")), "292h")  # an hour after the first eviction
     assert list(rows)[-2:] == ["Disk/a", "Node/b"]
-    assert "WAL kept for pg-1" in rows["Disk/a"]["why"]
+    assert all(word in rows["Disk/a"]["why"] for word in ("WAL", "pg-1"))
 
 
 def test_a_disk_that_other_data_fills_is_the_first_cause_and_does_not_work(tmp_path: Path) -> None:

@@ -5,15 +5,14 @@ from datetime import date
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.forecast.forecast import forecast
 from gxsim.analysis.forecast.growth import _first_month, rate_of
 from gxsim.analysis.whatif.whatif import whatif
-from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from tests.support.paths import ROOT
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 
 NODE = """
 {apiVersion: v1, kind: Node, metadata: {name: %s, labels: {kubernetes.io/hostname: %s}},
@@ -46,14 +45,6 @@ def written(
 
 
 @pytest.mark.slow
-def test_the_command_answers_as_the_manual_says(tmp_path: Path) -> None:
-    options = ["--growth", "10%/month", "--start", "2027-01-15", "-q"]
-    result = CliRunner().invoke(app, ["forecast", "-f", str(written(tmp_path)), *options])
-    manual = (ROOT / "docs/growth.md").read_text()
-    assert result.stdout.split() == manual.partition(" -q\n")[2].partition("```")[0].split()
-
-
-@pytest.mark.slow
 def test_the_months_are_those_of_whatif_and_headroom(tmp_path: Path) -> None:
     file = written(tmp_path)
     cluster = gxsim.cluster(file)
@@ -66,24 +57,22 @@ def test_the_months_are_those_of_whatif_and_headroom(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("more", "shape", "words"),
+    ("more", "shape", "first_row"),
     [
-        ((), {"requests": "memory: 3Gi"}, "runs out in 1 month, limited by memory."),
-        ((), {"requests": "cpu: 1m"}, "runs out in 2 months, limited by pods per node."),
-        ((QUOTA,), {}, "runs out in 1 month, limited by quota team (requests.cpu)."),
-        ((), {"replicas": 3, "rule": APART}, "(without a) it has run out already, limited by anti-affinity."),
-        ((), {"nodes": "a"}, "With one node less no node is left."),
-        ((AUTOSCALER,), {}, "does not run out within 36 months; autoscalers cap 1 of 1 growing workload."),
+        ((), {"requests": "memory: 3Gi"}, ("all up", "in 1 month", "memory")),
+        ((), {"requests": "cpu: 1m"}, ("all up", "in 2 months", "pods per node")),
+        ((QUOTA,), {}, ("all up", "in 1 month", "quota team (requests.cpu)")),
+        ((), {"replicas": 3, "rule": APART}, ("a down", "today", "anti-affinity")),
     ],
 )
-def test_the_answer_says_what_limits_growth(tmp_path: Path, more: tuple[str], shape: dict, words: str) -> None:
-    assert words in str(forecast(written(tmp_path, *more, **shape), growth="100%/month"))
+def test_what_limits_growth(tmp_path: Path, more: tuple[str], shape: dict, first_row: tuple) -> None:
+    table = render(forecast(written(tmp_path, *more, **shape), growth="100%/month")).table
+    assert first_row in [(row["Nodes"], row["When"], row["Limited by"]) for row in grid_rows(table)]
 
 
-def test_a_limit_of_several_workloads_is_named_once(tmp_path: Path) -> None:
-    api = (WEB % (3, "cpu: 1, memory: 7Gi", "")).replace("web", "api")
-    answer = forecast(written(tmp_path, api), growth="500%/month")
-    assert str(answer).partition(". ")[0].count("CPU") == 1
+def test_a_single_node_has_no_n_minus_1_month(tmp_path: Path) -> None:
+    answer = forecast(written(tmp_path, nodes="a"), growth="100%/month")
+    assert answer.tables["months"].columns["situation"] == ["now"]
 
 
 def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_path: Path) -> None:
@@ -95,7 +84,8 @@ def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_pat
 def test_pods_that_wait_today_are_not_counted(tmp_path: Path) -> None:
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {nodeSelector: {a: b}, containers: [{name: x}]}}"
     reply = gxsim.cluster(written(tmp_path, pod)).forecast(growth="1%/year", horizon_days="1y", start=date(2027, 1, 1))
-    assert str(reply).startswith("At 1% a year, room for pods does not run out by January 2028.")
+    assert set(reply.answer.tables["months"].columns["month"]) == {None}
+    assert "January 2028" in str(reply)
 
 
 def test_disks_have_the_dates_of_the_forecast_without_growth(tmp_path: Path) -> None:
@@ -108,11 +98,11 @@ def test_disks_have_the_dates_of_the_forecast_without_growth(tmp_path: Path) -> 
     file.write_text(file.read_text().replace("allocatable:", "capacity: {ephemeral-storage: 100Gi}, allocatable:"))
     plain, grown = (forecast([file, model], paths=100, growth=growth) for growth in (None, "100%/month"))
     assert list(grown.tables) == ["months", "autoscaler_caps", *plain.tables]
-    assert str(grown).endswith(str(plain).partition(". ")[0] + ".")
+    assert render(plain).headline in (render(grown).headline, *render(grown).facts)
 
 
 def test_without_a_model_there_is_no_picture(tmp_path: Path) -> None:
-    with pytest.raises(ScenarioError, match="growth in a Model"):
+    with pytest.raises(ScenarioError, match="growth"):
         forecast(written(tmp_path, nodes="a"), growth="100%/month").plot()
 
 

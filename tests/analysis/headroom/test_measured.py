@@ -37,9 +37,7 @@ def test_the_newest_measurement_holds_in_any_order(tmp_path: Path) -> None:
     later = written(tmp_path, [of_pod("web-5d9c-1", ("100m", "1Gi"), time="2026-03-09T23:00:00+01:00")], "later.json")
     first = written(tmp_path, [*cluster(), *METRICS[:2]])
     assert free(first, later) == free(later, first) == [(3800, 3), (3900, 7)]
-    assert any(
-        "from 2026-03-09 21:00 to 2026-03-09 22:00 UTC" in note.reason for note in gxsim.load([first, later]).notes
-    )
+    assert any("2026-03-09 21:00 to 2026-03-09 22:00" in note.reason for note in gxsim.load([first, later]).notes)
 
 
 def test_a_model_holds_before_measurements(tmp_path: Path) -> None:
@@ -60,8 +58,8 @@ def test_the_advice_follows_the_pod_that_uses_most(tmp_path: Path) -> None:
 @pytest.mark.parametrize("command", ["headroom", "lose a", "survive"])
 def test_answers_name_the_time_of_the_measurement(tmp_path: Path, command: str) -> None:
     file = written(tmp_path, [*cluster(), *METRICS])
-    output = CliRunner().invoke(app, [*command.split(), "-f", str(file)]).stdout
-    assert "measured at 2026-03-09 21:00 UTC" in " ".join(output.split())
+    output = CliRunner().invoke(app, [*command.split(), "-v", "-o", "wide", "-f", str(file)]).stdout
+    assert "2026-03-09 21:00 UTC" in " ".join(output.split())
 
 
 @pytest.mark.parametrize(("metrics", "killed"), [([], False), (METRICS, True)], ids=["requests", "measured"])

@@ -202,12 +202,13 @@ def test_a_workload_that_is_not_there_is_refused_with_the_nearest_name() -> None
     state = running(Cluster(nodes=(node("a"),), workloads=(deployment("web", 1, template("web", 100, 64)),)))
     with pytest.raises(ScenarioError) as refused:
         replica_of(state, "deploy/wob")
-    assert str(refused.value).startswith("deploy/wob: there is no such workload; ")
+    assert str(refused.value).startswith("deploy/wob: ")
+    assert "deploy/web" in str(refused.value)
 
 
 def test_a_label_that_no_node_has_is_refused() -> None:
     state = running(Cluster(nodes=(node("a"),), workloads=(deployment("web", 1, template("web", 100, 64)),)))
-    with pytest.raises(ScenarioError, match="no node has the label"):
+    with pytest.raises(ScenarioError, match="rack"):
         headroom_of(state, median_pod(state), label="rack")
 
 
@@ -390,7 +391,7 @@ def test_what_is_wrong_with_further_manifests_is_listed_or_refused(tmp_path: Pat
         ("left out", "Deployment shop/other"),
         ("not modelled", "Kafka k"),
     }
-    with pytest.raises(ScenarioError, match="unknown field"):
+    with pytest.raises(ScenarioError, match="imaje"):
         headroom(tmp_path / "cluster.yaml", mix=tmp_path / "more.yaml", strict=True)
     (tmp_path / "more.yaml").write_text(refused)
     with pytest.raises(ScenarioError, match="`selector` does not match"):

@@ -103,13 +103,12 @@ def asked(tmp_path):
     return ask
 
 
-def test_a_node_is_emptied_by_the_fewest_moves_and_the_loss_of_another_is_warned_of(asked):
-    text = asked([constrained_deployment("a", 6, 1)], nodes(3))
-    assert text.startswith(
-        "1 of 3 nodes can be emptied (n-2), which saves 73.00 a month if it goes; no placement empties more (proven). "
-        "2 moves lead there (the fewest possible)."
-    )
-    assert "Then the loss of n-0 leaves 2 more pods Pending, before: none." in text
+def test_a_node_is_emptied_by_the_fewest_moves_and_the_loss_of_another_is_warned_of(tmp_path):
+    answer = optimise(write_apps(tmp_path, constrained_deployment("a", 6, 1)), node_shapes=nodes(3))
+    goal = goals_of(answer)["nodes"]
+    assert (goal["reached"], goal["bound"], goal["moves"], goal["fewest_moves"]) == (2, 2, 2, 2)
+    assert [row["node"] for row in answer.node_loads.rows() if row["is_emptied"]] == ["n-2"]
+    assert (answer.worst_loss.node, answer.worst_loss.pending, answer.worst_loss.before) == ("n-0", 2, 0)
 
 
 def test_a_pending_pod_gets_room_by_a_move_that_the_scheduler_would_not_make(tmp_path):
@@ -121,10 +120,10 @@ def test_a_pending_pod_gets_room_by_a_move_that_the_scheduler_would_not_make(tmp
     assert (pending["now"], pending["reached"], pending["bound"], pending["moves"]) == (1, 0, 0, 1)
 
 
-def test_a_swap_between_full_nodes_is_the_best_placement_and_no_plan(asked):
+def test_a_swap_between_full_nodes_is_the_best_placement_and_no_plan(tmp_path):
     objects = [constrained_deployment("a", 2, 5), constrained_deployment("b", 2, 4), constrained_deployment("c", 1, 2)]
-    said = "0 of 1 Pending pod would fit; the best placement reaches 1 (proven), but no order of single moves to it"
-    assert asked(objects, nodes(2, cpu=10), "--goal", "pending").startswith(said)
+    goal = goals_of(optimise(write_apps(tmp_path, *objects), node_shapes=nodes(2, cpu=10), goal="pending"))["pending"]
+    assert (goal["now"], goal["reached"], goal["best"], goal["bound"]) == (1, 1, 0, 0)
 
 
 def test_a_single_pod_that_moves_is_an_outage_of_its_length(tmp_path):
@@ -142,7 +141,7 @@ def test_pods_whose_budget_allows_no_eviction_stay(tmp_path):
     answer = optimise(
         write_apps(tmp_path, constrained_deployment("a", 3, 1), pdb("a", maxUnavailable=0)), node_shapes=nodes(3)
     )
-    assert set(answer.staying.columns["why"]) == {"the disruption budget a allows no eviction"}
+    assert ["PDB a " in why for why in answer.staying.columns["why"]] == [True] * 3
     assert goals_of(answer)["nodes"]["bound"] == 3
 
 
@@ -153,7 +152,7 @@ def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(t
     (tmp_path / "quota.json").write_text(json.dumps(quota))
     first = gxsim.cluster(write_apps(tmp_path, *objects), node_shapes=nodes(2)).apply(tmp_path / "quota.json")
     answer = first.optimise(goal="nodes").answer
-    assert answer.staying.columns["why"] == ["if moved, its successor is refused or finds no node"]
+    assert [pod.partition("/")[0] for pod in answer.staying.columns["pod"]] == ["full"]
     assert set(answer.planned_moves.columns["workload"]) == {"default/a"}
 
 
@@ -196,7 +195,7 @@ def test_bad_input_is_named(tmp_path, objects, goal, said):
 def test_the_scheduler_places_every_pod_of_manifests_with_the_patches(asked, tmp_path):
     objects = [constrained_deployment("a", 2, 1, "zone a"), constrained_deployment("b", 1, 4)]
     shapes = [f"{shape},zone=a" for shape in nodes(2)]
-    assert "Pending pods 1 → 0." in asked(objects, shapes, "--patches", str(tmp_path / "patches.yaml"))
+    assert "1 → 0" in asked(objects, shapes, "--patches", str(tmp_path / "patches.yaml"))
     for manifest, patch in zip(objects, yaml.safe_load_all((tmp_path / "patches.yaml").read_text()), strict=True):
         manifest["spec"]["template"]["spec"] |= patch["spec"]["template"]["spec"]
     assert gxsim.place(write_apps(tmp_path, *objects), shapes).waiting == 0
@@ -231,7 +230,7 @@ def replica_set(*arguments):
 def test_a_pod_that_one_which_stays_requires_beside_itself_stays_and_counts_in_the_load(tmp_path):
     needed, bare = replica_set("a", 1, 2), constrained_deployment("b", 1, 2, "near")
     answer = optimise(in_snapshot(tmp_path, [(needed, "n-0", True), (bare, "n-0", True)], needed))
-    assert answer.staying.columns["why"][0] == "default/b-1 stays, and requires it beside itself"
+    assert "default/b-1" in answer.staying.columns["why"][0]
     assert (goals_of(answer)["load"]["now"], goals_of(answer)["load"]["bound"]) == (100, 100)
 
 

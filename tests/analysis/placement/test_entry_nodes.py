@@ -35,8 +35,8 @@ def test_it_is_not_among_the_nodes_that_may_go(files):
 
 @pytest.mark.parametrize("name", "bc")
 def test_whatif_names_the_users_of_a_node_that_goes(files, name):
-    assert ("users who come in at c" in said_first(gxsim.whatif(files, remove_node=name))) == (name == "c")
+    assert ("users whose entry point is c" in said_first(gxsim.whatif(files, remove_node=name))) == (name == "c")
 
 
 def test_an_upgrade_names_the_users_of_a_node_that_reboots(files):
-    assert "users who come in at c" in said_first(upgrade(files))
+    assert "users whose entry point is c" in said_first(upgrade(files))

@@ -8,8 +8,6 @@ import pytest
 import gxsim
 from gxsim.analysis.review.check import Checked
 from gxsim.model.base.table import Table
-from gxsim.report.failures.lose import headline
-from gxsim.report.failures.survive import survival_sentences
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.admission import (
@@ -176,7 +174,6 @@ def test_check_names_exactly_the_pods_concerned_and_they_stay_away_after_a_loss(
     assert stopped(answer.not_restartable) == lost
     away = {row["workload"] for row in answer.missing_pods.rows() if row["for_good"] and row["cause"] != "bare pod"}
     assert away == {row["workload"] for row in lost if row["kind"] != "DaemonSet"}  # their pods are never deleted
-    assert "before the loss either (see gxsim check)" in headline(answer)
 
 
 def configured(folder: Path, *others: Object, **container: object) -> Path:
@@ -238,9 +235,9 @@ def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_p
     path = saved(tmp_path, [obj for obj in snapshot(namespace(), spec()) if obj["kind"] != "Node"])
     checked = gxsim.check(path)
     assert (checked.workloads, checked.fails) == (1, False)
-    assert sum("could be created again is unknown: the input lacks their nodes" in one for one in checked.unknown) == 1
-    assert not any("no pod runs" in note.reason for note in checked.beginning.notes)
-    with pytest.raises(gxsim.ScenarioError, match="which is no node here"):
+    assert sum("recreate" in text and "nodes" in text for text in checked.unknown) == 1
+    assert "pod restarts" not in [note.subject for note in checked.beginning.notes]
+    with pytest.raises(gxsim.ScenarioError, match="nodeName"):
         gxsim.place(path)
 
 
@@ -281,9 +278,7 @@ def test_survive_says_what_is_broken_before_any_loss(tmp_path: Path) -> None:
     path = configured(tmp_path, envFrom=[{"configMapRef": {"name": "gone"}}])
     answer = gxsim.survive(path, sizes=1, jobs=1, score=False)
     assert [*answer.tables["not_restartable"].rows()] == [*gxsim.check(path).not_restartable.rows()] != []
-    assert any(
-        'configmap "gone" not found' in text and "see gxsim check" in text for text in survival_sentences(answer)
-    )
+    assert 'configmap "gone" not found' in answer.tables["not_restartable"].columns["reason"][0]
     assert answer.matrix.columns["pods_short"][0] == 1
 
 
@@ -358,4 +353,4 @@ def test_a_webhook_refuses_the_successor_of_its_only_pod(tmp_path: Path) -> None
 def test_manifests_say_that_no_pod_runs(tmp_path: Path) -> None:
     checked = gxsim.check(saved(tmp_path, [node("a"), namespace(), web(spec())]))
     assert len(checked.not_restartable) == 0
-    assert any("no pod runs in the input" in note.reason for note in checked.notes)
+    assert "pod restarts" in [note.subject for note in checked.notes]

@@ -26,7 +26,7 @@ spec:
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 DISABLED, KARPENTER = "cluster-autoscaler.kubernetes.io/scale-down-disabled", "karpenter.sh/do-not-disrupt"
 DISK, MEMORY = "{name: tmp, emptyDir: {}}", "{name: tmp, emptyDir: {medium: Memory}}"
-LOCAL, UNGUARDED = "1 pod with an emptyDir or hostPath", "1 pod of kube-system without a disruption budget"
+LOCAL, UNGUARDED = "1 pod with an emptyDir or hostPath", "1 pod of kube-system without a PDB"
 BUDGET = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web, namespace: kube-system}, spec: "
 
 

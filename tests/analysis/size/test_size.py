@@ -18,6 +18,7 @@ from gxsim.analysis.size import fewer_nodes, mix_search
 from gxsim.analysis.size.repacking import unbound
 from gxsim.cli import app
 from gxsim.kube.scheduler import Framework
+from gxsim.report.render import render
 from gxsim.util.progress import watched
 from tests.support.cases.capacity import FOUR, HOST, QUOTA, RULES, ZONE, constrained_deployment, write_apps
 from tests.support.cases.remediation import deployment, running, write
@@ -36,6 +37,10 @@ def asked():
         return result.exit_code, " ".join(result.output.split())
 
     return ask
+
+
+def added(answer):
+    return {(row["shape"], row["zone"]): row["nodes"] for row in answer.rows_of("scheduler")}
 
 
 def fits_somehow(case):
@@ -110,14 +115,11 @@ def test_the_best_packing_with_one_node_less_is_that_of_an_exhaustive_search(tmp
         assert (bound, min(scheduled, packed)) == pytest.approx((least, least))
 
 
-def test_the_cheapest_mix_is_proven_and_has_a_runner_up(asked, tmp_path):
-    shapes = "--shape cpu=8,memory=32Gi,price=0.38 --shape cpu=16,memory=64Gi,price=0.64"
-    code, text = asked(write_apps(tmp_path, constrained_deployment("web", 20, 2)), f"{shapes} -q")
-    assert (code, text) == (
-        0,
-        "2 nodes cpu=16 and 1 node cpu=8: 1.66 an hour, 1,212 a month, the cheapest of all mixes that fit "
-        "(proven; next best 1.78).",
-    )
+def test_the_cheapest_mix_is_proven_and_has_a_runner_up(tmp_path):
+    shapes = ["cpu=8,memory=32Gi,price=0.38", "cpu=16,memory=64Gi,price=0.64"]
+    answer = gxsim.size(write_apps(tmp_path, constrained_deployment("web", 20, 2)), shapes)
+    assert (added(answer), answer.is_proven) == ({("cpu=16", ""): 2, ("cpu=8", ""): 1}, True)
+    assert (answer.cost_of("scheduler"), answer.cost_of("next best")) == pytest.approx((1.66, 1.78))
 
 
 def test_where_the_scheduler_needs_more_than_a_packing_both_are_said(tmp_path):
@@ -125,7 +127,7 @@ def test_where_the_scheduler_needs_more_than_a_packing_both_are_said(tmp_path):
         write_apps(tmp_path, constrained_deployment("a", 4, 1), constrained_deployment("b", 1, 4)), FOUR
     )
     assert [(row["plan"], row["nodes"]) for row in answer.mixes.rows()] == [("scheduler", 5), ("packing", 2)]
-    assert "With the best packing, 2 nodes cpu=4 would do (proven)" in str(answer)
+    assert (answer.bound, answer.is_proven) == (2, False)
     assert sorted(answer.table("packing").node.value_counts()) == [1, 4]
 
 
@@ -163,10 +165,10 @@ def test_daemon_sets_take_their_part_of_each_node(tmp_path):
 def test_nodes_of_the_input_stay_or_can_go(tmp_path):
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("web", 6, 1)), f"{FOUR},count=5,price=0.1EUR")
     fewer = gxsim.size(case)
-    assert "2 of 5 nodes can go (node-4 and node-3), which saves 0.20 EUR an hour, 146 EUR a month" in str(fewer)
+    assert (fewer.mixes.columns["shape"], fewer.cost_of("remove")) == (["node-4", "node-3"], pytest.approx(0.2))
     assert gxsim.whatif(case, remove_node=fewer.mixes.columns["shape"]).after.waiting == 0
-    assert str(gxsim.size(case, scale="web=22")).startswith("Add 1 node like node-0")
-    assert str(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)).startswith("1 node cpu=8")
+    assert added(gxsim.size(case, scale="web=22")) == {("like node-0", ""): 1}
+    assert added(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)) == {("cpu=8", ""): 1}
 
 
 def uneven_nodes(folder):
@@ -183,7 +185,6 @@ def test_a_packing_frees_more_nodes_than_the_scheduler_does(tmp_path):
     assert (len(gone), answer.most_saved, len(answer.packing)) == (3, 3, 10)
     assert len(answer.rows_of("remove")) < 3
     assert gone.isdisjoint(answer.packing.columns["node"])
-    assert "With the best packing, 3 could go if all pods may move, also after a loss (proven)." in str(answer)
 
 
 @pytest.mark.slow
@@ -230,7 +231,7 @@ def test_ctrl_c_keeps_the_mix_so_far_whose_gap_was_shown(tmp_path, monkeypatch):
         answer = gxsim.size(
             write_apps(tmp_path, constrained_deployment("a", 4, 1), constrained_deployment("b", 1, 4)), FOUR
         )
-    assert (answer.is_interrupted, answer.mixes.columns["nodes"], shown) == (True, [5], ["mixes of nodes, gap 60.0%"])
+    assert (answer.is_interrupted, answer.mixes.columns["nodes"], shown) == (True, [5], ["node mixes, gap 60.0%"])
 
 
 @pytest.mark.slow
@@ -327,13 +328,12 @@ def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     assert gxsim.size(write_apps(tmp_path, web), shapes_file=tmp_path / "own.csv").mixes.columns["shape"][0] == "dear"
 
 
-def test_shapes_come_from_a_file_too(asked, tmp_path):
+def test_shapes_come_from_a_file_too(tmp_path):
     (tmp_path / "own.csv").write_text(
         "type;allocatable_cpu_milli;allocatable_memory_mib;price_per_hour\r\nS;4000;8192;0,5\r\n"
     )
-    assert asked(write_apps(tmp_path, constrained_deployment("web", 6, 1)), f"--shapes {tmp_path / 'own.csv'}")[
-        1
-    ].startswith("2 nodes S: 1.00")
+    answer = gxsim.size(write_apps(tmp_path, constrained_deployment("web", 6, 1)), shapes_file=tmp_path / "own.csv")
+    assert (added(answer), answer.cost_of("scheduler")) == ({("S", ""): 2}, 1.0)
 
 
 @pytest.mark.parametrize(
@@ -343,28 +343,28 @@ def test_shapes_come_from_a_file_too(asked, tmp_path):
             [constrained_deployment("web", 1, 5)],
             FOUR,
             1,
-            "is enough: for default/web no node fits (CPU), not even an empty one",
+            "even an empty node",
         ),
         (
             [constrained_deployment("web", 9, 1)],
             f"{FOUR},max=2",
             1,
-            "No number of these nodes up to their max is enough",
+            "max=",
         ),
         (
             [constrained_deployment("web", 4, 1, "zones apart")],
             FOUR,
             1,
-            "is enough: kube-scheduler leaves 1 pod Pending; for default/web no node fits (anti-affinity)",
+            "web 1 no node fits (anti-affinity)",
         ),
-        ([constrained_deployment("web", 4, 1, "zone a")], FOUR, 1, f"label:{ZONE}=a in a shape gives them"),
+        ([constrained_deployment("web", 4, 1, "zone a")], FOUR, 1, f"label:{ZONE}=a"),
         ([constrained_deployment("web", 4, 1, "zone a")], f"{FOUR},label:{ZONE}=a", 0, "1 node cpu=4"),
-        ([constrained_deployment("web", 9, 1), QUOTA], FOUR, 1, "Not planned for: 5 pods that admission refuses"),
+        ([constrained_deployment("web", 9, 1), QUOTA], FOUR, 1, "rejects 5 pods"),
         (
             [constrained_deployment("web", 6, 1, "host spread")],
             f"{FOUR} --survive node",
             0,
-            "No packing takes less than 3 nodes",
+            "to survive a node failure",
         ),
         ([], FOUR, 2, "the input has no pods"),
         ([constrained_deployment("web", 1, 1)], "m6i.xlarg", 2, "did you mean 'm6i.xlarge'"),
@@ -386,8 +386,8 @@ def with_one_disk(folder, replicas, cpu):
 
 @pytest.mark.parametrize("present", ["", f"--node-shape {FOUR},count=2", f"--node-shape {FOUR},count=6"])
 def test_pods_that_cannot_attach_their_disk_come_first_and_fail_the_plan(tmp_path, asked, present):
-    code, text = asked(with_one_disk(tmp_path, 1, 3), f"--shape {FOUR} --scale db=4 {present}")
-    assert (code, text.partition(",")[0]) == (1, "Not all pods run: 3 pods of default/db do not start")
+    code, text = asked(with_one_disk(tmp_path, 1, 3), f"--shape {FOUR} --scale db=4 {present} -q")
+    assert (code, text.startswith("DEGRADED 3 pods of default/db")) == (1, True)
 
 
 def test_pods_that_share_a_disk_on_one_node_pass(tmp_path):
@@ -420,7 +420,7 @@ def test_workloads_that_do_not_grow_are_named(tmp_path, words, is_named):
     )
     text = CliRunner().invoke(app, [*words.split(), "-f", str(file), "--node-shape", f"{FOUR},count=2"]).output
     assert text
-    assert ("Without effect: growth on StatefulSet default/db" in " ".join(text.split())) == is_named
+    assert ("growth on StatefulSet default/db" in " ".join(text.split())) == is_named
 
 
 def test_shapes_that_differ_have_different_names_in_different_zones(tmp_path):
@@ -442,11 +442,10 @@ def test_the_place_of_a_daemon_set_in_the_manifests_does_not_matter(tmp_path):
     assert last.state.pod_names == first.state.pod_names
 
 
-def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path, asked):
-    code, text = asked(
-        write_apps(tmp_path, constrained_deployment("web", 3, 1, "spread")), f"--shape {FOUR},max=1 --survive zone -q"
-    )
-    assert (code, "with nodeTaintsPolicy: Honor" in text) == (1, True)
+def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path):
+    file = write_apps(tmp_path, constrained_deployment("web", 3, 1, "spread"))
+    answer = gxsim.size(file, f"{FOUR},max=1", survive="zone")
+    assert (answer.passed, "nodeTaintsPolicy: Honor" in render(answer).fixes[0].text) == (False, True)
 
 
 def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
@@ -466,7 +465,7 @@ def test_a_pod_may_stand_before_the_pod_that_it_has_to_be_near(tmp_path, order):
     ]
     file = write_apps(tmp_path, *(chain[index] for index in order))
     assert not gxsim.place(file, f"{FOUR},count=3").state.pending_pods()
-    assert str(gxsim.size(file, FOUR)).startswith("1 node cpu=4")
+    assert added(gxsim.size(file, FOUR)) == {("cpu=4", ""): 1}
 
 
 def test_a_pod_stays_pending_where_the_pod_that_it_has_to_be_near_leaves_no_room(tmp_path):
@@ -509,31 +508,30 @@ FORMER_ZONE, FORMER_REGION = (f"failure-domain.beta.kubernetes.io/{name}" for na
     ],
 )
 @pytest.mark.parametrize(
-    ("words", "answer"),
+    ("options", "shape"),
     [
-        (f"--new-nodes --shape {FOUR}", "1 node cpu=4 (1 in b)"),
-        (f"--survive node --shape {FOUR}", "Add 1 node cpu=4 (1 in b)"),
-        ("--new-nodes", "1 node like in-b (1 in b)"),
+        ({"new_nodes": True, "shapes": FOUR}, "cpu=4"),
+        ({"survive": "node", "shapes": FOUR}, "cpu=4"),
+        ({"new_nodes": True}, "like in-b"),
     ],
 )
-def test_new_nodes_reach_the_disks_of_their_zone(tmp_path, asked, zone_label, selected, words, answer):
-    code, text = asked(with_disk_in_zone_b(tmp_path, zone_label, selected), words)
-    assert (code, text[: len(answer)]) == (0, answer)
+def test_new_nodes_reach_the_disks_of_their_zone(tmp_path, zone_label, selected, options, shape):
+    answer = gxsim.size(with_disk_in_zone_b(tmp_path, zone_label, selected), **options)
+    assert (answer.passed, added(answer)) == (True, {(shape, "b"): 1})
 
 
-def test_a_zone_by_its_former_label_is_lost_as_any_other(tmp_path, asked):
-    words = f"--survive zone --shape {FOUR} --scale web=6 -q"
-    answers = [asked(with_disk_in_zone_b(tmp_path, label, [label]), words) for label in (ZONE, FORMER_ZONE)]
-    assert answers[0] == answers[1]
-    assert answers[0][1].startswith("Add 2 nodes")
+def test_a_zone_by_its_former_label_is_lost_as_any_other(tmp_path):
+    files = (with_disk_in_zone_b(tmp_path, label, [label]) for label in (ZONE, FORMER_ZONE))
+    current, former = (added(gxsim.size(file, FOUR, survive="zone", scale="web=6")) for file in files)
+    assert (current, sum(current.values())) == (former, 2)
 
 
-def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path, asked):
+def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path):
     file = with_disk_in_zone_b(tmp_path, FORMER_ZONE, [FORMER_REGION])
     apart = json.dumps(constrained_deployment("apart", 2, 1, "zones apart")).replace(ZONE, FORMER_ZONE)
     (tmp_path / "apart.json").write_text(apart)
-    _, text = asked(file, f"-f {tmp_path / 'apart.json'} --new-nodes --shape {FOUR}")
-    assert text.startswith("2 nodes cpu=4 (1 in a, 1 in b)")
+    answer = gxsim.size([file, tmp_path / "apart.json"], FOUR, new_nodes=True)
+    assert added(answer) == {("cpu=4", "a"): 1, ("cpu=4", "b"): 1}
 
 
 def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
@@ -543,14 +541,13 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
     file = write_apps(tmp_path, high, logs, web)
     code, text = asked(file, f"--node-shape {FOUR},count=3 --growth 30%")
-    assert (code, text[:11]) == (0, "Add 1 node ")
+    assert (code, text.startswith("FULL Add 1 node ")) == (0, True)
 
 
-@pytest.mark.parametrize("nodes", ["", f"--node-shape {FOUR},count=2"])
-def test_size_says_how_many_replicas_a_growth_makes(tmp_path, asked, nodes):
+@pytest.mark.parametrize("nodes", [(), f"{FOUR},count=2"])
+def test_size_says_how_many_replicas_a_growth_makes(tmp_path, nodes):
     file = write_apps(tmp_path, *(constrained_deployment(f"w{number}", 1, 1) for number in range(7)))
-    _, text = asked(file, f"{nodes} --shape {FOUR} --growth 1%")
-    assert "Growth turns 7 replicas into 8 (+14%)." in text
+    assert gxsim.size(file, FOUR, node_shapes=nodes, growth="1%").grown == (7, 8)
 
 
 @pytest.mark.parametrize(("unavailable", "removed"), [(0, 0), (1, 2)])
@@ -562,12 +559,12 @@ def test_a_pdb_that_allows_no_eviction_keeps_its_nodes(tmp_path, unavailable, re
     assert len(answer.rows_of("remove")) == removed
 
 
-def test_no_label_is_advised_for_pods_that_select_a_node_by_its_name(tmp_path, asked):
+def test_no_label_is_advised_for_pods_that_select_a_node_by_its_name(tmp_path):
     pinned = constrained_deployment("pinned", 5, 1)
     pinned["spec"]["template"]["spec"]["nodeSelector"] = {HOST: "old-0"}
-    code, text = asked(write_apps(tmp_path, pinned), f"--node-shape {FOUR},name=old,count=2 --shape {FOUR},max=3")
-    assert code == 1
-    assert "Its pods select the node old-0 by its name, so that no new node takes them." in text
+    answer = gxsim.size(write_apps(tmp_path, pinned), f"{FOUR},max=3", node_shapes=f"{FOUR},name=old,count=2")
+    (fix,) = render(answer).fixes
+    assert (answer.passed, "old-0" in fix.text, "label:" in fix.text) == (False, True, False)
 
 
 def with_disks(name, replicas):
@@ -577,20 +574,20 @@ def with_disks(name, replicas):
     return objects
 
 
-TWO_IN_EACH_ZONE = " ".join(f"--node-shape {FOUR},count=2,zone={zone},name={zone}" for zone in "abc")
+TWO_IN_EACH_ZONE = [f"{FOUR},count=2,zone={zone},name={zone}" for zone in "abc"]
 
 
-def test_disks_that_the_start_makes_keep_their_zones_in_the_best_packing(tmp_path, asked):
-    _, text = asked(write_apps(tmp_path, with_disks("db", 3)), TWO_IN_EACH_ZONE)
-    assert text.startswith("No node is needed, and none of the 6 can go. No packing frees more while")
+def test_disks_that_the_start_makes_keep_their_zones_in_the_best_packing(tmp_path):
+    answer = gxsim.size(write_apps(tmp_path, with_disks("db", 3)), node_shapes=TWO_IN_EACH_ZONE)
+    assert (answer.is_enough, len(answer.mixes), answer.is_proven) == (True, 0, True)
 
 
-def test_disks_that_the_start_makes_keep_their_zones_on_new_nodes(tmp_path, asked):
-    _, text = asked(write_apps(tmp_path, with_disks("db", 3)), f"{TWO_IN_EACH_ZONE} --new-nodes --shape {FOUR}")
-    assert text.startswith("3 nodes cpu=4 (1 in a, 1 in b, 1 in c)")
+def test_disks_that_the_start_makes_keep_their_zones_on_new_nodes(tmp_path):
+    answer = gxsim.size(write_apps(tmp_path, with_disks("db", 3)), FOUR, node_shapes=TWO_IN_EACH_ZONE, new_nodes=True)
+    assert added(answer) == {("cpu=4", zone): 1 for zone in "abc"}
 
 
 @pytest.mark.slow
-def test_no_packing_is_offered_that_moves_a_new_disk_to_another_zone(tmp_path, asked):
-    _, text = asked(write_apps(tmp_path, with_disks("db", 3)), f"--shape {FOUR} --survive node --survive zone")
-    assert "No packing takes less than" in text
+def test_no_packing_is_offered_that_moves_a_new_disk_to_another_zone(tmp_path):
+    answer = gxsim.size(write_apps(tmp_path, with_disks("db", 3)), FOUR, survive=["node", "zone"])
+    assert (answer.passed, answer.is_proven, len(answer.packing)) == (True, False, 0)

@@ -9,6 +9,8 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.size.mix_search import MixSearch
 from gxsim.cli import app
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 from tests.support.paths import ROOT
 
@@ -47,9 +49,9 @@ def test_each_row_is_the_answer_of_survive(web, zones, nodes, added):
 
 def test_a_level_that_nothing_reaches_says_why(web):
     answer = gxsim.size(web, f"{FOUR},max=1", node_shapes=f"{FOUR},count=2", resilience=True)
-    assert "2 nodes as it is and 3 nodes to survive a lost node; there is no plan for two lost nodes or" in str(answer)
-    assert "no number is enough up to max" in answer._repr_html_()
-    assert answer.resilience.columns["why_not"][3] == "no node and no shape has a zone"
+    assert answer.resilience.columns["nodes"] == [2, 3, None, None]
+    assert "within max" in grid_rows(render(answer).table)[2]["Plan"]
+    assert "zone" in answer.resilience.columns["why_not"][3]
 
 
 def test_ctrl_c_keeps_the_rows_so_far(web, monkeypatch):
@@ -65,53 +67,52 @@ def test_ctrl_c_keeps_the_rows_so_far(web, monkeypatch):
 
 @pytest.mark.slow
 def test_the_table_and_its_picture_come_only_when_asked_for(web, tmp_path):
-    assert "--resilience shows" in printed(web, "--shape", PRICED)
+    assert gxsim.size(web, PRICED).resilience is None
     with pytest.raises(gxsim.ScenarioError, match="resilience=True"):
         gxsim.size(web, PRICED).plot()
     text = printed(web, "--shape", f"{PRICED},zone=a", "--plot", tmp_path / "prices.svg")
-    assert "a lost node 3 2,190 3 nodes cpu=4" in text
+    assert "1 node down 3 2,190" in text
     assert "2,190: 3 nodes cpu=4" in (tmp_path / "prices.svg").read_text()
 
 
 @pytest.mark.parametrize(
-    ("workloads", "words", "said"),
+    ("workloads", "options", "limit"),
     [
-        ([("web", 6, 1)], FOUR, "Limited by CPU: 75% requested. All 6 pods have a node; the 6 replicas of default/web"),
-        ([("web", 6, "1m")], "cpu=4,memory=4Gi", "Limited by memory: 75% requested"),
-        ([("web", 3, 1, "apart"), ("b", 2, 3)], FOUR, "Limited by anti-affinity of default/web; fullest is CPU: 75%"),
-        ([("web", 2, 1, "port")], FOUR, "Limited by host ports of default/web"),
-        ([("web", 3, 1, "volume")], f"{FOUR},volumes=2", "Limited by volumes per node of default/web"),
-        ([("web", 2, 1)], f"{FOUR} --survive node", "Limited by the loss to survive"),
-        (
-            [("web", 2, 1)],
-            FOUR,
-            "Fullest is CPU: 50% requested. All 2 pods have a node; the 2 replicas of default/web share",
-        ),
-        ([("web", 6, 1)], f"{FOUR} --node-shape {FOUR},count=4", "Limited by CPU: 50% requested; with one node less"),
-        ([("a", 6, 1), ("b", 2, 1), ("c", 1, 1)], FOUR, "the 2 replicas of default/b spread over 2 nodes, the fewest"),
+        ([("web", 6, 1)], {}, ("resource", "cpu", 0.75, 2)),
+        ([("web", 6, "1m")], {"shapes": "cpu=4,memory=4Gi"}, ("resource", "memory", 0.75, 2)),
+        ([("web", 3, 1, "apart"), ("b", 2, 3)], {}, ("rule", "InterPodAffinity", 0, 0)),
+        ([("web", 2, 1, "port")], {}, ("rule", "NodePorts", 0, 0)),
+        ([("web", 3, 1, "volume")], {"shapes": f"{FOUR},volumes=2"}, ("rule", "NodeVolumeLimits", 0, 0)),
+        ([("web", 2, 1)], {"survive": "node"}, ("loss", "", 0, 0)),
+        ([("web", 2, 1)], {}, None),
+        ([("web", 6, 1)], {"node_shapes": f"{FOUR},count=4"}, ("resource", "cpu", 0.5, 3)),
         (
             [("a", 3, 2, "zone a"), ("b", 1, 4)],
-            f"{FOUR},zone=a,max=2 --shape cpu=16,memory=16Gi,zone=b",
-            "Limited by CPU: 75% requested on the 2 nodes that default/a may use",
+            {"shapes": [f"{FOUR},zone=a,max=2", "cpu=16,memory=16Gi,zone=b"]},
+            ("resource", "cpu", 0.75, 2),
         ),
     ],
 )
-def test_the_answer_names_what_limits_it_and_how_replicas_spread(tmp_path, workloads, words, said):
-    assert said in printed(
-        write_apps(tmp_path, *(constrained_deployment(*one) for one in workloads)), "--shape", *words.split()
-    )
+def test_what_limits_the_plan(tmp_path, workloads, options, limit):
+    file = write_apps(tmp_path, *(constrained_deployment(*workload) for workload in workloads))
+    answer = gxsim.size(file, **{"shapes": FOUR} | options)
+    assert (answer.limit and (answer.limit.kind, answer.limit.name, answer.limit.share, answer.limit.nodes)) == limit
+    assert render(answer).facts[0].startswith("Limited by") == bool(limit)
 
 
 def test_a_type_of_the_file_takes_further_fields(web, tmp_path):
     (tmp_path / "own.csv").write_text(f"{HEADINGS}\nm6i.xlarge,8000,16384,0.5,EUR,2026-01-31\nunmeasured,,,1,EUR,\n")
-    text = printed(web, "--shapes", tmp_path / "own.csv", "--shape", "m6i.xlarge,zone=x")
-    assert text.startswith("1 node m6i.xlarge (1 in x): 0.50 EUR an hour")
-    assert "prices (those of 2026-01-31" in text
-    assert "Left out: 1 shape" in printed(web, "--shapes", tmp_path / "own.csv")
+    answer = gxsim.size(web, "m6i.xlarge,zone=x", shapes_file=tmp_path / "own.csv")
+    (row,) = answer.rows_of("scheduler")
+    assert (row["shape"], row["zone"], row["cost_per_month"], row["currency"]) == ("m6i.xlarge", "x", 365, "EUR")
+    assert any("2026-01-31" in note.reason for note in answer.notes if note.subject == "prices")
+    notes = gxsim.size(web, shapes_file=tmp_path / "own.csv").notes
+    assert ("left out", "1 shape") in [(note.category, note.subject) for note in notes]
 
 
 def test_shapes_with_the_same_cpu_are_told_apart(web):
-    assert str(gxsim.size(web, [f"{FOUR},price=2", f"{FOUR},gpu=1,price=1"])).startswith("2 nodes cpu=4,gpu=1:")
+    (row,) = gxsim.size(web, [f"{FOUR},price=2", f"{FOUR},gpu=1,price=1"]).rows_of("scheduler")
+    assert (row["shape"], row["nodes"]) == ("cpu=4,gpu=1", 2)
 
 
 @pytest.mark.parametrize(("shape", "said"), [("like=node-0,zone=b", "takes only max"), (f"{FOUR},max=0", "has max=0")])
@@ -129,4 +130,5 @@ def test_the_slider_of_the_notebook_gives_the_prices_of_size_with_growth(monkeyp
     names = runpy.run_path(str(tmp_path / "cells.py"))
     row = names["prices"].result.resilience.set_index("survive").loc["node"]
     text = printed(names["manifests"], "--shape", *names["shapes"], "--growth", "50%", "--survive", "node")
-    assert text.startswith(f"{row.mix}: {row.cost_per_month / 730:.2f} USD an hour")
+    assert f"Use {row.mix} " in text
+    assert f"{row.cost_per_month:,.0f} USD a month" in text

@@ -6,7 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.capacity.whatif import change_verdict
 from tests.support.cases.usage import METRICS, cluster
 from tests.support.cases.web_app import api_object, claim, limit_range, live, node, requesting, saved, service
 
@@ -16,13 +15,10 @@ BOTH = pytest.mark.parametrize(
 )
 
 
-def test_pods_that_stay_pending_are_said_first(tmp_path: Path) -> None:
+def test_pods_that_stay_pending_do_not_fail_the_change(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", node("a"), requesting("1"), requesting("5", "big", replicas=2))
     found = gxsim.whatif(file, scale="web=2").difference
-    assert change_verdict(found) == [
-        "2 pods of Deployment shop/big stay Pending or refused, as before. The change adds no such pod, and every "
-        "Service keeps a ready endpoint on the way."
-    ]
+    assert [(row["workload"], row["pods"]) for row in found.still_waiting.rows()] == [("Deployment shop/big", 2)]
     assert not found.fails
     assert not len(gxsim.whatif(file, add_node="cpu=16,memory=8Gi").difference.still_waiting)
 
@@ -30,7 +26,7 @@ def test_pods_that_stay_pending_are_said_first(tmp_path: Path) -> None:
 def test_new_pods_that_run_out_of_memory_say_so(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", *cluster(), *METRICS)
     [row] = gxsim.whatif(file, scale="web=5").difference.unready_rollouts.rows()
-    assert row["why"] == "OOMKilled: Out of memory: the node has none left"
+    assert row["why"].startswith("OOMKilled")
 
 
 @BOTH
@@ -38,10 +34,9 @@ def test_a_limit_range_that_refuses_replacements_is_warned_of(tmp_path: Path, ob
     file, limits = saved(tmp_path, "a.json", *objects), saved(tmp_path, "limits.json", limit_range(min="2"))
     answer = gxsim.whatif(file, apply=limits)
     for found in (answer.difference, gxsim.diff(file, [file, limits])):
-        assert change_verdict(found) == [
-            "Deployment shop/web: 2 running pods could not be replaced, as a LimitRange refuses new pods: minimum cpu "
-            "usage per Container is 2, but request is 1."
-        ]
+        (row,) = found.refused_replacements.rows()
+        assert (row["workload"], row["pods"]) == ("Deployment shop/web", 2)
+        assert "minimum cpu usage per Container is 2, but request is 1" in row["why"]
     assert [(row["refused"], row["can"]) for row in answer.emptying.rows()] == [(1, False)] * 2
 
 

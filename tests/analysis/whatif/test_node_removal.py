@@ -12,6 +12,7 @@ from gxsim.analysis.size.size import REMOVED
 from gxsim.analysis.whatif import whatif as whatif_module
 from gxsim.cli import app
 from gxsim.model.base.notes import NoteCode
+from gxsim.report.render import render
 from tests.support import builders
 from tests.support.builders import HOSTNAME, container, deployment, node, pdb, service
 
@@ -84,7 +85,7 @@ def test_a_permanent_outage_is_the_first_finding(write):
     for result in (cluster.diff(cluster.remove("a")), cluster.whatif(remove_node="a")):
         assert list(result.findings["object"][:2]) == ["shop/vault", "shop/admin"]
         assert result.verdict is Verdict.PERMANENT_OUTAGE
-        assert "shop/vault" in str(result).partition(". ")[0]
+        assert "vault" in " ".join(cell.text for cell in render(result.answer).table.rows[0])
 
 
 @pytest.mark.slow

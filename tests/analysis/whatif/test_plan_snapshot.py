@@ -13,7 +13,6 @@ from gxsim.analysis.placement.place import place
 from gxsim.analysis.review.diff import diff
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.whatif.whatif import WhatIf, whatif
-from gxsim.report.failures.drain import drain_sentences
 from tests.support.paths import TESTS
 
 NODE = """
@@ -170,10 +169,9 @@ def test_a_pod_that_was_terminating_before_blocks_the_drain_of_a_node_that_does_
     }
     items = [{"apiVersion": "v1", **one} for one in (*nodes, pod)]
     (path := tmp_path / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    assert " ".join(drain_sentences(drain(path, "down"))).startswith(
-        "The drain of down does not end: the node does not answer, so default/web stays Terminating. "
-        "To end it, once the machine is off: kubectl taint node down node.kubernetes.io/out-of-service="
-    )
+    (obstacle,) = drain(path, "down").obstacles.rows()
+    assert (obstacle["pod"], obstacle["cause"], obstacle["blocks"]) == ("default/web", "node down", True)
+    assert "kubectl taint node down node.kubernetes.io/out-of-service=" in obstacle["remedy"]
 
 
 @pytest.mark.slow

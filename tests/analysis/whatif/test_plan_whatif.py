@@ -156,7 +156,7 @@ def test_variables_and_strictness_hold_for_applied_files_too(file: Path, tmp_pat
     assert [pod.template.containers[0].image for pod in answer.after.case.cluster.pods if pod.name == "p"] == ["x"]
     (tmp_path / "more.yaml").write_text(pod.replace("image", "imaje"))
     assert whatif(file, apply=tmp_path / "more.yaml").beginning.notes
-    with pytest.raises(ScenarioError, match="unknown field"):
+    with pytest.raises(ScenarioError, match="imaje"):
         whatif(file, apply=tmp_path / "more.yaml", strict=True)
 
 
@@ -180,26 +180,20 @@ def test_nodes_to_empty_are_told_with_what_keeps_the_others(file: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("given", "message"),
+    ("argument", "value", "hint"),
     [
-        ({"scale": ["deploy/wob=2"]}, "scale='deploy/wob=2': there is no 'deploy/wob'; did you mean 'deploy/web'?"),
-        (
-            {"scale": ["deploy/web"]},
-            "scale='deploy/web': expected a workload and a number, for example deploy/web=5",
-        ),
-        (
-            {"sets": ["deploy/web=5"]},
-            "sets='deploy/web=5': expected WORKLOAD:PATH=VALUE, for example "
-            "deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2",
-        ),
-        ({"remove_node": ["c"]}, "remove_node='c': there is no 'node/c'; did you mean 'node/b'?"),
-        ({"add_node": ["like=a,3"]}, "add_node='like=a,3': expected like=NAME or like=NAME,count=2"),
+        ("scale", "deploy/wob=2", "'deploy/web'"),
+        ("scale", "deploy/web", "deploy/web=5"),
+        ("sets", "deploy/web=5", "WORKLOAD:PATH=VALUE"),
+        ("remove_node", "c", "'node/b'"),
+        ("add_node", "like=a,3", "like=NAME,count=2"),
     ],
 )
-def test_a_change_that_cannot_be_made_says_so(file: Path, given: dict, message: str) -> None:
-    with pytest.raises(ScenarioError) as refused:
-        whatif([file], **given)
-    assert str(refused.value) == message
+def test_an_invalid_change_is_named_with_a_hint(file: Path, argument: str, value: str, hint: str) -> None:
+    with pytest.raises(ScenarioError) as error:
+        whatif([file], **{argument: [value]})
+    assert str(error.value).startswith(f"{argument}={value!r}: ")
+    assert hint in str(error.value)
 
 
 @pytest.mark.parametrize(

@@ -34,13 +34,13 @@ def test_a_claim_that_its_provisioner_refuses_leaves_its_pod_pending(
     web = with_volume({"persistentVolumeClaim": {"claimName": "web"}})
     placed = gxsim.place(saved(tmp_path, "c.json", node("a"), disk | {"metadata": {"name": "disk"}}, data, web))
     assert list(placed.pods().columns["node"]) == [node_name]
-    assert any("makes no volume" in note.reason for note in placed.notes) == (not node_name)
+    assert any(provisioner in note.reason and "web" in note.subject for note in placed.notes) == (not node_name)
 
 
 def test_a_disk_that_a_pod_names_itself_is_listed(tmp_path: Path) -> None:
     web = with_volume({"awsElasticBlockStore": {"volumeID": "vol-1"}})
     notes = gxsim.place(saved(tmp_path, "c.json", node("a"), web)).notes
-    assert any("awsElasticBlockStore volume stays attached" in note.reason for note in notes)
+    assert any("awsElasticBlockStore" in note.reason for note in notes)
 
 
 @pytest.mark.slow
@@ -66,7 +66,7 @@ def test_a_volume_of_an_unknown_driver_stays_attached_whatever_its_name(tmp_path
     disk = api_object("storage.k8s.io/v1", "StorageClass", provisioner=provisioner) | {"metadata": {"name": "disk"}}
     web = with_volume({"persistentVolumeClaim": {"claimName": "web"}})
     answer = gxsim.lose(saved(tmp_path, "c.json", node("a"), node("b"), disk, claim("1Gi"), web, service()), "a")
-    assert "is taken to stay attached" in answer.lost[0]["why"]
+    assert "stay attached" in answer.lost[0]["why"]
 
 
 def pinned(replicas: int = 1, container: dict | None = None, **spec) -> dict:
@@ -94,7 +94,7 @@ def test_the_kubelet_rejects_a_pod_that_names_its_node_and_does_not_fit(tmp_path
 @pytest.mark.parametrize(
     ("provisioner", "mode", "spec", "why"),
     [
-        ("ebs.csi.aws.com", "WaitForFirstConsumer", {"nodeName": "a"}, "waits for a first consumer"),
+        ("ebs.csi.aws.com", "WaitForFirstConsumer", {"nodeName": "a"}, "WaitForFirstConsumer"),
         ("rancher.io/local-path", "Immediate", {}, "unbound immediate"),
     ],
 )
@@ -113,7 +113,7 @@ def test_a_claim_whose_class_does_not_suit_its_pod_gets_no_volume(tmp_path: Path
         ("image", "registry.io/app:", "InvalidImageName"),
         ("image", "registry.io/App:1", "InvalidImageName"),
         ("image", '"registry.io/app:1 "', "trailing whitespace"),
-        ("readinessProbe", '{"httpGet": {"port": "http"}}', "asks the port http"),
+        ("readinessProbe", '{"httpGet": {"port": "http"}}', "http"),
         ("image", "Registry.io:5000/app:V1", None),
         ("livenessProbe", '{"httpGet": {"port": "http"}}', None),
     ],

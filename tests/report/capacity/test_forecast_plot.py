@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.report.capacity.forecast_plot import MOST_NODES, TITLE_LETTERS, figure
+from gxsim.report.capacity.forecast_plot import MAX_NODES, TITLE_LETTERS, figure
 
 
 @pytest.fixture(scope="module")
@@ -32,7 +32,7 @@ def drawn(tmp_path_factory: pytest.TempPathFactory) -> Any:
 @pytest.mark.slow
 def test_only_the_nodes_that_fill_up_first_are_drawn(drawn: Any) -> None:
     assert "pool-39 " in drawn.axes[0].get_title("left")
-    assert len(drawn.axes) == MOST_NODES + 1
+    assert len(drawn.axes) == MAX_NODES + 1
     assert drawn.get_suptitle().endswith("the 11 of 40 nodes that fill up first")
 
 

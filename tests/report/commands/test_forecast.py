@@ -1,11 +1,14 @@
-"""The first lines of ``gxsim forecast``: limits that stop writes come before claims that nothing enforces."""
+"""The report of forecast: limits that stop writes come before PVC sizes that nothing enforces."""
 
 from datetime import date
 from pathlib import Path
 
 import gxsim
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.forecast.forecast import StorageForecast
-from gxsim.report.capacity.forecast_opening import forecast_lines, forecast_sentences
+from gxsim.report.render import render
+from tests.support.answers import assert_transcript, grid_rows, screen
+from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 
 CLUSTER = """
 apiVersion: v1
@@ -53,17 +56,25 @@ def forecast(folder: Path, days: int) -> StorageForecast:
     return gxsim.forecast([folder / "cluster.yaml"], horizon_days=days, paths=100)
 
 
-def test_the_disk_is_resized_before_a_claim_that_nothing_enforces(tmp_path: Path) -> None:
-    answer = forecast(tmp_path, 90)
-    assert [purchase.row.name for purchase in answer.purchases] == ["box", "default/data-queue-0"]
-    assert forecast_sentences(answer, None) == [
-        "The disk of box is full in 50 days.",
-        "Resize the disk of box within 43 days: it has 107 GB and needs 227 GB to last 90 days.",
-    ]
-    assert forecast_sentences(answer, date(2027, 1, 1))[0] == "The disk of box is full on 2027-02-20."
+def test_the_disk_is_resized_before_a_claim_that_nothing_enforces(request, tmp_path: Path) -> None:
+    result = forecast(tmp_path, 90)
+    assert [purchase.row.name for purchase in result.purchases] == ["box", "default/data-queue-0"]
+    assert grid_rows(render(result, first_day=date(2027, 1, 1)).table)[0]["Full (p50)"] == "2027-02-20"
+    assert_transcript(request, "forecast-disk", screen(result))
 
 
 def test_an_outgrown_claim_is_no_full_disk(tmp_path: Path) -> None:
-    answer = forecast(tmp_path, 30)
-    assert forecast_sentences(answer, None) == ["No disk is full within 30 days."]
-    assert forecast_lines(answer, None)[0].startswith("default/data-queue-0 outgrows its claim in 5 days")
+    answer = render(forecast(tmp_path, 30))
+    assert answer.verdict is Verdict.WARNING
+    assert [(row["Full (p50)"], row["Then"]) for row in grid_rows(answer.table)] == [("5 days", "not enforced")]
+
+
+def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace(", ephemeral-storage: 100Gi", ""))
+    answer = render(gxsim.forecast([tmp_path / "cluster.yaml"], paths=100))
+    assert (answer.verdict, "ephemeral-storage" in answer.fixes[-1].text) == (Verdict.UNKNOWN, True)
+
+
+def test_replica_growth(request, tmp_path: Path) -> None:
+    case = gxsim.load(write_apps(tmp_path, constrained_deployment("web", 4, 1)), f"{FOUR},count=3")
+    assert_transcript(request, "forecast-growth", screen(gxsim.forecast(case, growth="10%/month")))

@@ -1,0 +1,86 @@
+"""The report of drain."""
+
+import json
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.cli import app
+from gxsim.report.render import render
+from tests.support import builders
+from tests.support.answers import assert_fits_screen, assert_transcript, screen
+from tests.support.cases.capacity import (
+    FOUR,
+    node,
+    workers,
+    workload,
+    written,
+)
+from tests.support.cases.real_clusters import REAL_CLUSTERS, busiest_node, load_real_cluster
+
+
+def invoke(path, *words):
+    result = CliRunner().invoke(app, [*words, "-f", str(path), "-o", "rows"])
+    return json.loads(result.stdout)["tables"]
+
+
+def test_safe_drain(request, tmp_path):
+    plan = gxsim.drain(written(tmp_path, *workers(3), *workload("web", 2)), "n1")
+    assert_transcript(request, "drain-safe", screen(plan))
+
+
+def test_blocked_drain_with_an_outage(request, tmp_path):
+    objects = [*workload("web", 2), builders.pdb("web", minAvailable=2), *workload("db", 1, local=True)]
+    path = written(tmp_path, *workers(3), *objects)
+    database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
+    plan = gxsim.drain(path, sorted({"n1", database_node}), timeout_s="2m")
+    assert_transcript(request, "drain-blocked", screen(plan))
+
+
+def test_upgrade(request, tmp_path):
+    path = written(tmp_path, *(node(f"s{number}", server=True) for number in "123"), *workload("web", 1))
+    assert_transcript(request, "drain-all", screen(gxsim.upgrade(path)))
+
+
+def test_the_verdict_follows_the_namespace(tmp_path):
+    plan = gxsim.drain(written(tmp_path, *workers(2), *workload("web", 1)), "n1")
+    verdicts = [render(plan, namespace=name, with_fixes=False).verdict for name in ("", "default", "shop")]
+    assert verdicts == [Verdict.OUTAGE, Verdict.OUTAGE, Verdict.OK]
+
+
+def test_a_selector_chooses_the_nodes(tmp_path):
+    pool = [builders.node(name, labels={"pool": "web"}) for name in "ab"]
+    path = written(tmp_path, *pool, *workers(1), *workload("web", 1))
+    assert sorted(gxsim.drain(path, selector="pool=web").nodes.columns["node"]) == ["a", "b"]
+    assert sorted(row["node"] for row in invoke(path, "drain", "-l", "pool=web", "--no-advise")["drains"]) == ["a", "b"]
+    with pytest.raises(gxsim.ScenarioError, match="pool=db"):
+        gxsim.drain(path, selector="pool=db")
+
+
+@pytest.mark.parametrize(
+    ("change", "stays_down"),
+    [([], False), (["--remove-node", "n2"], True), (["--remove-node", "n2", "--add-node", FOUR], False)],
+)
+def test_change_flags_apply_before_the_drain(tmp_path, change, stays_down):
+    path = written(tmp_path, *workers(2), *workload("web", 1))
+    (outage,) = invoke(path, "drain", "n1", "--no-advise", *change)["interrupted"]
+    assert outage["lasts"] == stays_down
+
+
+def test_drain_headroom_and_whatif_see_the_same_changed_cluster(tmp_path):
+    path = written(tmp_path, *workers(2), *workload("web", 1))
+    extra = builders.write_yaml(tmp_path / "extra.yaml", [builders.deployment("api", 1)])
+    change = ["--scale", "web=2", "--add-node", f"{FOUR},name=new", "--remove-node", "n2", "--apply", str(extra)]
+    pods = {row["node"]: row["new_pods"] for row in invoke(path, "whatif", *change)["nodes"] if row["node"] != "n2"}
+    assert sum(pods.values()) == 3
+    assert {row["node"] for row in invoke(path, "headroom", *change)["nodes"]} == set(pods)
+    assert invoke(path, "drain", "n1", "--no-advise", *change)["drains"][0]["evicted"] == pods["n1"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", REAL_CLUSTERS)
+def test_default_output_fits_one_screen(name):
+    case = load_real_cluster(name)
+    assert_fits_screen(screen(gxsim.drain(case, busiest_node(case), advise=False)))

@@ -1,0 +1,33 @@
+"""The report of place."""
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.render import render
+from tests.support import builders
+from tests.support.answers import assert_transcript, grid_rows, screen
+from tests.support.cases.capacity import FOUR, QUOTA, constrained_deployment, write_apps
+
+
+def cluster(folder, replicas, *objects, nodes=3):
+    """Return nodes of 4 CPUs with replicas of 1 CPU."""
+    return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
+
+
+def test_all_placed(request, tmp_path):
+    assert_transcript(request, "place-ok", screen(gxsim.place(cluster(tmp_path, 2))))
+
+
+def test_pending_pods(request, tmp_path):
+    assert_transcript(request, "place-pending", screen(gxsim.place(cluster(tmp_path, 6, nodes=1))))
+
+
+def test_rejected_pods_come_before_placed_ones(tmp_path):
+    answer = render(gxsim.place(cluster(tmp_path, 6, QUOTA)))
+    rejected, placed = grid_rows(answer.table)
+    assert (answer.verdict, rejected["Pods"], placed["Pods"]) == (Verdict.DEGRADED, "2", "4")
+    assert "exceeded quota" in rejected["Nodes"]
+
+
+def test_the_verdict_follows_the_namespace(tmp_path):
+    placed = gxsim.place(cluster(tmp_path, 6, builders.deployment("shop/idle", 1), nodes=1))
+    assert [render(placed, namespace=name).verdict for name in ("default", "shop")] == [Verdict.DEGRADED, Verdict.OK]
