@@ -1,47 +1,47 @@
 name: gxsim placement gate
-description: Names what a pull request does to placement, resilience and capacity, in one comment, and fails if it is not safe.
+description: Comments on how a pull request affects placement, resilience and capacity, and fails if the change is unsafe.
 inputs:
   paths:
-    description: Files and folders with nodes and workloads, one on each line. With old and new, what both sides share.
+    description: Files and folders with nodes and workloads, one per line. With old and new, the files that both sides share.
     default: ""
   base:
-    description: The branch or commit with the old state of the paths; empty takes the target of the pull request.
+    description: Branch or commit to compare with. Defaults to the target of the pull request.
     default: ""
   values:
-    description: Files with values for the Helm charts among the paths, one on each line.
+    description: Values files for the Helm charts in paths, one per line.
     default: ""
   releases:
-    description: What the Helm charts are installed as, one [CHART=]NAMESPACE[/NAME] on each line.
+    description: Namespace and release name of each Helm chart, one [CHART=]NAMESPACE[/NAME] per line.
     default: ""
   api-versions:
-    description: The APIs that the cluster serves, for Helm charts, as `kubectl api-versions` prints them.
+    description: API versions available to Helm charts, as printed by `kubectl api-versions`.
     default: ""
   fail-on:
-    description: The least severe finding that fails the job (error, warning or never).
+    description: Lowest severity that fails the job (error, warning or never).
     default: error
   comment:
-    description: The name by which the comment is found again; give each use in one pull request its own. Empty writes none.
+    description: Name that identifies the comment. Use a different one for each use in a pull request, or an empty one to skip the comment.
     default: placement
   token:
-    description: The token that writes the comment.
+    description: Token used to write the comment.
     default: ${{ github.token }}
   suite:
-    description: A BenchSuite file, whose expectations and exceptions hold for the change, and whose cases are measured.
+    description: BenchSuite file. Its expectations and exceptions apply to the change, and its cases are measured.
     default: ""
   baseline:
-    description: The figures to compare with, as `gxsim bench --update` writes them.
+    description: Baseline metrics, as written by `gxsim bench --update`.
     default: ""
   old:
-    description: Manifests, or a scenario, before the change, in place of base.
+    description: Manifests or a scenario before the change, instead of base.
     default: ""
   new:
-    description: The same after the change.
+    description: Manifests or a scenario after the change.
     default: ""
   junit:
-    description: Where to write the verdicts as JUnit XML.
+    description: File for the JUnit XML report of the suite.
     default: gxsim-placement.xml
   python-version:
-    description: Python to run gxsim with, 3.11 or newer.
+    description: Python version for gxsim, 3.11 or newer.
     default: "3.13"
 runs:
   using: composite
@@ -117,7 +117,7 @@ runs:
         elif [ -n "$BASE$GITHUB_BASE_REF" ]; then
           words+=(--base "${BASE:-origin/$GITHUB_BASE_REF}")
         else
-          echo "::error title=gxsim::Outside a pull request, name the old state with the input base."
+          echo "::error title=gxsim::Outside a pull request, set the base input."
           exit 2
         fi
         out=$(mktemp -d "${RUNNER_TEMP:-/tmp}/gxsim.XXXXXX")
@@ -125,13 +125,13 @@ runs:
         "$VENV_BIN/gxsim" diff "${words[@]}" --markdown "$out/comment.md" -o json > "$out/result.json" 2> "$out/errors" || code=$?
         cat "$out/errors" >&2
         if [ "$code" -gt 1 ] || [ ! -s "$out/comment.md" ]; then
-          { printf '### gxsim: this change could not be judged\n\n'; sed '/^progress: /d' "$out/errors" | tail -c 10000 | sed 's/^/    /'; } > "$out/comment.md"
+          { printf '### gxsim: this change could not be checked\n\n'; sed '/^progress: /d' "$out/errors" | tail -c 10000 | sed 's/^/    /'; } > "$out/comment.md"
           : > "$out/result.json"
         fi
         { cat "$out/comment.md"; echo; } | tee -a "$GITHUB_STEP_SUMMARY"
         "$VENV_BIN/python" -P -m gxsim.cli.github "$out/comment.md" "$out/result.json"
         exit "$code"
-    - name: Compare the figures
+    - name: Compare the metrics
       if: ${{ !cancelled() && inputs.suite != '' }}
       shell: bash
       env:
@@ -142,6 +142,6 @@ runs:
         JUNIT: ${{ inputs.junit }}
         CHANGE: ${{ inputs.paths }}${{ inputs.old }}
       run: |
-        # A suite for the change alone has no cases to measure.
+        # A suite that only has expectations and exceptions has no cases to measure.
         if [ -n "$CHANGE" ] && [ -z "$BASELINE" ] && [ -f "$SUITE" ] && ! grep -Eq "^[^#]*cases[\"']? *:" "$SUITE"; then exit 0; fi
         "$VENV_BIN/gxsim" bench "$SUITE" ${BASELINE:+--baseline "$BASELINE"} --junit "$JUNIT" --markdown "$GITHUB_STEP_SUMMARY"

@@ -1,4 +1,4 @@
-# What a merge request does to placement, resilience and capacity. See docs/ci.md.
+# Checks how a merge request affects placement, resilience and capacity.
 gxsim:
   image: python:3.13
   rules:
@@ -6,20 +6,20 @@ gxsim:
   variables:
     GIT_DEPTH: "0"
   before_script:
-    - python -m pip install --quiet "${GXSIM_PACKAGE:?name what pip installs gxsim from}"
+    - python -m pip install --quiet "${GXSIM_PACKAGE:?set it to the pip requirement for gxsim}"
   script:
     - |
       words=(--fail-on "${GXSIM_FAIL_ON:-error}" ${GXSIM_SUITE:+--suite "$GXSIM_SUITE"} ${GXSIM_API_VERSIONS:+--api-versions "$GXSIM_API_VERSIONS"})
       while read -r path; do
         if [ -n "$path" ]; then words+=(-f "$path"); fi
-      done <<< "${GXSIM_PATHS:?name the files and folders, one on each line}"
+      done <<< "${GXSIM_PATHS:?set it to the files and folders to compare, one per line}"
       while read -r path; do
         if [ -n "$path" ]; then words+=(--values "$path"); fi
       done <<< "${GXSIM_VALUES:-}"
       while read -r release; do
         if [ -n "$release" ]; then words+=(--release "$release"); fi
       done <<< "${GXSIM_RELEASES:-}"
-      # A pipeline for merged results holds the newest commit of the target, too.
+      # A pipeline for merged results also contains the newest commit of the target branch.
       base="${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}"
       set -o pipefail
       gxsim diff --base "$base" "${words[@]}" --code-quality gxsim-quality.json -o markdown | tee gxsim.md

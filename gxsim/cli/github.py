@@ -1,7 +1,7 @@
-"""The part of the GitHub Action that shows what ``gxsim diff`` found: annotations, and one comment that is updated.
+"""Publish the result of ``gxsim diff`` from the GitHub Action, as annotations and one updated comment.
 
 ``python -m gxsim.cli.github COMMENT RESULT`` reads the files that ``--markdown`` and ``-o json`` wrote; RESULT is
-empty if the change could not be judged. Sources: "Workflow commands" and "REST API endpoints for issue comments" of
+empty if the change could not be checked. Sources: "Workflow commands" and "REST API endpoints for issue comments" of
 docs.github.com.
 """
 
@@ -16,17 +16,18 @@ from typing import Any
 from urllib.parse import quote
 from urllib.request import Request, urlopen
 
-MOST_ANNOTATIONS = 10  # GitHub shows no more of one severity for a step
-PAGE = 100  # the most comments in one answer
+MAX_ANNOTATIONS = 10  # GitHub's limit per severity and step
+PAGE_SIZE = 100  # GitHub's limit of comments per response
 TIMEOUT_S = 30
 
 
 def annotations(findings: Mapping[str, list[Any]]) -> Iterator[str]:
-    """The workflow commands for the worst of *findings*, which are the columns of that table; none if accepted."""
+    """Yield workflow commands for the worst errors and warnings, given the columns of the ``findings`` table."""
     rows = (dict(zip(findings, row, strict=True)) for row in zip(*findings.values(), strict=True))
-    for row in itertools.islice((row for row in rows if row["severity"] in ("error", "warning")), MOST_ANNOTATIONS):
+    for row in itertools.islice((row for row in rows if row["severity"] in ("error", "warning")), MAX_ANNOTATIONS):
         place = {"file": row["file"], "line": row["line"]} if row["file"] else {}
-        yield _command(row["severity"], f"{row['object']}: {row['message']}", **place, title=f"gxsim: {row['rule']}")
+        message = f"{row['object']}: {row['message']}. Fix: {row['fix']}."
+        yield _command(row["severity"], message, **place, title=f"gxsim: {row['rule']}")
 
 
 def _command(name: str, message: str, **properties: object) -> str:
@@ -43,25 +44,25 @@ def _escaped(text: str) -> str:
 
 
 def post(text: str, *, pull_request: int, name: str, may_be_new: bool) -> None:
-    """Let *text* be the comment called *name*. Raises OSError, HTTPException or ValueError if GitHub does not."""
+    """Create or update the comment called *name*. Raises OSError, HTTPException or ValueError if that fails."""
     mark = f"<!-- gxsim: {quote(name)[:200]} -->"
     body = f"{mark}\n{text}"
-    old = next((one for one in _comments(pull_request) if (one.get("body") or "").startswith(mark)), None)
+    old = next((comment for comment in _comments(pull_request) if (comment.get("body") or "").startswith(mark)), None)
     if old is None and may_be_new:
-        _ask("POST", f"{pull_request}/comments", body)
+        _call_api("POST", f"{pull_request}/comments", body)
     elif old is not None and old["body"] != body:
-        _ask("PATCH", f"comments/{old['id']}", body)
+        _call_api("PATCH", f"comments/{old['id']}", body)
 
 
 def _comments(pull_request: int) -> Iterator[dict[str, Any]]:
     for page in itertools.count(1):
-        found = _ask("GET", f"{pull_request}/comments?per_page={PAGE}&page={page}")
-        yield from found
-        if len(found) < PAGE:
+        comments = _call_api("GET", f"{pull_request}/comments?per_page={PAGE_SIZE}&page={page}")
+        yield from comments
+        if len(comments) < PAGE_SIZE:
             return
 
 
-def _ask(method: str, path: str, body: str = "") -> Any:
+def _call_api(method: str, path: str, body: str = "") -> Any:
     request = Request(
         f"{os.environ['GITHUB_API_URL']}/repos/{os.environ['GITHUB_REPOSITORY']}/issues/{path}",
         data=json.dumps({"body": body}).encode() if body else None,
@@ -69,12 +70,12 @@ def _ask(method: str, path: str, body: str = "") -> Any:
         method=method,
     )
     request.add_unredirected_header("Authorization", f"Bearer {os.environ['TOKEN']}")
-    with urlopen(request, timeout=TIMEOUT_S) as answer:
-        return json.load(answer)
+    with urlopen(request, timeout=TIMEOUT_S) as response:
+        return json.load(response)
 
 
 def main(comment: Path, result: Path) -> None:
-    """Annotate and comment. That GitHub refuses the comment, as it does for a fork, is no failure."""
+    """Annotate and comment. A rejected comment, as on a pull request from a fork, does not fail the job."""
     document = json.loads(result.read_text(encoding="utf-8") or "{}")
     for line in annotations(document["tables"]["findings"]["columns"] if document else {}):
         print(line)

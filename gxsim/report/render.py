@@ -14,6 +14,7 @@ REPORTERS = {
     "Alerting": "commands.alerts:alerts_answer",
     "Audit": "commands.audit:audit_answer",
     "Availability": "commands.availability:availability_answer",
+    "BenchAnswer": "commands.bench:bench_answer",
     "Checked": "commands.check:check_answer",
     "Comparison": "commands.validate:comparison_answer",
     "DrainPlan": "commands.drain:drain_answer",

@@ -46,22 +46,22 @@ class Arguments:
         rules = list(dict.fromkeys(rule for role in self.permissions.roles.values() for rule in role.rules))
         if text.startswith("/"):
             if subresource:
-                raise ScenarioError(Argument("subresource", subresource), "a URL has none")
+                raise ScenarioError(Argument("subresource", subresource), "a URL has no subresources")
             return Request(verb=_verb(verb, URL_VERBS, [rule for rule in rules if rule.urls]), url=text), False
         verb = _verb(verb, VERBS, [rule for rule in rules if not rule.urls])
         written, _, name = text.partition("/")
         resource = self._resource(written, resources_of(self.cluster.access_objects, rules))
         parts = subresources_of(resource.plural, rules)
         if subresource is None and name in parts:
-            reason = f"read as the subresource {name}; for kubectl it is an object of that name, as here with"
+            reason = f"read as subresource {name}; for an object of that name, add"
             self._assume(text, f"{reason} --subresource ''")
             name, subresource = "", name
         elif subresource and subresource not in parts and resource.is_served:
-            problem = f"{resource} have none of this name; {unknown_name(subresource, parts)}"
+            problem = f"{resource} have no such subresource; {unknown_name(subresource, parts)}"
             raise ScenarioError(Argument("subresource", subresource), problem)
         if "/" in name and resource.plural != "signers":
             raise ScenarioError(
-                text, "expected RESOURCE or RESOURCE/NAME, and a part of it as ", Argument("subresource")
+                text, "expected RESOURCE or RESOURCE/NAME; pass a subresource with ", Argument("subresource")
             )
         # A role is bound in a namespace, and a Namespace is in itself (k8s.io/apiserver pkg/endpoints/request).
         namespaced = resource.namespaced or verb == "bind"
@@ -90,12 +90,12 @@ class Arguments:
         if "." in group and not any(one.is_served and one.group == group for one in known):
             near = nearest_name(text, [str(one) for one in known if one.group])
             hint = f"; did you mean {near!r}?" if near else ""
-            self._assume(text, f"taken as written, in namespaces: nothing in the input defines or names it{hint}")
+            self._assume(text, f"a namespaced resource; not defined in the input{hint}")
             return Resource(name, group, is_served=False)
         by_name = {word: one for one in reversed(known) for word in (one.plural, *one.names)}
         meant = named[0] if named else by_name.get(nearest_name(name, by_name))
-        hint = f"did you mean {str(meant)!r}?" if meant else "write one of another API as PLURAL.GROUP"
-        raise ScenarioError(text, f"neither Kubernetes nor the input has such a resource; {hint}")
+        hint = f"did you mean {str(meant)!r}?" if meant else "write custom resources as PLURAL.GROUP"
+        raise ScenarioError(text, f"unknown resource; {hint}")
 
     def subject(self, text: str, namespace: str) -> Subject:
         """The user or account that *text* means, or the account of a workload; one in *namespace* comes first.
@@ -116,7 +116,7 @@ class Arguments:
             names += [*(f"sa/{one.name}" for one in accounts), *(one.written.partition("/")[2] for one in targets)]
             names += [*(f"{one.namespace}/sa/{one.name}" for one in accounts), *(one.written for one in targets)]
             hint = unknown_name(text, sorted(set(names)))
-            raise ScenarioError(Argument("as_user", text), f"the input has no such account or workload; {hint}")
+            raise ScenarioError(Argument("as_user", text), f"the input has no such ServiceAccount or workload; {hint}")
         if user.kind == ACCOUNT:
             near = nearest_name(user.key, keys := {one.key: one.user for one in sorted(accounts)})
             self._unnamed(user, keys.get(near, ""))
@@ -141,19 +141,19 @@ class Arguments:
         named = [one for one in named if one.namespace == namespace] or named
         if len(named) > 1:
             ways = " or ".join(one.key for one in named[:6])
-            raise ScenarioError(Argument("as_user", text), f"{len(named)} accounts have this name; write {ways}")
+            raise ScenarioError(Argument("as_user", text), f"{len(named)} ServiceAccounts have this name; write {ways}")
         running = [(target, account) for account, targets in self.workloads.items() for target in targets]
         running = [pair for pair in running if means(text, pair[0])] or self._pods(text)
         running = [pair for pair in running if pair[0].namespace == namespace] or running
         if named:
             if others := [(target, one) for target, one in running if one != named[0]]:
-                reason = f"read as the account {named[0].key}; {others[0][0].written} runs under {others[0][1].key}"
+                reason = f"read as ServiceAccount {named[0].key}; {others[0][0].written} uses {others[0][1].key}"
                 self._assume(text, reason)
             return named[0]
         target = choose(text, dict(running), Argument("as_user", text))
         if len(running) > 1:
             ways = " or ".join(account.key for _, account in running)
-            raise ScenarioError(Argument("as_user", text), f"its pods run under several accounts; write {ways}")
+            raise ScenarioError(Argument("as_user", text), f"its pods use several ServiceAccounts; write {ways}")
         return running[0][1] if target else None
 
     def _pods(self, text: str) -> list[tuple[Target, Subject]]:
@@ -163,7 +163,7 @@ class Arguments:
         return [(target, account_of(template)) for target, template in named if means(text, target)]
 
     def _unnamed(self, subject: Subject, near: str) -> None:
-        reason = "nothing in the input names it" + (f"; did you mean {near!r}?" if near else "")
+        reason = "not found in the input" + (f"; did you mean {near!r}?" if near else "")
         self._assume(str(subject), reason)
 
     def _assume(self, subject: str, reason: str) -> None:
@@ -175,5 +175,5 @@ def _verb(text: str, known: Collection[str], rules: Sequence[Rule]) -> str:
     verbs = list(dict.fromkeys((*known, *(verb for rule in rules for verb in rule.verbs))))
     if text not in verbs:
         hint = f"ask for {_INSTEAD[text]}" if text in _INSTEAD else unknown_name(text.lower(), verbs)
-        raise ScenarioError(text, f"there is no such verb; {hint}")
+        raise ScenarioError(text, f"unknown verb; {hint}")
     return text

@@ -35,26 +35,26 @@ from gxsim.model.k8s.rbac import (
 
 _COLUMNS = (
     Column("subject_kind", str, "ServiceAccount, User or Group"),
-    Column("subject", str, "The subject as the binding names it; an account as namespace/name", "Subject"),
-    Column("namespace", str, "Where the rule holds; empty: in the whole cluster", "Namespace"),
+    Column("subject", str, "Subject of the binding; namespace/name for a ServiceAccount", "Subject"),
+    Column("namespace", str, "Namespace in which the rule applies; empty if cluster-wide", "Namespace"),
     Column("verbs", str, "Verbs of the rule", "Verbs"),
-    Column("resources", str, "Its resources, each with its API group, or its URLs", "Resources"),
-    Column("names", str, "The only objects that it is for; empty: all", "Names"),
+    Column("resources", str, "Resources with their API groups, or non-resource URLs", "Resources"),
+    Column("names", str, "resourceNames of the rule; empty for all", "Names"),
     Column("binding", str, "Kind and name of the binding", "Binding"),
     Column("role", str, "Kind and name of its role", "Role"),
     Column("binding_source", str, "File and line of the binding, or: built in", "Source"),
     Column("rule_source", str, "File and line of the rule, or: built in", "Rule"),
     Column("built_in", bool, "Whether every cluster has this binding for this subject"),
-    Column("workloads", str, "What runs under the account, or under the accounts of the group", "Workloads"),
+    Column("workloads", str, "Workloads that use the ServiceAccount, or one in the group", "Workloads"),
 )
 GRANTS = TableSchema(
-    "grants", "The rules that allow the request, or all rules of the subject", _COLUMNS, given_by=("gxsim can-i",)
+    "grants", "Rules that allow the request, or all rules of the subject", _COLUMNS, given_by=("gxsim can-i",)
 )
 NEAREST = TableSchema(
     "nearest",
-    "The rules that would allow the request but for one thing",
+    "Rules that miss the request in one respect",
     (
-        Column("differs", str, "That thing: verb, namespace, name, API group, subresource or account's namespace"),
+        Column("differs", str, "What differs: verb, namespace, name, API group, subresource or account's namespace"),
         *_COLUMNS,
     ),
     given_by=("gxsim can-i",),
@@ -230,7 +230,7 @@ def _on_namespace(case: Case, namespace: str) -> Iterator[Note]:
     known = sorted({*case.cluster.namespaces, "default", "kube-system"})
     if namespace and namespace not in known:
         near = nearest_name(namespace, known)
-        reason = "the input has nothing in it" + (f"; did you mean {near!r}?" if near else "")
+        reason = "not found in the input" + (f"; did you mean {near!r}?" if near else "")
         yield Note(category=ASSUMED, subject=f"namespace {namespace}", reason=reason, first=True)
 
 

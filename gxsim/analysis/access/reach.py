@@ -41,41 +41,41 @@ from gxsim.simulation.dependencies.graph import service_vertex
 MOST_CONNECTIONS = 500_000  # rows of the table; JSON of as many takes about 200 MB of memory
 CONNECTIONS = TableSchema(
     "connections",
-    "Each pair that may connect; with both --from and --to that pair, whatever its verdict",
+    "Pairs that can connect; with both --from and --to, that pair even if denied",
     (
-        Column("from", str, "Namespace and name of the workload that connects; or a pod, node, address or outside"),
-        Column("from_kind", str, "Its kind"),
-        Column("to", str, "The same of what it connects to, which may be a Service"),
-        Column("to_kind", str, "Its kind"),
+        Column("from", str, "Source workload as namespace/name, or a pod, node, address or outside"),
+        Column("from_kind", str, "Kind of the source"),
+        Column("to", str, "Target in the same form, or a Service"),
+        Column("to_kind", str, "Kind of the target"),
         Column("verdict", str, "allowed, denied, partly allowed or unknown"),
-        Column("ports", str, "The ports that are open for certain to all pods, such as TCP 80,443; empty: none"),
-        Column("maybe_ports", str, "Further ports that are open to some pods or addresses, or may be; empty: none"),
+        Column("ports", str, "Ports that are certainly open to all pods, such as TCP 80,443"),
+        Column("maybe_ports", str, "Other ports that may be open, or are open to only some pods or addresses"),
     ),
     given_by=("gxsim reach",),
 )
 ISOLATION = TableSchema(
     "isolation",
-    "What the network policies leave to each workload",
+    "Network isolation of each workload",
     (
-        Column("workload", str, "Its namespace and name"),
-        Column("kind", str, "Its kind"),
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("kind", str, "Kind of the workload"),
         Column("ingress_isolated", bool, "Whether a policy restricts the connections to its pods"),
         Column("egress_isolated", bool, "Whether a policy restricts the connections from its pods"),
-        Column("sources", int, "Workloads that may connect to it"),
-        Column("targets", int, "Workloads that it may connect to"),
-        Column("without_dns", bool, "Whether its pods ask the cluster's DNS and are refused"),
+        Column("sources", int, "Number of workloads that can connect to it"),
+        Column("targets", int, "Number of workloads that it can connect to"),
+        Column("without_dns", bool, "Whether policies deny its lookups to cluster DNS"),
     ),
     given_by=("gxsim reach",),
 )
 RULINGS = TableSchema(
     "rulings",
-    "The policies and rules that decide on one connection",
+    "Policies and rules that decide one connection",
     (
         Column("side", str, "egress of the source, or ingress of the target"),
         Column("action", str, "Accept, Deny or Pass"),
-        Column("ports", str, "The ports of the target's pods that this is about"),
-        Column("policy", str, "Kind and name of the policy; empty: none restricts this side"),
-        Column("rule", str, "The rule, such as ingress[0]; empty: the policy isolates the side and has none for it"),
+        Column("ports", str, "Ports of the target pods"),
+        Column("policy", str, "Kind and name of the policy; empty if none restricts this side"),
+        Column("rule", str, "Rule, such as ingress[0]; empty if the policy isolates the side and no rule matches"),
         Column("file", str, "The file of the policy"),
         Column("line", int, "The line of the rule, or else of the policy"),
     ),
@@ -147,8 +147,10 @@ class Reach(Answer):
     def connections(self) -> Table:
         """The pairs that may connect; raises ScenarioError where there are more than MOST_CONNECTIONS."""
         if self.has_too_many:
-            problem = f"more than {MOST_CONNECTIONS:,} pairs may connect; ask for fewer, such as by "
-            raise ScenarioError("connections", problem, Argument("namespace", "NAME"), ", or for the table isolation")
+            problem = f"more than {MOST_CONNECTIONS:,} pairs can connect; narrow the query with "
+            raise ScenarioError(
+                "connections", problem, Argument("namespace", "NAME"), ", or ask for the table isolation"
+            )
         if one := self.connection:
             ports = _cells(one.ports, one.asked) | {"verdict": one.verdict}
             return CONNECTIONS.table([_named(one.source, one.target) | ports])
@@ -187,7 +189,7 @@ def reach(
     """
     asked = _asked(port)
     if expect is not None and (source or target or asked or namespace):
-        raise ScenarioError(Argument("expect"), "its file names the connections; leave out names, port and namespace")
+        raise ScenarioError(Argument("expect"), "cannot be combined with a source, target, port or namespace")
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     if namespace and namespace not in case.cluster.namespaces:
         hint = unknown_name(namespace, sorted(case.cluster.namespaces))
@@ -279,8 +281,8 @@ def _with_notes(answer: Reach, connections: Connections) -> Reach:
         notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", "which connections are allowed is unknown"))
     isolation = answer.isolation.columns["without_dns"] if answer.isolation else ()
     if connections.is_dns_assumed and (any(isolation) or (answer.connection and answer.connection.without_dns)):
-        reason = f"the input has none; they have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
-        notes.append(Note(category=ASSUMED, subject="pods of DNS", reason=reason))
+        reason = f"not in the input; assumed to have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
+        notes.append(Note(category=ASSUMED, subject="DNS pods", reason=reason))
     if not cluster.nodes:
         beginning = replace(beginning, pending=PENDING_PODS.table(()), without_nodes=len(beginning.pending))
     return replace(answer, beginning=beginning.with_notes(notes))

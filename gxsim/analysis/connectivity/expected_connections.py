@@ -31,16 +31,16 @@ from gxsim.util.units import listed
 HOLDS, FAILS = "holds", "fails"
 EXPECTED_CONNECTIONS = TableSchema(
     "expected_connections",
-    "Each line of the file that --expect names, and whether it holds",
+    "Result of each line in the --expect file",
     (
-        Column("line", int, "Its line in the file", "Line"),
+        Column("line", int, "Line number", "Line"),
         Column("expectation", str, "The line without its comment", "Expectation"),
-        Column("comment", str, "What stands behind # in the line", "Comment"),
+        Column("comment", str, "Text after # on the line", "Comment"),
         Column("verdict", str, "holds, fails or unknown", "Verdict"),
-        Column("pairs", int, "Pairs of a source and a target that it is about", "Pairs"),
-        Column("failing", int, "Those for which it does not hold, or may not"),
-        Column("why", str, "The first of these, and what decides on it", "Why"),
-        Column("lacking", str, "Namespaces that it names and in which the input has no workload; empty: none"),
+        Column("pairs", int, "Number of source and target pairs that it covers", "Pairs"),
+        Column("failing", int, "Number of pairs that fail or are unknown"),
+        Column("why", str, "First such pair, and the reason", "Why"),
+        Column("lacking", str, "Namespaces on the line that have no workload in the input"),
     ),
     given_by=("gxsim reach --expect",),
 )

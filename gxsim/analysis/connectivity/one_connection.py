@@ -35,7 +35,7 @@ from gxsim.model.k8s.network_policy import (
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
 
 ALLOWED, DENIED, PARTLY = "allowed", "denied", "partly allowed"
-NOT_IN_SNAPSHOT = "the snapshot has no NetworkPolicy, and does not say that the cluster has none"
+NOT_IN_SNAPSHOT = "the snapshot does not include NetworkPolicies"
 _PORTS = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?(?:/([a-z]+))?", re.ASCII | re.IGNORECASE)
 
 
@@ -154,7 +154,7 @@ def connection_of(
     at_pods = PortSet.union(attempt.ports for attempt in attempts)
     common: dict[str, Any] = {"source": source, "target": target, "asked": asked, "ports": ports, "at_pods": at_pods}
     if not attempts:
-        return Connection(verdict=DENIED, why="none of its pods has the port that the Service names", **common)
+        return Connection(verdict=DENIED, why="no pod has the Service's targetPort", **common)
     entrances = tuple(_entrances(connections, written, target, at_pods)) if source.is_outside else ()
     verdicts = {attempt: _judged(connections, attempt) for attempt in attempts}
     verdict, why = _verdict(verdict_on(ports, asked), list(verdicts.values()), entrances)
@@ -228,7 +228,7 @@ def _verdict(verdict: str, of_pods: Sequence[Verdict], entrances: Sequence[objec
     doubt = next((one for one in of_pods if not one.is_certain), None)
     if verdict == ALLOWED:
         is_direct = not (refusal or doubt) or not entrances
-        return verdict, of_pods[0].why if is_direct else "it comes through a node, whose address is admitted"
+        return verdict, of_pods[0].why if is_direct else "traffic arrives through a node whose address is allowed"
     if verdict == DENIED:
         return verdict, (refusal or of_pods[0]).why
     if doubt:
@@ -237,7 +237,7 @@ def _verdict(verdict: str, of_pods: Sequence[Verdict], entrances: Sequence[objec
         return PARTLY, f"for some of the pods, {refusal.why}"
     if verdict == PARTLY:
         return verdict, "not all of these ports are open"
-    return UNKNOWN, "it is admitted by its own address, which a node may replace by one that is not"
+    return UNKNOWN, "the source address is allowed, but SNAT on a node may replace it"
 
 
 def _entrances(

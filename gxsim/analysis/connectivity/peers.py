@@ -237,8 +237,8 @@ def _with_ends(party: Party, where: Argument | str) -> Party:
     if party.ends:
         return party
     if party.service and (name := party.service.external_name):
-        raise ScenarioError(where, f"the Service is another name for {name}; write what that is, or outside")
-    raise ScenarioError(where, "the input has no pod and no address of this Service; write a workload or an address")
+        raise ScenarioError(where, f"the Service is an alias of {name}; name that target, or outside")
+    raise ScenarioError(where, "this Service has no pods or addresses in the input; name a workload or an address")
 
 
 class ShortNames:

@@ -204,7 +204,7 @@ class Permissions:
         }
         if roles:
             subject = f"built-in role {min(roles)}" if len(roles) == 1 else f"{len(roles)} built-in roles"
-            reason = f"not in the input; with rules and bindings as in Kubernetes {BOOTSTRAP_VERSION}"
+            reason = f"not in the input; using the defaults of Kubernetes {BOOTSTRAP_VERSION}"
             yield Note(category=ASSUMED, subject=subject, reason=reason)
 
     @cached_property

@@ -40,14 +40,14 @@ Use = tuple[Vertex, str, tuple[Grant, ...]]  # where grants lead together, and t
 ADMIN, ANY_NODE = "cluster-admin", "any node"
 # With a namespace, or "" for all: any account there, any running pod, a new pod, any token Secret, every permission.
 ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER = "accounts", "pods", "new pod", "secrets", "owner"
-BOUND = "bound"  # with a namespace: any account there, also one that a binding names and that does not exist
+BOUND = "bound"  # with a namespace: any ServiceAccount there, also one that a binding names and that does not exist
 TEMPLATE = "template"  # with a workload: that of its pods, or of an object that is made of it
 _SCOPED = (ACCOUNTS, BOUND, PODS, NEW_POD, SECRETS, OWNER)
 NODE, KUBELET, HOST = "node", "kubelet", "host"
 # With a set of nodes: any of them, and the pods that may run on each.
 ONE_OF, GUESTS = "one of", "guests"
 CONTROLLER_MANAGER = Subject(USER, "system:kube-controller-manager")
-_ANY_ACCOUNT = ", under any account there,"
+_ANY_ACCOUNT = ", with any ServiceAccount there,"
 STEP_COST = 1000  # of equally long paths, that with the fewest steps that depend on placement is taken
 MOST_TRIALS = 40  # searches for the change that cuts most paths
 
@@ -262,15 +262,18 @@ class Escalation:
             yield (OWNER, namespace), Step((BOUND, namespace))
             place = Place(("Namespace", "", namespace))
             if self._is_guarded(namespace):
-                sentence = f"that allows to take Pod Security off {namespace}, and to put a privileged pod on any node"
+                sentence = f"this allows disabling Pod Security in {namespace} and running a privileged pod on any node"
                 yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
             else:
-                sentence = f"{namespace} enforces no Pod Security, so a privileged pod can be put on any node"
+                sentence = f"{namespace} enforces no Pod Security, so a privileged pod can run on any node"
                 cut = Cut(1, f"enforce Pod Security baseline in namespace {namespace}", place)
                 yield (NEW_POD, namespace), Step(ANY_NODE, sentence, (place,), (cut,) * (namespace != SYSTEM_NAMESPACE))
                 yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
             if self.has_old_tokens:
-                yield (SECRETS, namespace), Step((ACCOUNTS, namespace), "before 1.24 each account has a token Secret")
+                yield (
+                    (SECRETS, namespace),
+                    Step((ACCOUNTS, namespace), "before 1.24, every ServiceAccount has a token Secret"),
+                )
         for account in (subject for subject in self._subjects if subject.kind == ACCOUNT):
             yield (BOUND, account.namespace), Step(account)
             if account not in self._absent:
@@ -291,14 +294,17 @@ class Escalation:
                 yield (PODS, group.namespace), Step(group)
             if group.has_token:
                 places = group.token_places
-                cut = Cut(3, f"mount no token in {subject}", places[0])
-                yield group, Step(group.account, f"{subject} has the token of {group.account}", places, (cut,) * is_own)
+                cut = Cut(3, f"stop mounting the ServiceAccount token in {subject}", places[0])
+                yield (
+                    group,
+                    Step(group.account, f"{subject} mounts the token of {group.account}", places, (cut,) * is_own),
+                )
             for name in sorted(name for name in group.secrets if (group.namespace, name) in self.token_secrets):
                 sentence = f"{subject} uses Secret {group.namespace}/{name}"
                 yield group, Step((SECRETS, group.namespace, name), sentence, (Place(group.source, group.spec_path),))
             if group.access and (group.pods or group.access.through or not self._is_guarded(group.namespace)):
                 places = _access_places(group, group.access)
-                cut = Cut(2, f"give {subject} no access to its node", places[0])
+                cut = Cut(2, f"remove host access from {subject}", places[0])
                 yield group, Step((HOST, group), f"in {subject}, {group.access.how}", places, (cut,) * is_own)
             if nodes := self.possible_nodes.get(group):
                 sentence = f"the selectors and tolerations of {subject} allow its pods on that node"
@@ -317,13 +323,13 @@ class Escalation:
         for nodes in dict.fromkeys(self.possible_nodes.values()):
             for name in sorted(nodes):
                 place = Place(("Node", "", name))
-                yield (ONE_OF, nodes), Step((NODE, name), f"its pods may get node {name}", (place,))
+                yield (ONE_OF, nodes), Step((NODE, name), f"its pods can be scheduled on node {name}", (place,))
                 yield (KUBELET, name), Step((GUESTS, nodes))
         for name in (node.name for node in self.cluster.nodes):
             yield (NODE, name), Step((KUBELET, name))
             if name in self.servers:
                 yield ANY_NODE, Step((NODE, name))
-                sentence = f"node {name} is a server, with the credentials of the control plane"
+                sentence = f"node {name} is a control-plane node and holds its credentials"
                 yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
 
     def _of_subject(self, subject: Subject) -> Iterator[Step]:
@@ -360,13 +366,13 @@ class Escalation:
         cuts = tuple(_without(grant) for grant, _ in pairs if not is_shipped(grant))
         who = f"{listed([*map(str, used)])}{' together' * (len(used) > 1)}"
         if first:
-            return Step(target, f"{who} {listed(first)} by {bindings}, and then {words.rstrip(',')}", places, cuts)
-        return Step(target, f"{who} {words} by {bindings}", places, cuts)
+            return Step(target, f"{who} {listed(first)} through {bindings}, and then {words.rstrip(',')}", places, cuts)
+        return Step(target, f"{who} {words} through {bindings}", places, cuts)
 
     def _of_several_requests(self, holder: Holder | Holders) -> Iterator[Use]:
         """The uses of grants for several requests, which need not be made as the same subject."""
         for approval, request in product(holder.approvals(), holder.may(powers.REQUEST_CERTIFICATES)):
-            words = f"may issue itself a certificate as {CONTROLLER_MANAGER.name}"
+            words = f"can issue itself a certificate as {CONTROLLER_MANAGER.name}"
             yield CONTROLLER_MANAGER, words, (*approval, request)  # admission refuses those for system:masters
         yield from (use for _, use in self._new_secrets(holder))
         for _, (target, words, grants) in self._revisions(holder):
@@ -380,7 +386,7 @@ class Escalation:
             if holds_for_cluster(grant):
                 yield ADMIN, "is cluster-admin", (grant,)
             else:
-                yield (OWNER, grant.namespace), f"may do everything {_in(grant.namespace)}", (grant,)
+                yield (OWNER, grant.namespace), f"can do everything {_in(grant.namespace)}", (grant,)
 
     def _to_identities(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in the credentials of another subject."""
@@ -388,37 +394,37 @@ class Escalation:
         for action, which, words in ways:
             for grant in holder.may(action):
                 if not grant.rule.resource_names:
-                    yield (which, grant.namespace), f"may {words} any account {_in(grant.namespace)}", (grant,)
+                    yield (which, grant.namespace), f"can {words} any ServiceAccount {_in(grant.namespace)}", (grant,)
                 for account in (one for name in grant.rule.resource_names for one in self._accounts_named[name]):
                     if grant.namespace in ("", account.namespace) and (which == BOUND or account not in self._absent):
-                        yield account, f"may {words} {account}", (grant,)
+                        yield account, f"can {words} {account}", (grant,)
         for grant in holder.may(powers.AS_USER):
             for user in self._named(USER, grant):
-                yield user, f"may impersonate {user}", (grant,)
+                yield user, f"can impersonate {user}", (grant,)
         # A group is impersonated only together with a user or an account.
         for _, grants in together(holder.may(powers.AS_GROUP), holder.may(powers.AS_USER, powers.AS_ACCOUNT)):
             if covers(grants[0], [MASTERS]):
-                yield ADMIN, f"may impersonate the group {MASTERS}", grants
+                yield ADMIN, f"can impersonate the group {MASTERS}", grants
             else:
-                yield from ((group, f"may impersonate {group}", grants) for group in self._named(GROUP, grants[0]))
+                yield from ((group, f"can impersonate {group}", grants) for group in self._named(GROUP, grants[0]))
 
     def _to_secrets(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in a Secret with a token."""
         for grant in holder.may(powers.SEE_SECRETS):
             if not grant.rule.resource_names:
-                yield (SECRETS, grant.namespace), f"may read Secrets {_in(grant.namespace)}", (grant,)
+                yield (SECRETS, grant.namespace), f"can read Secrets {_in(grant.namespace)}", (grant,)
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
                 if grant.namespace in ("", namespace) and covers(grant, [name]):
-                    yield (SECRETS, namespace, name), f"may read Secret {namespace}/{name}", (grant,)
+                    yield (SECRETS, namespace, name), f"can read Secret {namespace}/{name}", (grant,)
 
     def _new_secrets(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
         """Each namespace in which *holder* can read a new Secret, into which the control plane writes a token."""
         for namespace, grants in together(holder.may(powers.SEE_SECRETS), holder.may(powers.CREATE_SECRETS)):
             if (names := common_names(grants)) is None:
-                words = f"may create and read a token Secret of any account {_in(namespace)}"
+                words = f"can create and read a token Secret of any ServiceAccount {_in(namespace)}"
                 yield namespace, ((ACCOUNTS, namespace), words, grants)
             for own, name in product([namespace] if namespace else self._namespaces, sorted(names or ())):
-                words = f"may create and read Secret {own}/{name} with the token of any account there"
+                words = f"can create and read Secret {own}/{name} with the token of any ServiceAccount there"
                 if (own, name) not in self.secrets:
                     yield own, ((ACCOUNTS, own), words, grants)
                 for delete in holder.may(powers.DELETE_SECRETS) if (own, name) in self.secrets else ():
@@ -435,25 +441,25 @@ class Escalation:
             for account, (namespace, name, grants) in product(self._absent, ways):
                 is_near = {namespace, create.namespace} <= {"", account.namespace}
                 if is_near and name in ("", account.name) and covers(create, [account.name]):
-                    yield account, f"may create {account} and get its token", (create, *grants)
+                    yield account, f"can create {account} and get its token", (create, *grants)
 
     def _to_pods(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in a pod, new or running."""
         for _, (target, words, grants) in self._new_pods(holder):
             yield target, f"{words}{_ANY_ACCOUNT}", grants
         for grant in holder.may(powers.MUTATE):
-            yield (NEW_POD, ""), "may rewrite any new pod with a mutating webhook", (grant,)
+            yield (NEW_POD, ""), "can rewrite any new pod with a mutating webhook", (grant,)
         for grant in holder.may(*powers.EXEC.actions):
             if not grant.rule.resource_names:
-                yield (PODS, grant.namespace), f"may exec into or change any pod {_in(grant.namespace)}", (grant,)
+                yield (PODS, grant.namespace), f"can exec into or change any pod {_in(grant.namespace)}", (grant,)
             for name in grant.rule.resource_names:
                 for group, pod in self._made.pods(grant.namespace, name):
-                    yield group, f"may exec into or change {pod}", (grant,)
+                    yield group, f"can exec into or change {pod}", (grant,)
         for grant in holder.may(*powers.NODE_PROXY.actions):
             if not grant.rule.resource_names:
-                yield (PODS, ""), "may run commands in any pod through nodes/proxy", (grant,)
+                yield (PODS, ""), "can run commands in any pod through nodes/proxy", (grant,)
             for name in grant.rule.resource_names:
-                yield (KUBELET, name), f"may run commands in the pods of node {name} through nodes/proxy", (grant,)
+                yield (KUBELET, name), f"can run commands in the pods of node {name} through nodes/proxy", (grant,)
 
     def _to_nodes(self, holder: Holder | Holders) -> Iterator[Use]:
         """The uses of grants that get a new pod past Pod Security."""
@@ -465,19 +471,19 @@ class Escalation:
             for grant in labels:
                 names = [namespace or grant.namespace] if namespace or grant.namespace else self._namespaces
                 if grant.namespace in ("", names[0]) and covers(grant, names):
-                    yield ANY_NODE, "may take Pod Security off a namespace and create pods there", (grant, *pods)
+                    yield ANY_NODE, "can disable Pod Security in a namespace and create pods there", (grant, *pods)
             for own, grants in together(volumes, holder.may(powers.CREATE_CLAIMS)):
                 if not namespace or own in ("", namespace):
-                    yield ANY_NODE, "may mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
+                    yield ANY_NODE, "can mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
     def _new_pods(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
         """Each namespace in which one request of *holder* decides what a new pod is like, with how."""
         for grant in holder.may(*powers.CREATE_PODS.actions):
-            yield grant.namespace, ((NEW_POD, grant.namespace), f"may create pods {_in(grant.namespace)}", (grant,))
+            yield grant.namespace, ((NEW_POD, grant.namespace), f"can create pods {_in(grant.namespace)}", (grant,))
         for kind, action in powers.CHANGED.items():
             for grant in holder.may(action):
                 for key, words in self._made.objects(kind, grant.namespace, grant.rule.resource_names):
-                    yield key[1], ((TEMPLATE, key), f"may change the pods of {words}", (grant,))
+                    yield key[1], ((TEMPLATE, key), f"can change the pods of {words}", (grant,))
 
     def _revisions(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
         """Each namespace in which *holder* can give a StatefulSet a ControllerRevision of its own, with how."""
@@ -485,10 +491,10 @@ class Escalation:
         for namespace, grants in together(creates, holder.may(powers.DELETE_REVISIONS)):
             names = common_names(grants)
             for key, words in self._made.objects(REVISION, namespace, sorted(names or ())) if names != set() else ():
-                yield key[1], ((TEMPLATE, key), f"may replace {words} and so change its pods", grants)
+                yield key[1], ((TEMPLATE, key), f"can replace {words} and so change its pods", grants)
         for namespace, grants in together(creates, holder.may(powers.NAME_REVISION)):
             for key, words in self._made.objects("StatefulSet", namespace, grants[1].rule.resource_names):
-                yield key[1], ((TEMPLATE, key), f"may give {words} a {REVISION} and so change its pods", grants)
+                yield key[1], ((TEMPLATE, key), f"can give {words} a {REVISION} and so change its pods", grants)
 
     def _named(self, kind: str, grant: Grant) -> Iterable[Subject]:
         """The users or groups with a binding that *grant* holds for."""
@@ -535,4 +541,4 @@ def _binding_of(grant: Grant, subject: Subject) -> str:
 
 
 def _without(grant: Grant) -> Cut:
-    return Cut(0, f"take {grant.subject} out of {grant.binding}", places_of(grant)[-1])
+    return Cut(0, f"remove {grant.subject} from {grant.binding}", places_of(grant)[-1])

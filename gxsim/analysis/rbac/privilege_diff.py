@@ -13,7 +13,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import Named, Request
 from gxsim.util.units import listed
 
-NO_PATHS = "paths to cluster-admin are not judged in a run: gxsim diff does that"
+NO_PATHS = "a run does not check privilege escalation; use gxsim diff"
 
 
 def new_holdings(before: Iterable[Grant], after: Iterable[Grant]) -> list[Holding]:

@@ -98,15 +98,15 @@ REQUEST_CERTIFICATES = Action(CREATE, CERTIFICATES, "certificatesigningrequests"
 SIGN_FOR_CLIENTS = Action(("approve",), CERTIFICATES, "signers", True)
 
 EVERYTHING = Power("everything", "do everything", (Action((ANY,), ANY, ANY),))
-ESCALATE = Power("escalate", "give roles any permission (escalate)", tuple(ESCALATE_ROLES.values()))
-BIND = Power("bind", "bind roles that it does not have", tuple(BIND_ROLES.values()))
+ESCALATE = Power("escalate", "escalate roles", tuple(ESCALATE_ROLES.values()))
+BIND = Power("bind", "bind roles beyond its own", tuple(BIND_ROLES.values()))
 IMPERSONATE = Power("impersonate", "impersonate others", (AS_USER, AS_GROUP, AS_ACCOUNT))
 APPROVE = Power(
     "certificates",
     "approve client certificates",
     (Action(CHANGE, CERTIFICATES, "certificatesigningrequests/approval", True),),
 )
-TOKENS = Power("tokens", "create tokens of accounts", (Action(CREATE, "", "serviceaccounts/token"),))
+TOKENS = Power("tokens", "create ServiceAccount tokens", (Action(CREATE, "", "serviceaccounts/token"),))
 NODE_PROXY = Power("nodes/proxy", "run commands through kubelets", (Action(CONNECT, "", "nodes/proxy", True),))
 CREATE_PODS = Power(
     "create-pods", "create pods or workloads", (*_CREATED, *(one._replace(verbs=CREATE) for one in CHANGED.values()))
@@ -125,7 +125,7 @@ WEBHOOKS = Power(
     "webhooks", "change admission webhooks", (MUTATE, MUTATE._replace(resource="validatingwebhookconfigurations"))
 )
 VOLUMES = Power("volumes", "create PersistentVolumes", (Action(CREATE, "", "persistentvolumes", True),))
-LABELS = Power("namespaces", "change the labels of namespaces", (Action(CHANGE, "", "namespaces"),))
+LABELS = Power("namespaces", "relabel namespaces", (Action(CHANGE, "", "namespaces"),))
 WILDCARD = Power("wildcard", "use a wildcard", ())
 # The worst first.
 POWERS = (
@@ -278,14 +278,14 @@ def scope_of(holdings: Iterable[Holding]) -> str:
 
 
 def phrase_of(holdings: Iterable[Holding]) -> str:
-    """What *holdings* of one power allow, as it follows a subject: ``may read Secrets in shop``."""
+    """What *holdings* of one power allow, as it follows a subject: ``can read Secrets in shop``."""
     holdings = list(holdings)
     power, scope = holdings[0].power, scope_of(holdings)
     if power is EVERYTHING and not all(holding.grant.namespace for holding in holdings):
         return "is cluster-admin"
     if power is WILDCARD:
         return f"has a wildcard {scope or 'in all namespaces'}: {holdings[0].grant.rule}"
-    return f"may {power.words} {scope}".rstrip()
+    return f"can {power.words} {scope}".rstrip()
 
 
 def places_of(grant: Grant) -> tuple[Place, ...]:

@@ -113,7 +113,7 @@ class SelfGrants:
             keys = self._roles(kind, scope.namespace, [bind])
             for key in [ADMIN_ROLE] if ADMIN_ROLE in keys else keys:
                 role, own = self._permissions.roles[key], Scope(scope.kind, key[1] or scope.namespace)
-                yield Gain(own, role.rules, f"may bind {kind} {role.name} to itself{own}", (bind, create))
+                yield Gain(own, role.rules, f"can bind {kind} {role.name} to itself{own}", (bind, create))
 
     def _by_existing_binding(self, kind: str, bind: Grant) -> Iterator[Gain]:
         for binding_kind in BINDING_KINDS:
@@ -123,7 +123,7 @@ class SelfGrants:
                     is_of_kinds = (binding.kind, binding.role_kind) == (binding_kind, kind)
                     if is_named and is_of_kinds and _hold_in(binding.namespace, (bind, change)):
                         scope, rules = Scope(binding.kind, binding.namespace), self._permissions.rules_of(binding)
-                        yield Gain(scope, rules, f"may add itself to {binding}", (bind, change))
+                        yield Gain(scope, rules, f"can add itself to {binding}", (bind, change))
 
     def _by_own_role(self, kind: str, escalate: Grant) -> Iterator[Gain]:
         """All rules, in a role that is bound to the subject: changed, or created where it does not exist."""
@@ -133,7 +133,7 @@ class SelfGrants:
                 grants = escalate, write
                 if _hold_in(binding.role_key[1], grants) and all(covers(one, [binding.role_name]) for one in grants):
                     scope = Scope(binding.kind, binding.namespace)
-                    yield Gain(scope, ALL_RULES, f"may add any permission to its {binding.role}", grants)
+                    yield Gain(scope, ALL_RULES, f"can add any permission to its {binding.role}", grants)
 
     def _by_other_role(self, kind: str, escalate: Grant) -> Iterator[Gain]:
         """All rules, in a role that the subject binds: with ``bind``, or while the role is empty, which needs none."""
@@ -141,13 +141,13 @@ class SelfGrants:
         seconds = [*self._may(powers.BIND_ROLES[kind]), *changes]
         for _, grants in together([escalate], creates, seconds):
             for scope, create in self._new_bindings(kind, grants) if common_names(grants) != set() else ():
-                words = f"may create a {kind} with every permission and bind it to itself{scope}"
+                words = f"can create a {kind} with every permission and bind it to itself{scope}"
                 yield Gain(scope, ALL_RULES, words, (*grants, create))
         for _, grants in together([escalate], changes):
             for scope, create in self._new_bindings(kind, grants):
                 for _, namespace, name in self._roles(kind, scope.namespace, grants)[: 1 if kind != ROLE else None]:
                     own = Scope(scope.kind, namespace or scope.namespace)
-                    words = f"may empty {kind} {name}, bind it to itself{own} and add any permission"
+                    words = f"can empty {kind} {name}, bind it to itself{own} and add any permission"
                     yield Gain(own, ALL_RULES, words, (*grants, create))
 
 

@@ -66,23 +66,23 @@ BENCH_FIGURES = TableSchema(
     (
         Column("case", str, "Name of the case"),
         *(Column(name, float, f"{title[0].upper()}{title[1:]}") for name, (_, title) in ALL_FIGURES.items()),
-        Column("speed", float, "Time that the case took, in calibration loops; empty: not measured"),
+        Column("speed", float, "Placement time in calibration loops; empty if not measured"),
     ),
     given_by=("gxsim bench",),
 )
 GATE = TableSchema(
     "gate",
-    "One row per figure in both runs",
+    "Each metric compared with the baseline, and each expectation",
     (
         Column("case", str, "Name of the case"),
-        Column("figure", str, "Name of the figure, as in the table figures, or an expectation"),
-        Column("before", float, "Its value in the baseline; empty: there is none"),
-        Column("now", float, "Its value now; empty: there is none"),
-        Column("allowed", float, "By how much it may be worse"),
+        Column("figure", str, "Metric name, as in the table figures, or an expectation"),
+        Column("before", float, "Baseline value; empty if there is none"),
+        Column("now", float, "Current value; empty if there is none"),
+        Column("allowed", float, "Allowed regression"),
         Column(
             "verdict", str, "worse, gone, changed, better, same or new; of an expectation: broken, accepted or holds"
         ),
-        Column("detail", str, "What else there is to say"),
+        Column("detail", str, "Further details"),
     ),
     given_by=("gxsim bench",),
 )
@@ -120,7 +120,7 @@ class Measured:
 def direction_and_title(figure: str) -> tuple[str, str]:
     """Which way one of ``Measured.all_figures`` is better, and what it is in words."""
     name, _, group = figure.partition(" ")
-    others = {QUORUM: (HIGHER, f"nodes that {group} may lose"), "speed": (LOWER, "time, in calibration loops")}
+    others = {QUORUM: (HIGHER, f"node failures that {group} tolerates"), "speed": (LOWER, "time, in calibration loops")}
     return {**ALL_FIGURES, **others}.get(name, (NEITHER, figure))
 
 
@@ -209,7 +209,7 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
     with located_cases(document, suite):
         measured = [measure(case, folder, speed=speed, expect=suite.expectations) for case in there]
     if not suite.cases:
-        raise document.error(("spec",), "the field 'cases' is missing: the placements to measure")
+        raise document.error(("spec",), "the field 'cases' is missing; list the cases to measure")
     for position, expectation in enumerate(suite.expectations if len(there) == len(suite.cases) else ()):
         if not any(case.observed[expectation] for case in measured):
             problem = f"nothing matches {expectation.argument!r}" if expectation.argument else "there is no Service"
@@ -387,7 +387,7 @@ def _compare_case(
     more = f" and {len(moves) - 5} more" if len(moves) > 5 else ""
     total = sum(moves.values())
     if now.places and not before.places:
-        why = "the baseline does not say where the pods ran"
+        why = "the baseline has no placement"
         findings.append(Finding(case=now.name, figure="moved", verdict="new", detail=why))
     else:
         findings.append(_finding(now.name, "moved", 0, total, better=LOWER, allowed=allowed, detail=examples + more))
@@ -438,7 +438,7 @@ class _Baseline(Struct, kw_only=True, rename="camel"):
 def check_replaceable(path: str | Path) -> None:
     """Raise ScenarioError where the file *path* holds anything but a baseline; one that is damaged may be replaced."""
     if os.path.isfile(path) and Path(path).read_bytes().strip() and not has_kind(Path(path), KIND):
-        raise ScenarioError(str(path), f"is no {KIND}, and would be overwritten; name another file, or delete it")
+        raise ScenarioError(str(path), f"is not a {KIND} and would be overwritten; name another file, or delete it")
 
 
 def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measured]) -> None:
@@ -472,7 +472,7 @@ def _measured(name: str, case: _Case, document: Document) -> Measured:
     figures = with_present_names(case.figures)
     for figure in figures:
         if figure not in known:
-            raise document.error(("cases", name, "figures", figure), f"unknown figure; {unknown_name(figure, known)}")
+            raise document.error(("cases", name, "figures", figure), f"unknown metric; {unknown_name(figure, known)}")
     texts = case.places or {}
     if isinstance(texts, str):
         try:

@@ -47,7 +47,7 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
         return commit.hash, commit.made.astimezone(UTC).isoformat()
     if name:
         return name, None
-    problem = f"git knows no commit in {folder}; say what is measured with "
+    problem = f"no git commit found in {folder}; name this run with "
     raise ScenarioError(Argument("history"), problem, Argument("commit", "NAME"))
 
 
@@ -68,7 +68,7 @@ def read_history(path: Path, suite: str) -> list[Entry]:
             problem = f"expected a line that gxsim bench --history writes ({error}); repair it, or name another file"
             raise ScenarioError(f"{path}:{number}", problem) from None
         if entry.suite != suite:
-            problem = f"is of the suite {entry.suite!r}, not {suite!r}; name another file"
+            problem = f"belongs to suite {entry.suite!r}, not {suite!r}; name another file"
             raise ScenarioError(f"{path}:{number}", problem)
         cases = {name: with_present_names(figures) for name, figures in entry.cases.items()}
         entries.append(replace(entry, cases=cases))

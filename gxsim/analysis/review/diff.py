@@ -15,6 +15,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rolled_out import RolledOut
 from gxsim.analysis.edits.rollouts import combine_steps, loses_control_plane
 from gxsim.analysis.review.base.change import Applied, Change, played_change
+from gxsim.analysis.review.base.object_changes import ObjectChange, list_object_changes
 from gxsim.analysis.review.check_rules.address_rules import new_address_findings
 from gxsim.analysis.review.check_rules.database_rules import new_database_findings
 from gxsim.analysis.review.check_rules.reference_rules import PRIORITY
@@ -45,6 +46,7 @@ from gxsim.analysis.review.findings import (
     findings_table,
     key_of,
     name_of,
+    rank_findings,
     worst_verdict,
 )
 from gxsim.analysis.review.source.chart_releases import Releases, chart_release
@@ -89,7 +91,8 @@ class Review(Difference):
     lacking: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
-    all_findings: tuple[Finding, ...] = field(default=(), repr=False)
+    all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
+    object_changes: tuple[ObjectChange, ...] = field(default=(), repr=False)
 
     @property
     def verdict(self) -> Verdict:
@@ -117,7 +120,9 @@ class Review(Difference):
         assert isinstance(own, Review)
         findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
         kept = tuple(finding for finding in self.all_findings if namespace_in(finding.object) in ("", *namespaces))
-        own = replace(own, all_findings=kept, connection_changes=changes_in(self.connection_changes, namespaces))
+        changes = tuple(change for change in self.object_changes if change.key[1] in ("", *namespaces))
+        connections = changes_in(self.connection_changes, namespaces)
+        own = replace(own, all_findings=kept, object_changes=changes, connection_changes=connections)
         return replace(
             own, findings=findings, replaced=tuple(one for one in self.replaced if namespace_in(one) in namespaces)
         )
@@ -162,7 +167,7 @@ def diff(
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
         return _reviewed(named_sides(old, new, load, files, variables, releases), fail_on, policy)
     if new is not None or isinstance(old, Case):
-        raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
+        raise ScenarioError(Argument("base", base), "reads the old side from git; pass the files once, without NEW")
     with sides_in_git(base, items_of(old), load, files, variables, releases, scheduler=scheduler) as sides:
         return _reviewed(sides, fail_on, policy)
 
@@ -180,8 +185,13 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
     review = _reviewed(sides, "error", None, Applied(replace(old.placed, case=old.case), rollout, rejected))
     added = {one.file for one in new.documents} - {one.file for one in old.documents}
     applied = {file for file in added if Path(file).is_file()}  # no file holds the other edits
-    rows = (row if row["file"] in applied else row | {"file": "", "line": None} for row in review.findings.rows())
-    return replace(review, findings=FINDINGS.table(rows))
+    findings = tuple(
+        finding if finding.file in applied else replace(finding, file="", line=None) for finding in review.all_findings
+    )
+    changes = tuple(
+        change if change.file in applied else change._replace(file="", line=None) for change in review.object_changes
+    )
+    return replace(review, findings=findings_table(findings), all_findings=findings, object_changes=changes)
 
 
 def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applied | None = None) -> Review:
@@ -209,7 +219,7 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applie
         notes += [*judged.notes, *exceptions.notes]
         of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
     found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)], has_effect))
-    located = change.edits.located(findings)
+    located = rank_findings(change.edits.located(findings))
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
         connection_changes=connections,
@@ -218,6 +228,7 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applie
         lacking=tuple(dict.fromkeys(_lacking(change, [*references.lacking(findings)]))),
         findings=findings_table(located),
         all_findings=tuple(located),
+        object_changes=tuple(list_object_changes(change.edits)),
         fail_on=fail_on,
         replaced=tuple(map(name_of, change.replaced)),
         rollout_s=change.rollout.took_s,
@@ -284,7 +295,7 @@ def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
     """That a suite in a folder of the input expects something, unless one is named."""
     for file in (file for note in case.notes if note.category == NO_EFFECT and not policy for file in note.files):
         if is_suite(Path(file)) and has_policy(Path(file)):
-            reason = "its expectations and exceptions count only where --suite names it"
+            reason = "pass it with --suite to apply its expectations"
             yield Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,), first=True)
 
 
@@ -310,11 +321,13 @@ def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
 def _lacking(change: Change, named: Sequence[str]) -> Iterator[str]:
     """What edits depend on and the input lacks: *named* objects, what only the new side misses, the state of Jobs."""
     yield from named
-    yield from (f"what lookup reads to upgrade chart {name}" for name in change.sides.sources.unrendered_upgrades())
+    yield from (
+        f"the objects that chart {name} reads with lookup" for name in change.sides.sources.unrendered_upgrades()
+    )
     old, new = ([note for note in notes_of(side.placed.case) if note.missing] for side in (change.old, change.new))
     said = {kind for note in old for kind in note.missing} | {name.partition(" ")[0] for name in named}
     yield from (note.subject for note in new if said.isdisjoint(note.missing) and PRIORITY not in note.missing)
-    yield from (f"whether Job {name_of(key)} is gone by its ttlSecondsAfterFinished" for key in change.expired)
+    yield from (f"the ttlSecondsAfterFinished state of Job {name_of(key)}" for key in change.expired)
 
 
 def _survival_beside_restart(change: Change, survival: Table) -> Table:

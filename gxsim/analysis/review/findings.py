@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.errors import Argument, ScenarioError
@@ -20,72 +20,166 @@ SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
 
-# In the order in which findings with the same verdict are listed.
-RULES = {
-    "refused": "The API server rejects an object or its change",
-    "no-endpoint": "A Service or route has no ready endpoint, permanently or during a rollout",
-    "no-quorum": "A consensus group has lost its quorum",
-    "node-not-ready": "A node is not Ready",
-    "connection": "A network policy refuses what is needed: a call, a name lookup, a link of a group, a scrape",
-    "separate-databases": "A Service leads to several databases that do not share their data",
-    "not-ready": "Pods stay Pending, are rejected or do not become Ready",
-    "restart": "A running pod could not be created again: admission, scheduler, a volume or the kubelet stops it",
-    "escalation": "A compromised pod of a workload reaches cluster-admin",
-    "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
-    "zone-loss": "The same for the loss of one zone",
-    "single-point": "The loss of one pod, volume, node or zone stops other Services, a request path or a quorum",
-    "expectation": "What the suite expects does not hold any more, or is further from holding",
-    "drain": "A node cannot be drained, or the drain of one that goes does not end or does harm",
-    NOT_JUDGED: "An object has unset variables, or an edited workload runs no pod, so the effect is unknown",
-    "duplicate": "An object is defined twice, and the new or edited definition is not the one that holds",
-    "open-grant": "A role is bound to all callers, to all accounts, or to a default account",
-    "power": "An account, user or group has a permission that gives more than it says",
-    "lost-permission": "An account that pods run under loses a permission",
-    "replicas": "A workload has fewer replicas",
-    "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
-    "spread": "A topology spread constraint is gone or weaker",
-    "budget": "A PodDisruptionBudget is gone or weaker",
-    "pinned": "Selectors, taints, requests or a volume leave a workload's pods one zone, one node or none",
-    "quota": "A quota or LimitRange refuses replicas, the pods of the next rollout, or the replacement of a lost pod",
-    "pod-security": "Pods violate the Pod Security level of their namespace or leave baseline, or a level is lowered",
-    "strategy": "The next rollout may take more pods down at once, or gets stuck as no node takes one more",
-    "priority": "Pods have a lower priority",
-    "probe": "A probe is gone, cannot run, or takes longer to notice a failure",
-    "toleration": "Pods stay longer on a node that is lost",
-    "requests": "Pods request more, less or nothing",
-    "isolation": "No network policy isolates a workload any more, or hosts outside may newly connect to it",
-    SELECTOR: "A Service, a budget, a network policy, a monitor or a rule selects nothing, or too much",
-    TOPOLOGY: "No node has the topologyKey of a rule, or all have one value",
-    ALERT: "An alerting rule names a namespace, a job or a workload that does not exist",
-    "preempted": "Pods are deleted to make room",
-    "held": "A rollout is paused or waits for pods to be deleted, or a CronJob or Job is suspended",
-    "removed": "A workload, a Service, a node, a namespace or what pods need is gone",
-    "capacity": "More is requested, or pods stay Pending with one node down",
-    "headroom": "Fewer pods of the median size still fit, now or with one node less",
-    "cost": "The nodes cost more, or requests take more of what they cost",
-    "baseline": "A figure of gxsim bench is worse than in the baseline, or a case is gone",
+
+class Rule(NamedTuple):
+    """What a rule reports, and the default fix. ``{name}`` in the fix stands for the finding's object."""
+
+    description: str
+    fix: str
+
+
+# Findings with the same verdict are listed in this order.
+CATALOGUE = {
+    "refused": Rule("The API server rejects an object or an update", "Correct the manifest of {name}"),
+    "no-endpoint": Rule(
+        "A Service or route has no ready endpoint, permanently or during a rollout",
+        "Check the selector, ports and pods behind {name}",
+    ),
+    "no-quorum": Rule("A consensus group has lost quorum", "Restore a majority of the members of {name}"),
+    "node-not-ready": Rule("A node is NotReady", "Repair {name}, or delete the Node to release its pods"),
+    "connection": Rule(
+        "A NetworkPolicy denies required traffic, such as a dependency, DNS or a scrape",
+        "Add a NetworkPolicy rule that allows the denied traffic of {name}",
+    ),
+    "separate-databases": Rule(
+        "A Service balances across databases that do not share their data",
+        "Point {name} at one database, or set up replication",
+    ),
+    "not-ready": Rule("Pods stay Pending, are rejected or do not become Ready", "Check the events and logs of {name}"),
+    "restart": Rule(
+        "A running pod could not be recreated because of admission, scheduling, a volume or the kubelet",
+        "Fix what blocks new pods of {name} before the next restart",
+    ),
+    "escalation": Rule(
+        "A compromised pod can escalate to cluster-admin", "Reduce the RBAC permissions or host access of {name}"
+    ),
+    "node-loss": Rule(
+        "A node failure takes down a Service, a workload, a quorum or the control plane",
+        "Run replicas of {name} on several nodes",
+    ),
+    "zone-loss": Rule(
+        "A zone failure takes down a Service, a workload, a quorum or the control plane",
+        "Spread {name} across zones",
+    ),
+    "single-point": Rule(
+        "One pod, PVC, node or zone is a single point of failure for other Services, request paths or a quorum",
+        "Add redundancy for {name}",
+    ),
+    "expectation": Rule(
+        "An expectation of the suite fails, or fails by more than before",
+        "Meet the expectation for {name}, or add an exception to the suite",
+    ),
+    "drain": Rule("A drain is blocked, or causes an outage or data loss", "Add a replica to {name}, or relax its PDB"),
+    NOT_JUDGED: Rule(
+        "The effect is unknown because variables are unset or the workload runs no pod",
+        "Add the nodes, volumes or variables that {name} needs to the input",
+    ),
+    "duplicate": Rule(
+        "An object is defined twice, and the edited definition is overridden", "Keep one definition of {name}"
+    ),
+    "open-grant": Rule(
+        "A role is bound to all users, all ServiceAccounts or a default ServiceAccount",
+        "Bind the role to a dedicated ServiceAccount instead of {name}",
+    ),
+    "power": Rule(
+        "A ServiceAccount, user or group has risky RBAC permissions",
+        "Remove the RBAC permissions that {name} does not need",
+    ),
+    "lost-permission": Rule(
+        "A ServiceAccount in use loses an RBAC permission", "Confirm that {name} no longer needs the permission"
+    ),
+    "replicas": Rule("A workload has fewer replicas", "Keep the previous replica count of {name}"),
+    "anti-affinity": Rule("Pod anti-affinity is removed or weakened", "Restore the podAntiAffinity of {name}"),
+    "spread": Rule(
+        "A topology spread constraint is removed or weakened", "Restore the topologySpreadConstraints of {name}"
+    ),
+    "budget": Rule("A PDB is removed or weakened", "Keep a PDB that protects at least one pod of {name}"),
+    "pinned": Rule(
+        "Selectors, taints, requests or a volume restrict a workload to one zone, one node or none",
+        "Make more nodes eligible for {name}",
+    ),
+    "quota": Rule(
+        "A ResourceQuota or LimitRange rejects replicas, surge pods or replacement pods",
+        "Raise the quota or limit, or lower the requests of {name}",
+    ),
+    "pod-security": Rule(
+        "Pods violate a Pod Security Standard, or a namespace lowers its level",
+        "Change the pod spec of {name} to meet the Pod Security Standard",
+    ),
+    "strategy": Rule(
+        "The next rollout takes down more pods at once, or stalls because its surge pod does not fit",
+        "Add capacity for one more pod of {name}, or set maxUnavailable: 1",
+    ),
+    "priority": Rule("Pods have a lower priority", "Keep the previous PriorityClass of {name}"),
+    "probe": Rule("A probe is removed, cannot run or detects failures later", "Restore a working probe in {name}"),
+    "toleration": Rule("Pods stay longer on a failed node", "Lower the tolerationSeconds of {name}"),
+    "requests": Rule("Resource requests change or are removed", "Set the requests of {name} from measured usage"),
+    "isolation": Rule(
+        "A workload loses its network isolation, or is newly open to external hosts",
+        "Restrict the traffic of {name} with a NetworkPolicy",
+    ),
+    SELECTOR: Rule(
+        "A selector or port of a Service, PDB, NetworkPolicy, monitor or affinity rule matches nothing or too much",
+        "Correct the selector of {name}, or delete it if it is unused",
+    ),
+    TOPOLOGY: Rule(
+        "No node has a topologyKey, or all nodes have the same value",
+        "Set the topologyKey of {name} to a label that differs between nodes",
+    ),
+    ALERT: Rule(
+        "An alerting rule refers to a namespace, job or workload that does not exist",
+        "Correct the label matchers of alert {name}",
+    ),
+    "preempted": Rule("Pods are preempted", "Add capacity, or raise the priority of {name}"),
+    "held": Rule(
+        "A rollout is paused or waits for pod deletion, or a CronJob or Job is suspended",
+        "Resume {name} when you want the change to take effect",
+    ),
+    "removed": Rule(
+        "A workload, Service, node, namespace or an object that pods need is removed",
+        "Confirm that nothing still needs {name}",
+    ),
+    "capacity": Rule(
+        "Requests grow, or pods stay Pending with one node down (N-1)", "Add a node, or lower resource requests"
+    ),
+    "headroom": Rule(
+        "Fewer median-sized pods fit, now or with one node down (N-1)", "Add a node, or lower resource requests"
+    ),
+    "cost": Rule("Node cost or the cost of requested resources rises", "Confirm that the extra cost is intended"),
+    "baseline": Rule(
+        "A gxsim bench metric regressed from the baseline, or a case is missing",
+        "Fix the regression in {name}, or accept it with gxsim bench --update",
+    ),
 }
+RULES = {name: rule.description for name, rule in CATALOGUE.items()}
 FINDINGS = TableSchema(
     "findings",
-    "What a change makes worse, or what is wrong already; the worst first",
+    "Problems that a change introduces or that already exist, worst first",
     (
-        Column(
-            "object", str, "Namespace and name of a workload or Service; a node, control plane or cluster", "Object"
-        ),
-        Column("rule", str, "What is the matter, such as replicas or node-loss", "Rule"),
-        Column("severity", str, "error, warning, info, or accepted by an exception of the suite", "Severity"),
-        Column("file", str, "The file that causes it, or that caused it and is gone; empty: unknown", "File"),
-        Column("line", int, "The line in that file; empty: unknown", "Line"),
-        Column("before", str, "What held before the change", "Before"),
-        Column("after", str, "What holds after it", "After"),
-        Column("message", str, "The finding in a sentence about the object"),
-        Column("summary", str, "The same in a few words that name the object"),
-        Column("cause", str, "Kind, namespace and name of the changed object that causes it; empty: unknown"),
-        Column("reason", str, "Why an exception accepts it"),
-        Column("last_day", str, "The last day of that exception"),
+        Column("object", str, "Namespace and name of the object; or a node, control plane or cluster", "Object"),
+        Column("rule", str, "Rule ID, such as replicas or node-loss", "Rule"),
+        Column("severity", str, "error, warning, info, or accepted (by an exception in the suite)", "Severity"),
+        Column("file", str, "File that causes the finding, even if the change deletes it; empty if unknown", "File"),
+        Column("line", int, "Line in that file; empty if unknown", "Line"),
+        Column("before", str, "State before the change", "Before"),
+        Column("after", str, "State after the change", "After"),
+        Column("message", str, "Full description, without the object's name"),
+        Column("summary", str, "Short description that names the object"),
+        Column("cause", str, "Kind, namespace and name of the object that causes the finding; empty if unknown"),
+        Column("reason", str, "Reason given by the exception that accepts the finding"),
+        Column("last_day", str, "Last day of that exception"),
+        Column("fix", str, "Suggested remediation", "Fix"),
     ),
     given_by=("gxsim diff", "gxsim whatif", "gxsim check"),
 )
+
+
+class Downtime(NamedTuple):
+    """The outage that the failure of a node or zone causes before and after a change; inf if it is permanent."""
+
+    failure: str
+    before_s: float | None  # None if the object is new
+    after_s: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,6 +191,8 @@ class Finding:
     Of the findings of one rule and severity, that with the most *weight* is listed first. *obstacle* says in a few
     words what keeps running pods from starting again. *effect* is the damage that an error stands for.
     *why* is appended to the message in brackets. Findings with the same *root_cause* share one entry in the terminal.
+    *problem* is the message in a few words, for a table row. *fix* replaces the rule's default fix. *failed_node* is
+    the node whose failure the finding describes.
     """
 
     object: str
@@ -118,6 +214,10 @@ class Finding:
     obstacle: str = ""
     effect: Verdict = Verdict.AT_RISK
     root_cause: Hashable = None
+    problem: str = ""
+    fix: str = ""
+    failed_node: str = ""
+    downtime: Downtime | None = None
 
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":
@@ -125,6 +225,18 @@ class Finding:
         name = name_of(key)
         defaults: dict[str, Any] = {"before": "", "after": message, "summary": f"{name}: {message}", "cause": key}
         return cls(object=name, rule=rule, severity=severity, message=message, **defaults | fields)
+
+    @property
+    def remediation(self) -> str:
+        """Return the fix for this finding, or else the default fix of its rule."""
+        return self.fix or CATALOGUE[self.rule].fix.format(name=self.object)
+
+    @property
+    def full_message(self) -> Reason | str:
+        """Return the message with its reason."""
+        if not self.why:
+            return self.message
+        return Reason(ReasonCode.EXPLAINED, details={"statement": self.message, "reason": self.why})
 
     @property
     def verdict(self) -> Verdict:
@@ -177,24 +289,25 @@ def worst_verdict(findings: Iterable[Finding]) -> Verdict:
     return max((finding.verdict for finding in findings), default=Verdict.OK)
 
 
+def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
+    """Sort *findings* by severity, then by damage and rule."""
+    rules = list(RULES)
+
+    def rank(finding: Finding) -> tuple[int, int, int, float, str]:
+        damage = max(finding.verdict, Verdict.AT_RISK)
+        return SEVERITIES.index(finding.severity), -damage, rules.index(finding.rule), -finding.weight, finding.object
+
+    return sorted(findings, key=rank)
+
+
 def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
     """*findings* as a table, the worst first; those of one severity *by* damage and *rule*, or else as they come."""
-    rules = list(RULES)
-    ordered = (
-        sorted(
-            findings,
-            key=lambda one: (-max(one.verdict, Verdict.AT_RISK), rules.index(one.rule), -one.weight, one.object),
-        )
-        if by_rule
-        else findings
-    )
-    ordered = sorted(ordered, key=lambda one: SEVERITIES.index(one.severity))
-    return FINDINGS.table(map(_row, ordered))
+    if by_rule:
+        findings = rank_findings(findings)
+    return FINDINGS.table(map(_row, sorted(findings, key=lambda finding: SEVERITIES.index(finding.severity))))
 
 
 def _row(finding: Finding) -> dict[str, Any]:
     row = {column.name: getattr(finding, column.name) for column in FINDINGS.columns}
     row["cause"] = f"{finding.cause[0]} {name_of(finding.cause)}" if finding.cause else ""
-    if finding.why:
-        row["message"] = Reason(ReasonCode.EXPLAINED, details={"statement": finding.message, "reason": finding.why})
-    return row
+    return row | {"message": finding.full_message, "fix": finding.remediation}

@@ -5,42 +5,44 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import echo
+from gxsim.cli.common.finding_files import CodeQuality, FindingFiles, Sarif
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
 
+def _file_option(help_text: str) -> typer.models.OptionInfo:
+    return typer.Option(metavar="FILE", help=help_text)
+
+
 @with_view(has_namespaces=False)
 def bench(
-    suite: Annotated[Path, typer.Argument(help="A BenchSuite file.")],
-    baseline: Annotated[Path | None, typer.Option(help="The figures to compare with.")] = None,
-    update: Annotated[bool, typer.Option("--update", help="Write the figures of this run as the baseline.")] = False,
-    junit: Annotated[Path | None, typer.Option(help="Write the comparison as JUnit XML.")] = None,
-    markdown: Annotated[
-        Path | None, typer.Option(help="Append the comparison as markdown, as to a job summary.")
-    ] = None,
-    only: Annotated[list[str] | None, typer.Option(help="A case to run; all unless given. Repeatable.")] = None,
-    speed: Annotated[bool, typer.Option("--speed/--no-speed", help="Whether to measure speed.")] = True,
-    history: Annotated[
-        Path | None, typer.Option(help="Keep the figures in this file of JSON Lines, one line for each commit.")
-    ] = None,
-    commit: Annotated[str, typer.Option(metavar="NAME", help="What --history calls this run; HEAD unless given.")] = "",
-    plot: Annotated[
-        Path | None, typer.Option("--plot", help="Draw the figures over commits into this file (.svg, .png or .pdf).")
-    ] = None,
+    suite: Annotated[Path, typer.Argument(help="BenchSuite file.")],
+    baseline: Annotated[Path | None, _file_option("Baseline metrics to compare with.")] = None,
+    update: Annotated[bool, typer.Option("--update", help="Save this run as the baseline.")] = False,
+    junit: Annotated[Path | None, _file_option("Write the comparison as JUnit XML.")] = None,
+    markdown: Annotated[Path | None, _file_option("Append the report as Markdown, such as to a job summary.")] = None,
+    only: Annotated[list[str] | None, typer.Option(metavar="CASE", help="Run only this case. Repeatable.")] = None,
+    speed: Annotated[bool, typer.Option("--speed/--no-speed", help="Measure placement time.")] = True,
+    history: Annotated[Path | None, _file_option("Record the metrics as JSON Lines, one line per commit.")] = None,
+    commit: Annotated[str, typer.Option(metavar="NAME", help="Name of this run in --history. Default: HEAD.")] = "",
+    plot: Annotated[Path | None, _file_option("Plot the metrics over commits (.svg, .png or .pdf).")] = None,
     benchmark_smaller: Annotated[
-        Path | None, typer.Option(help="Write the figures that are better smaller, for benchmark-action.")
+        Path | None, _file_option("Write the lower-is-better metrics for benchmark-action.")
     ] = None,
-    benchmark_bigger: Annotated[Path | None, typer.Option(help="The same for those that are better bigger.")] = None,
-    metrics: Annotated[Path | None, typer.Option(help="Write the figures as GitLab's metrics report.")] = None,
-    sarif: Annotated[Path | None, typer.Option(help="Write what fails as SARIF, for code scanning.")] = None,
-    code_quality: Annotated[Path | None, typer.Option(help="Write what fails as GitLab's code quality report.")] = None,
+    benchmark_bigger: Annotated[
+        Path | None, _file_option("Write the higher-is-better metrics for benchmark-action.")
+    ] = None,
+    metrics: Annotated[Path | None, _file_option("Write a GitLab metrics report.")] = None,
+    sarif: Sarif = None,
+    code_quality: CodeQuality = None,
     *,
     view: View,
 ) -> None:
-    """Place and measure the cases of a suite, and compare every figure with a baseline.
+    """Compare placement quality with a baseline.
 
-    Exits with 1 if an expectation does not hold, or a figure is worse than the baseline by more than is tolerated.
+    Places and measures each case of the suite.
+
+    Exits with 1 if an expectation fails, or a metric regresses by more than its tolerance.
     """
     from gxsim.analysis.headroom.quality import HIGHER, LOWER
     from gxsim.analysis.review.bench import bench as measure
@@ -50,19 +52,14 @@ def bench(
     from gxsim.cli.common.answers import show_answer
     from gxsim.errors import ScenarioError
     from gxsim.report.charts.picture_file import write_picture
-    from gxsim.report.ci import figure_files, finding_files, history_plot
-    from gxsim.report.ci.bench import failures_table, gate_grids, sentence
-    from gxsim.report.ci.bench import junit as as_junit
-    from gxsim.report.ci.diff import idle_exceptions
-    from gxsim.report.common.document import plain, tables_document
-    from gxsim.report.common.footer import footer, footer_document
-    from gxsim.report.common.view import Answer
-    from gxsim.report.text.markdown import escaped
-    from gxsim.report.text.markdown import markdown as as_markdown
+    from gxsim.report.ci import bench as bench_files
+    from gxsim.report.ci import figure_files, history_plot
+    from gxsim.report.commands.bench import bench_answer
+    from gxsim.report.markdown import answer_markdown
     from gxsim.util.atomic_write import append_to_file, check_not_input, write_file
 
     if update and (baseline is None or only):
-        raise ScenarioError("--update", "needs --baseline FILE, and every case of the suite")
+        raise ScenarioError("--update", "needs --baseline FILE, and cannot be combined with --only")
     if update and baseline is not None:
         check_replaceable(baseline)
     if commit and history is None:
@@ -72,44 +69,30 @@ def bench(
     earlier = read_history(history, read_suite(suite).name) if history else []
     commit, date = commit_and_date(suite.parent, commit) if history else ("now", None)
     with step(SIMULATE, "cases"):
-        answer = measure(suite, baseline=None if update else baseline, only=only or (), speed=speed)
-    for name, missing in answer.left_out.items():
-        echo(f"Left out: {name}, as {missing} is not there.", err=True)
+        result = measure(suite, baseline=None if update else baseline, only=only or (), speed=speed)
     if update and baseline is not None:
-        write_baseline(baseline, answer.suite, answer.measured)
-    grids = gate_grids(answer.measured, answer.findings)
-    beginnings = {case.name: case.beginning for case in answer.measured if case.beginning is not None}
-    document = tables_document("BenchResult", answer.tables.values(), suite=answer.suite.name)
-    document["cases"] = {name: plain(footer_document(beginning)) for name, beginning in beginnings.items()}
-    idle = [f"{text}." for text in idle_exceptions(answer.exceptions)]
-    closing = idle + [
-        f"{name}: {line}" for name, beginning in beginnings.items() for line in footer(beginning, full=view.verbose)
-    ]
-    shown = Answer(
-        sentences=[sentence(answer.measured, answer.findings)],
-        grids=lambda: grids,
-        closing=closing,
-        document=lambda: document,
-    )
-    show_answer(shown, view)
+        write_baseline(baseline, result.suite, result.measured)
+    answer = bench_answer(result)
+    show_answer(answer, view)
+
+    findings = result.findings or ()
     if junit is not None:
-        write_file(junit, [as_junit(answer.suite.name, answer.findings or ()).encode()])
+        write_file(junit, [bench_files.junit(result.suite.name, findings).encode()])
     if markdown is not None:
-        append_to_file(markdown, ("\n\n".join([*map(as_markdown, grids), *map(escaped, idle)]) + "\n").encode())
+        append_to_file(markdown, f"{answer_markdown(answer, verbose=True)}\n".encode())
     for file, better in ((benchmark_smaller, LOWER), (benchmark_bigger, HIGHER)):
         if file is not None:
-            write_file(file, [figure_files.benchmark_json(answer.measured, better).encode()])
+            write_file(file, [figure_files.benchmark_json(result.measured, better).encode()])
     if metrics is not None:
-        write_file(metrics, [figure_files.metrics(answer.measured).encode()])
-    for file, text_of in ((sarif, finding_files.sarif), (code_quality, finding_files.code_quality)):
-        if file is not None:
-            failures = finding_files.with_repository_paths(failures_table(answer.findings or (), suite), {})
-            write_file(file, [text_of(failures).encode()])
+        write_file(metrics, [figure_files.metrics(result.measured).encode()])
+    if sarif or code_quality:
+        failures = bench_files.failures_table(findings, suite)
+        FindingFiles(sarif, None, code_quality).write(failures, {}, command="bench", fail_on="error")
     if plot and baseline and not (history or update):
-        earlier = [entry_of(answer.suite.name, [*read_baseline(baseline).values()], "baseline")]
-    entries = by_commit([*earlier, entry_of(answer.suite.name, answer.measured, commit, date=date)])
+        earlier = [entry_of(result.suite.name, [*read_baseline(baseline).values()], "baseline")]
+    entries = by_commit([*earlier, entry_of(result.suite.name, result.measured, commit, date=date)])
     if history is not None:
         write_history(history, entries)
     if plot is not None:
         write_picture(lambda: history_plot.figure(entries), plot)
-    raise typer.Exit(0 if answer.passed else 1)
+    raise typer.Exit(0 if result.passed else 1)

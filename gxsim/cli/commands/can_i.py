@@ -1,4 +1,4 @@
-"""``gxsim can-i``: whether an account may do something, and who may."""
+"""``gxsim can-i``: check RBAC permissions."""
 
 from typing import Annotated
 
@@ -19,36 +19,40 @@ def can_i(
     *,
     filename: Files,
     as_user: Annotated[
-        str, typer.Option("--as", help="A user, an account (sa/web, shop/web), or a workload for its account.")
+        str, typer.Option("--as", help="User, ServiceAccount (sa/web, shop/web) or workload to check.")
     ] = "",
     as_groups: Annotated[
-        list[str] | None, typer.Option("--as-group", help="A group beside those that the name implies. Repeatable.")
+        list[str] | None, typer.Option("--as-group", help="Additional group of the subject. Repeatable.")
     ] = None,
     namespace: Annotated[
-        str, typer.Option("--namespace", "-n", help="Where the request is made: default with --as, else anywhere.")
+        str, typer.Option("--namespace", "-n", help="Namespace of the request. Default: 'default' with --as, else any.")
     ] = "",
-    all_namespaces: Annotated[bool, typer.Option("--all-namespaces", "-A", help="In all namespaces.")] = False,
-    subresource: Annotated[str | None, typer.Option(help="A part of the resource, such as log, exec or scale.")] = None,
-    everything: Annotated[bool, typer.Option("--list", help="All that the subject of --as may.")] = False,
+    all_namespaces: Annotated[
+        bool, typer.Option("--all-namespaces", "-A", help="Check the request across all namespaces.")
+    ] = False,
+    subresource: Annotated[str | None, typer.Option(help="Subresource, such as log, exec or scale.")] = None,
+    list_permissions: Annotated[bool, typer.Option("--list", help="List all permissions of the --as subject.")] = False,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     view: View,
 ) -> None:
-    """May this account do that? Without --as: who may?
+    """Check RBAC permissions, or list who has one.
 
-    Decides as the RBAC authorizer does, and names the binding and the rule. The input needs no nodes. Exit code 1 for
-    no, 2 where a snapshot lacks the roles or bindings that would tell.
+    Shows the binding and rule that decide a request. Without --as, lists the subjects that can make it. Other
+    authorizers and admission control are not simulated. The input needs no nodes.
+
+    Exits with 1 if the request is denied, and with 2 if the snapshot lacks the roles or bindings needed to decide.
     """
     from gxsim.analysis.access.can_i import can_i as ask
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import echo, variables_of
-    from gxsim.report.commands.can_i import can_i_answer, warnings
+    from gxsim.report.commands.can_i import can_i_answer, input_caveats
 
-    if everything and (verb or subresource or not (as_user or as_groups)):
-        raise typer.BadParameter("--list takes --as or --as-group, and no verb or resource")
-    if not everything and not resource:
-        raise typer.BadParameter("name a verb and a resource, such as: get secrets; or give --list --as ACCOUNT")
+    if list_permissions and (verb or subresource or not (as_user or as_groups)):
+        raise typer.BadParameter("--list requires --as or --as-group, and takes no verb or resource")
+    if not list_permissions and not resource:
+        raise typer.BadParameter("name a verb and a resource, such as: get secrets; or use --list --as ACCOUNT")
     answer = ask(
         filename,
         verb,
@@ -62,9 +66,10 @@ def can_i(
         variables=variables_of(set_var),
         strict=strict,
     )
-    show_answer(can_i_answer(answer, verbose=view.verbose), view)
-    if (view.quiet and not view.is_data) or view.output == "csv":
-        for line in warnings(answer):
-            echo(line, err=True)
+    is_terse = view.quiet and not view.is_data
+    show_answer(can_i_answer(answer, is_terse=is_terse), view)
+    if is_terse or view.output == "csv":  # these formats have no place for caveats
+        for caveat in input_caveats(answer):
+            echo(caveat, err=True)
     if answer.missing or answer.allowed is False:
         raise typer.Exit(UNKNOWN if answer.missing else NO)

@@ -1,4 +1,4 @@
-"""``gxsim check``: what is wrong with a cluster as it is."""
+"""``gxsim check``: find problems in the current state of a cluster."""
 
 from pathlib import Path
 from typing import Annotated
@@ -18,7 +18,7 @@ def check(
     set_var: Variables = None,
     strict: Strict = False,
     fail_on: FailOn = "error",
-    suite: Annotated[Path | None, typer.Option(metavar="FILE", help="A BenchSuite, for its exceptions.")] = None,
+    suite: Annotated[Path | None, typer.Option(metavar="FILE", help="BenchSuite whose exceptions apply.")] = None,
     sarif: Sarif = None,
     junit: Junit = None,
     code_quality: CodeQuality = None,
@@ -28,8 +28,9 @@ def check(
     """Find outages, single points of failure and pods that cannot restart.
 
     Also reports invalid manifests, broken routes, missing N-1 capacity, tight quotas, PDBs that block drains,
-    ineffective selectors and privilege escalation, each with its file and line. Reads files only, and needs no nodes.
-    Exits with 1 if a finding is an error.
+    ineffective selectors and privilege escalation, each with its file and line. The input needs no nodes.
+
+    Exits with 1 if a finding is an error, or as set by --fail-on.
     """
     from gxsim.analysis.review.check import check as check_cluster
     from gxsim.cli.common.answers import show_answer
@@ -49,6 +50,6 @@ def check(
         fail_on=fail_on,
         suite=suite,
     )
-    show_answer(check_answer(checked, full=view.verbose), view)
+    show_answer(check_answer(checked), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
     raise typer.Exit(1 if checked.fails else 0)

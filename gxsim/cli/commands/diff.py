@@ -1,9 +1,8 @@
-"""``gxsim diff``: what a change makes worse."""
+"""``gxsim diff``: check whether a change is safe."""
 
 from __future__ import annotations
 
 import gc
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -17,9 +16,7 @@ from gxsim.util.progress import SIMULATE, step
 if TYPE_CHECKING:
     from gxsim.analysis.review.diff import Review
 
-Side = Annotated[
-    Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")
-]
+Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
 
 @with_view()
@@ -28,18 +25,19 @@ def diff(
     new: Side = None,
     filename: MoreFiles = None,
     base: Annotated[
-        str, typer.Option(metavar="REF", help="In place of OLD and NEW: compare what -f names with its state in git.")
+        str, typer.Option(metavar="REF", help="Compare the -f paths with this git ref, instead of OLD and NEW.")
     ] = "",
     values: Annotated[
-        list[Path] | None, typer.Option(metavar="FILE", help="Values for charts; each side takes its own. Repeatable.")
+        list[Path] | None,
+        typer.Option(metavar="FILE", help="Helm values file; each side uses its own version. Repeatable."),
     ] = None,
     release: Annotated[
         list[str] | None,
-        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="What a chart is installed as. Repeatable."),
+        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="Namespace and release name of a chart. Repeatable."),
     ] = None,
     api_versions: Annotated[
         list[str] | None,
-        typer.Option(metavar="GROUP/VERSION", help="APIs that the cluster serves, for charts. Repeatable."),
+        typer.Option(metavar="GROUP/VERSION", help="API versions available to Helm charts. Repeatable."),
     ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -48,32 +46,36 @@ def diff(
     fail_on: FailOn = "error",
     suite: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="A BenchSuite, for its expectations and exceptions."),
+        typer.Option(metavar="FILE", help="BenchSuite whose expectations and exceptions apply."),
     ] = None,
     sarif: Sarif = None,
     junit: Junit = None,
     code_quality: CodeQuality = None,
     markdown: Annotated[
-        Path | None, typer.Option(help="Append the comment for a pull request to this file, beside any -o.")
+        Path | None, typer.Option(metavar="FILE", help="Also append a pull request comment to this file.")
     ] = None,
     runs: Annotated[
         int | None,
-        typer.Option(help="In place of findings: play both scenarios with so many seeds, and give paired differences."),
+        typer.Option(help="Simulate both scenarios with N seeds and report paired differences instead of findings."),
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="The first seed of --runs; else that of OLD.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="First seed of --runs. Default: the seed of OLD.")] = None,
     *,
     view: View,
 ) -> None:
-    """Is this change safe?
+    """Check whether a change to manifests is safe.
 
-    Names what the change makes worse, each with its file and line: outages when a node or zone is lost, protections
-    that are taken away, pods that do not start, the rollout itself, requests and room. What -f names belongs to both
-    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error. With
-    --runs each side starts as in run, and 1 says that a total or an expectation is worse beyond chance.
+    Lists each changed object with its consequences: new single points of failure, removed safeguards, pods that do
+    not start, rollout downtime and lost headroom. Files given with -f belong to both sides. Unchanged pods stay on
+    their nodes.
+
+    Exits with 1 if a finding is an error, or as set by --fail-on. With --runs, exits with 1 if a total or an
+    expectation is significantly worse.
     """
     from gxsim.analysis.review.diff import diff as compare
     from gxsim.analysis.review.suite.suite import is_suite
+    from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
+    from gxsim.report.commands.diff import diff_answer
     from gxsim.util.atomic_write import append_to_file, check_not_input
 
     suites = [*filter(None, [suite]), *filter(is_suite, filename or ())]
@@ -92,9 +94,9 @@ def diff(
         loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
         raise typer.Exit(_print_pairs(sides, fail_on, view, runs=runs, seed=seed, strict=strict, **loading))
     if seed is not None:
-        raise typer.BadParameter("--seed is the first seed of --runs; add --runs 24")
+        raise typer.BadParameter("--seed requires --runs; add --runs 24")
     outputs = filter(None, (markdown, *files))
-    check_not_input(outputs, (*(one for side in sides for one in side), *(values or ())), "name another file")
+    check_not_input(outputs, (*(path for side in sides for path in side), *(values or ())), "name another file")
     with step(SIMULATE, "the change"):
         review = compare(
             *sides,
@@ -110,13 +112,16 @@ def diff(
             fail_on=fail_on,
             suite=next(iter(suites), None),
         )
-    own = review.of_namespaces([view.namespace]) if view.namespace else review
-    _print_review(review, own, view)
+    if view.output == Format.markdown and not view.quiet:
+        echo(*_format_comment(review, view.namespace).split("\n"))
+    else:
+        show_answer(diff_answer(review, view.namespace), view)
     if markdown:
-        append_to_file(markdown, f"{_comment(review, own, view)}\n".encode(errors="backslashreplace"))
+        append_to_file(markdown, f"{_format_comment(review, view.namespace)}\n".encode(errors="backslashreplace"))
+    scoped = review.in_namespace(view.namespace)
     assert review.beginning is not None
-    files.write(own.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
-    raise typer.Exit(1 if own.fails else 0)
+    files.write(scoped.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
+    raise typer.Exit(1 if scoped.fails else 0)
 
 
 def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: Any) -> int:
@@ -133,57 +138,8 @@ def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: A
     return int(answer.is_worse and fail_on != "never")
 
 
-def _comment(review: Review, own: Review, view: View) -> str:
-    """The comment on a pull request about *review*, of which *own* is what ``-n`` asks for."""
-    from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
-    from gxsim.report.capacity.whatif import in_other_namespaces, unready_grid
-    from gxsim.report.ci.connection_changes import changes_grids
-    from gxsim.report.ci.diff import comment
-    from gxsim.report.ci.drift import drift_lines
-    from gxsim.report.common.footer import footer, input_lines
-
-    assert review.beginning is not None
-    beginning = review.beginning.in_documents()
-    first = drift_lines(review.drift, namespace=view.namespace, full=view.verbose)
-    if review.has_effect or view.verbose:
-        first += in_other_namespaces(review, view.namespace) if view.namespace else ()
-        first += input_lines(beginning, full=view.verbose)
-    else:
-        first += _doubts(review)
-    details = [unready_grid(own), changed_nodes_grid(own)] if view.verbose else []
-    grids = [
-        *changes_grids(own.connection_changes, full=view.verbose),
-        *moves_grids(own),
-        *(grid for grid in details if grid.rows),
-    ]
-    return comment(own, grids=grids, first=first, closing=footer(beginning, full=view.verbose, missing=False))
-
-
-def _doubts(review: Review) -> list[str]:
-    """The lines on what even the answer rests on that a change has no effect."""
-    from gxsim.loader.render.placeholders import ABOUT_STAND_INS
-    from gxsim.report.common.footer import input_lines
-
-    assert review.beginning is not None
-    beginning = review.beginning.in_documents()
-    return input_lines(replace(beginning, notes=tuple(n for n in beginning.notes if n.about == ABOUT_STAND_INS)))
-
-
-def _print_review(review: Review, own: Review, view: View) -> None:
-    """Print *review*, of which *own* is what ``-n`` asks for."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.report.ci.drift import drift_lines
+def _format_comment(review: Review, namespace: str) -> str:
+    from gxsim.report.ci.comment import format_comment
     from gxsim.report.commands.diff import diff_answer
-    from gxsim.report.common.footer import input_lines
 
-    if view.output == Format.markdown and not view.quiet:
-        echo(*_comment(review, own, view).split("\n"))
-        return
-    drift = drift_lines(review.drift, namespace=view.namespace, full=view.verbose or view.is_data)
-    shown = diff_answer(review, view.namespace, drift=drift, full=view.verbose)
-    is_one_line = not (review.has_effect or view.verbose)
-    show_answer(shown, view._replace(quiet=True) if is_one_line else view)
-    if (is_one_line or view.quiet) and not view.is_data:
-        said = input_lines(shown.beginning, about=shown.about) if shown.beginning else []  # by show_answer
-        if lines := [line for line in (*_doubts(review), *drift) if line not in said]:
-            echo(*lines, err=True)
+    return format_comment(diff_answer(review, namespace, is_complete=True), namespace)

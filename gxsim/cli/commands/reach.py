@@ -1,4 +1,4 @@
-"""``gxsim reach``: which pod may connect to which."""
+"""``gxsim reach``: check which connections NetworkPolicies allow."""
 
 from pathlib import Path
 from typing import Annotated
@@ -15,13 +15,14 @@ PARTY = "a workload, svc/NAME, a pod, node/NAME, an IP address, a CIDR or outsid
 def reach(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
-    source: Annotated[str, typer.Option("--from", metavar="A", help=f"What connects: {PARTY}.")] = "",
-    target: Annotated[str, typer.Option("--to", metavar="B", help="What it connects to, written the same way.")] = "",
+    source: Annotated[str, typer.Option("--from", metavar="A", help=f"Source: {PARTY}.")] = "",
+    target: Annotated[str, typer.Option("--to", metavar="B", help="Target, in the same form as --from.")] = "",
     port: Annotated[
-        str | None, typer.Option(metavar="N[/UDP]", help="The port of B, such as 443 or 53/UDP; any unless given.")
+        str | None, typer.Option(metavar="N[/UDP]", help="Target port, such as 443 or 53/UDP. Default: any.")
     ] = None,
     expect: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Judge lines such as 'shop/web -> shop/cart on 8080 allowed'.")
+        Path | None,
+        typer.Option(metavar="FILE", help="Check a file of lines such as 'shop/web -> shop/cart on 8080 allowed'."),
     ] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
@@ -29,11 +30,12 @@ def reach(
     *,
     view: View,
 ) -> None:
-    """Which pod may connect to which?
+    """Check which connections NetworkPolicies allow.
 
-    With --from and --to: allowed or denied, and which policy decides; with one of them what it may connect to or be
-    reached from; with neither all workloads. The input needs no nodes. Exits with 1 if the connection is denied, an
-    expectation does not hold, or the answer is unknown.
+    With --from and --to, shows the policies that decide that connection. With one of them, lists its peers. With
+    neither, summarises all workloads. The input needs no nodes.
+
+    Exits with 1 if the connection is denied, an expectation fails, or the answer is unknown.
     """
     from gxsim.analysis.access.reach import reach as ask
     from gxsim.cli.common.answers import show_answer
@@ -42,5 +44,5 @@ def reach(
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     answer = ask(case, source, target, port, namespace=view.namespace, expect=expect)
-    show_answer(reach_answer(answer, verbose=view.verbose, table=view.table), view)
+    show_answer(reach_answer(answer, table=view.table), view)
     raise typer.Exit(1 if answer.fails else 0)

@@ -1,4 +1,4 @@
-"""The options by which ``diff`` and ``check`` write their findings for a code host."""
+"""Options that write the findings of ``diff`` and ``check`` to files for CI systems."""
 
 from __future__ import annotations
 
@@ -11,13 +11,15 @@ import typer
 if TYPE_CHECKING:
     from gxsim.model.base.table import Table
 
-Sarif = Annotated[Path | None, typer.Option(help="Write the findings as SARIF, for code scanning.")]
-Junit = Annotated[Path | None, typer.Option(help="Write the findings as JUnit XML.")]
-CodeQuality = Annotated[Path | None, typer.Option(help="Write the findings as GitLab's code quality report.")]
+Sarif = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as SARIF, for code scanning.")]
+Junit = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as JUnit XML.")]
+CodeQuality = Annotated[
+    Path | None, typer.Option(metavar="FILE", help="Write the findings as a GitLab code quality report.")
+]
 
 
 class FindingFiles(NamedTuple):
-    """Where each form is written; None: nowhere."""
+    """The output file of each format, or None if it is not requested."""
 
     sarif: Path | None
     junit: Path | None

@@ -1,4 +1,4 @@
-"""The figures of a suite in the forms that dashboards read: the JSON of benchmark-action, GitLab's metrics report."""
+"""Export the metrics of a suite for benchmark-action and for GitLab's metrics report."""
 
 import json
 from collections.abc import Sequence
@@ -7,7 +7,7 @@ from gxsim.analysis.review.bench import QUORUM, Measured, direction_and_title
 
 
 def benchmark_json(measured: Sequence[Measured], better: str) -> str:
-    """The figures that are *better* lower, or higher, for the tool customSmallerIsBetter or customBiggerIsBetter.
+    """Return the metrics that are *better* lower, or higher, for customSmallerIsBetter or customBiggerIsBetter.
 
     Source: extractCustomBenchmarkResult in src/extract.ts of https://github.com/benchmark-action/github-action-benchmark.
     """
@@ -22,11 +22,13 @@ def benchmark_json(measured: Sequence[Measured], better: str) -> str:
 
 
 def _unit(figure: str) -> str:
-    return "calibration loops" if figure == "speed" else "%" if figure.endswith("_percent") else "count"
+    if figure == "speed":
+        return "calibration loops"
+    return "%" if figure.endswith("_percent") else "count"
 
 
 def metrics(measured: Sequence[Measured]) -> str:
-    """Gauges in the text format of OpenMetrics, which https://docs.gitlab.com/ci/testing/metrics_reports/ asks for."""
+    """Return OpenMetrics gauges, as https://docs.gitlab.com/ci/testing/metrics_reports/ requires."""
     families: dict[str, list[str]] = {}
     for case in measured:
         for figure, value in case.all_figures.items():
@@ -38,5 +40,5 @@ def metrics(measured: Sequence[Measured]) -> str:
 
 
 def _quoted(label: str) -> str:
-    """*label* as a value; GitLab ends a line at any # (parse_line of Gitlab::Ci::Parsers::Metrics::Generic)."""
+    """Quote a label value. GitLab ends a line at any # (parse_line of Gitlab::Ci::Parsers::Metrics::Generic)."""
     return '"' + label.replace("#", "%23").replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n") + '"'

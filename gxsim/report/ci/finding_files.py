@@ -1,4 +1,4 @@
-"""The table ``findings`` in the forms that code hosts read: SARIF, GitLab's code quality report, JUnit."""
+"""Export the ``findings`` table as SARIF, as GitLab's code quality report and as JUnit XML."""
 
 import hashlib
 import json
@@ -8,13 +8,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, FAIL_ON, FINDINGS, INFO, RULES, WARNING
+from gxsim.analysis.review.findings import ACCEPTED, CATALOGUE, CLUSTER, ERROR, FAIL_ON, FINDINGS, INFO, WARNING
 from gxsim.analysis.review.source.repository import repository_path
 from gxsim.model.base.table import Table
+from gxsim.report.ci.findings import format_location
 from gxsim.report.text.junit import Check, junit_xml
 from gxsim.version import VERSION
 
-NO_FILE = "."  # GitHub and GitLab take no finding without a place
+NO_FILE = "."  # GitHub and GitLab require a location for every finding
 PASSED = {"diff": "nothing gets worse", "check": "no finding"}
 CODE_QUALITY_SEVERITIES = {ERROR: "critical", WARNING: "minor", INFO: "info"}
 
@@ -31,21 +32,26 @@ def with_repository_paths(findings: Table, file_names: Mapping[str, str]) -> Tab
 
 
 def sarif(findings: Table) -> str:
-    """SARIF 2.1.0 (https://docs.oasis-open.org/sarif/sarif/v2.1.0/), with what GitHub's code scanning requires.
+    """Return SARIF 2.1.0 (https://docs.oasis-open.org/sarif/sarif/v2.1.0/) for GitHub code scanning.
 
-    That is listed in https://docs.github.com/en/code-security/code-scanning, "SARIF support for code scanning". It
+    See "SARIF support for code scanning" at https://docs.github.com/en/code-security/code-scanning. GitHub
     tells results apart by primaryLocationLineHash alone, and ignores suppressions
-    (https://github.com/github/codeql-action/issues/1230), so that an accepted finding also has the lowest level.
+    (https://github.com/github/codeql-action/issues/1230), so accepted findings also get the lowest level.
     """
     rules = [
-        {"id": rule, **{part: {"text": text} for part in ("shortDescription", "fullDescription", "help")}}
-        for rule, text in RULES.items()
+        {
+            "id": name,
+            "shortDescription": {"text": rule.description},
+            "fullDescription": {"text": rule.description},
+            "help": {"text": f"{rule.fix.format(name='the object')}."},
+        }
+        for name, rule in CATALOGUE.items()
     ]
     results = [
         {
             "ruleId": row["rule"],
             "level": "note" if row["severity"] in (INFO, ACCEPTED) else row["severity"],
-            "message": {"text": _sentence(row).replace("{", "{{").replace("}", "}}")},  # section 3.11.5
+            "message": {"text": _message(row).replace("{", "{{").replace("}", "}}")},  # section 3.11.5
             "locations": [
                 {
                     "physicalLocation": {
@@ -56,7 +62,7 @@ def sarif(findings: Table) -> str:
             ],
             "partialFingerprints": dict.fromkeys(("primaryLocationLineHash", "finding/v1"), row["fingerprint"]),
             "suppressions": [  # either all results have this list, or none
-                {"kind": "external", "status": "accepted", "justification": text} for text in [_accepted(row)] if text
+                {"kind": "external", "status": "accepted", "justification": text} for text in [_exception(row)] if text
             ],
         }
         for row in _rows(findings)
@@ -67,10 +73,10 @@ def sarif(findings: Table) -> str:
 
 
 def code_quality(findings: Table) -> str:
-    """The report of GitLab, without accepted findings; its schema is app/validators/json_schemas/codeclimate.json."""
+    """Return GitLab's report (app/validators/json_schemas/codeclimate.json), without accepted findings."""
     issues = [
         {
-            "description": _sentence(row),
+            "description": _message(row),
             "check_name": row["rule"],
             "fingerprint": row["fingerprint"],
             "severity": CODE_QUALITY_SEVERITIES[row["severity"]],
@@ -83,14 +89,14 @@ def code_quality(findings: Table) -> str:
 
 
 def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
-    """A test case for each finding, failed if it fails *command*, skipped if accepted; else one that passes."""
+    """Return one test case per finding, or a single passing one. Accepted findings count as skipped."""
     checks = [
         Check(
             group=row["object"],
             name=row["name"],
-            failure=_sentence(row) if row["severity"] in FAIL_ON[fail_on] else "",
-            detail=": ".join(filter(None, (_place(row), _sentence(row)))),
-            skipped=_accepted(row),
+            failure=_message(row) if row["severity"] in FAIL_ON[fail_on] else "",
+            detail=": ".join(filter(None, (format_location(row["file"], row["line"]), _message(row)))),
+            skipped=_exception(row),
         )
         for row in _rows(findings)
     ]
@@ -98,9 +104,9 @@ def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
 
 
 def _rows(findings: Table) -> Iterator[dict[str, Any]]:
-    """The findings, each with a ``name`` that is unique for its object and a ``fingerprint`` that no line changes.
+    """Yield the findings with a ``name`` that is unique per object, and a ``fingerprint`` that ignores the line.
 
-    GitLab shows only the first of those that have the same.
+    GitLab shows only the first finding with a given fingerprint.
     """
     seen: Counter[tuple[str, str]] = Counter()
     for row in findings.rows():
@@ -111,16 +117,13 @@ def _rows(findings: Table) -> Iterator[dict[str, Any]]:
         yield {**row, "name": name, "fingerprint": fingerprint}
 
 
-def _sentence(row: dict[str, Any]) -> str:
-    return f"{row['object']}: {row['message']}"
+def _message(row: dict[str, Any]) -> str:
+    fix = f" Fix: {row['fix']}." if row["severity"] in (ERROR, WARNING) else ""
+    return f"{row['object']}: {row['message']}.{fix}"
 
 
-def _accepted(row: dict[str, Any]) -> str:
+def _exception(row: dict[str, Any]) -> str:
     return f"Exception until {row['last_day']}: {row['reason']}" if row["severity"] == ACCEPTED else ""
-
-
-def _place(row: dict[str, Any]) -> str:
-    return ":".join(str(part) for part in (row["file"], row["line"]) if part)
 
 
 def _uri(file: str) -> str:

@@ -1,4 +1,4 @@
-"""The figures of a suite over commits: one panel for each figure, one line for each case."""
+"""Plot the metrics of a suite over commits, with one panel per metric and one line per case."""
 
 import re
 from collections.abc import Sequence
@@ -15,36 +15,36 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-COLUMNS, MOST_TICKS, MOST_MARKED = 3, 6, 30
+COLUMNS, MAX_TICKS, MAX_MARKED = 3, 6, 30
 COLOURS = ("answering", "bad", "good", "waiting", "warn", "arrived", "ink")
 DASHES, MARKERS = ("-", "--", ":", "-."), "os^Dv"  # lines with equal values stay visible
 
 
 def figure(entries: Sequence[Entry]) -> "Figure":
-    """The figures that differ between *entries*, or all if none does."""
+    """Plot the metrics that differ between *entries*, or all of them if none does."""
     from matplotlib.figure import Figure  # after the handler in picture_file
 
     cases = list(dict.fromkeys(case for entry in entries for case in entry.cases))
     names = list(dict.fromkeys(name for entry in entries for figures in entry.cases.values() for name in figures))
-    changed = [name for name in names if any(_changes(entries, case, name) for case in cases)]
+    changed = [name for name in names if any(_has_changed(entries, case, name) for case in cases)]
     shown = changed if set(changed) - {"speed"} else names
     lines, legend_lines = max(1, -(-len(shown) // COLUMNS)), -(-len(cases) // COLUMNS)
     size = (4.6 * COLUMNS, 2.2 * lines + 0.25 * legend_lines + 0.6)
-    drawn = Figure(figsize=size, layout="constrained", facecolor=LIGHT["paper"])
-    axes = drawn.subplots(lines, COLUMNS, squeeze=False).flatten()
+    plot = Figure(figsize=size, layout="constrained", facecolor=LIGHT["paper"])
+    axes = plot.subplots(lines, COLUMNS, squeeze=False).flatten()
     for panel, name in zip(axes, shown, strict=False):
         _draw_panel(panel, entries, cases, name)
     for empty in axes[len(shown) :]:
         empty.set_visible(False)
     if shown:
-        drawn.legend(axes[0].lines, cases, loc="outside lower center", ncols=COLUMNS, frameon=False, fontsize=9)
+        plot.legend(axes[0].lines, cases, loc="outside lower center", ncols=COLUMNS, frameon=False, fontsize=9)
     same = len(names) - len(shown)
-    rest = f"; not shown: {counted(same, 'figure')} without a change" if same else ""
-    drawn.suptitle(f"{entries[-1].suite}: {counted(len(entries), 'measurement')}{rest}", fontsize=11)
-    return drawn
+    rest = f"; not shown: {counted(same, 'unchanged metric')}" if same else ""
+    plot.suptitle(f"{entries[-1].suite}: {counted(len(entries), 'measurement')}{rest}", fontsize=11)
+    return plot
 
 
-def _changes(entries: Sequence[Entry], case: str, name: str) -> bool:
+def _has_changed(entries: Sequence[Entry], case: str, name: str) -> bool:
     return len({entry.cases.get(case, {}).get(name) for entry in entries} - {None}) > 1
 
 
@@ -58,12 +58,12 @@ def _draw_panel(panel: "Axes", entries: Sequence[Entry], cases: Sequence[str], n
             color=LIGHT[COLOURS[i % len(COLOURS)]],
             linestyle=DASHES[i % len(DASHES)],
             marker=MARKERS[i % len(MARKERS)],
-            markersize=5 if len(entries) <= MOST_MARKED else 2,
+            markersize=5 if len(entries) <= MAX_MARKED else 2,
             markerfacecolor="none",
         )
     better, title = direction_and_title(name)
     panel.set_title(title if better == NEITHER else f"{title} ({better} is better)", fontsize=9, loc="left")
-    ticks = range(len(entries) - 1, -1, -len(entries) // MOST_TICKS)
+    ticks = range(len(entries) - 1, -1, -len(entries) // MAX_TICKS)
     panel.set_xticks(ticks, [_label(entries[i]) for i in ticks])
     panel.set_xlim(-0.5, len(entries) - 0.5)
     panel.update_datalim([(0, 0), (0, 1)])

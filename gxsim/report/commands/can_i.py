@@ -1,202 +1,195 @@
-"""What ``can-i`` shows."""
+"""The report of ``gxsim can-i``: the decision and the bindings behind it."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.access.can_i import GRANTS, Access
-from gxsim.analysis.rbac import nearest_grant as nearest
+from gxsim.analysis.access.can_i import Access
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.loader.files.file_names import note_in_documents, source_in_documents
-from gxsim.model.k8s.rbac import ACCOUNT, ANY, BUILT_IN, GROUP, MASTERS
+from gxsim.model.base.notes import Note
+from gxsim.model.k8s.rbac import ACCOUNT, ANY, BUILT_IN, MASTERS
+from gxsim.report.common.caveats import note_caveats, notes_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.footer import MISSING, first_lines, how_to_add, note_document, note_lines
-from gxsim.report.common.view import Answer
-from gxsim.report.text.grid import Grid, headings, row
+from gxsim.report.common.footer import note_document
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import counted, listed
 
-Row = dict[str, Any]
-MOST_LINES = 3  # of bindings that are written out below the verdict
-VERDICTS = {True: "yes", False: "no", None: "unknown"}
-BUT = {
-    nearest.ACCOUNT_NAMESPACE: "for the account of this name in another namespace, {subject}",
-    nearest.NAMESPACE: "in namespace {namespace} only",
-    nearest.NAME: "for named objects only",
-    nearest.API_GROUP: "in another API group",
-    nearest.SUBRESOURCE: "for another part of the resource",
-    nearest.VERB: "with other verbs",
-}
+Grant = dict[str, Any]  # a row of the tables grants and nearest
+DECISIONS = {True: (Verdict.OK, "yes"), False: (Verdict.BLOCKED, "no"), None: (Verdict.UNKNOWN, "unknown")}
+MAX_RESOURCES = 4  # per cell of the main table
 
 
-def can_i_answer(answer: Access, *, verbose: bool = False) -> Answer:
-    """The verdict with its bindings, the subjects that may, or the rules of one subject."""
-    rows, near = list(answer.grants.typed_rows()), list(answer.nearest.typed_rows())
-    own, built_in = ([one for one in rows if one["built_in"] == is_built_in] for is_built_in in (False, True))
-    if answer.subject and answer.request:
-        sentence, lines = VERDICTS[answer.allowed], [_verdict(answer), *_reasons(answer, rows, near)]
-        many = [("All rules that allow it", "grants", rows), ("All rules that come near", "nearest", near)]
-        grids, details = [], [_rules(title, name, some) for title, name, some in many if len(some) > MOST_LINES]
-    elif answer.request:
-        sentence, lines = _who_sentence(answer, own, built_in), []
-        grids = [
-            _subjects("Who may", "grants", own),
-            _subjects("Who may for named objects only", "nearest", [one for one in near if not one["built_in"]]),
-        ]
-        details = [_subjects("Built into Kubernetes", "grants", [*built_in, *(one for one in near if one["built_in"])])]
-    else:
-        sentence, lines = _list_sentence(answer, own, built_in), list(_without_role(answer))
-        grids, details = [_rules("What it may", "grants", own)], [_rules("Built into Kubernetes", "grants", built_in)]
-    notes = [note_in_documents(note, answer.case.file_names) for note in answer.notes]
-    roles, bindings = answer.counts
-    return Answer(
-        sentences=[sentence],
-        lines=[*lines, *warnings(answer, verbose=verbose)],
-        grids=lambda: [grid for grid in grids if grid.rows],
-        details=lambda: details,
-        closing=[
-            f"{counted(roles, 'role').capitalize()} and {counted(bindings, 'binding')} in the input. "
-            "Not modelled: other authorizers than RBAC, and admission.",
-            *note_lines([note for note in notes if not (note.first or note.missing)], full=verbose),
+def can_i_answer(access: Access, *, is_terse: bool = False) -> Answer:
+    """Report a decision, the subjects that have a permission, or the permissions of a subject.
+
+    With *is_terse*, a decision is the bare ``yes`` or ``no`` that ``kubectl auth can-i`` prints.
+    """
+    notes = _notes(access)
+    answer = Answer(
+        verdict=Verdict.UNKNOWN if access.missing else None,
+        fixes=[Fix("Take a snapshot with permission to list all RBAC objects.")] if access.missing else [],
+        caveats=[*input_caveats(access), *_dangling_bindings(access)],
+        details=lambda: [
+            _all_rules_grid("Granting rules", "grants", list(access.grants.typed_rows())),
+            _all_rules_grid("Near misses", "nearest", list(access.nearest.typed_rows())),
+            notes_grid(notes),
         ],
         document=lambda: tables_document(
             "AccessResult",
-            answer.tables.values(),
-            allowed=answer.allowed,
-            missing=" ".join(_missing(answer)),
+            access.tables.values(),
+            allowed=access.allowed,
+            missing=_missing_kinds(access),
             notes=[note_document(note) for note in notes],
         ),
         is_of_namespace=True,
     )
+    if access.request is None:
+        return _list_permissions(access, answer)
+    if access.subject is None:
+        return _list_subjects(access, answer)
+    if is_terse:
+        return replace(answer, verdict=None, headline=DECISIONS[access.allowed][1])
+    return _decide(access, answer)
 
 
-def warnings(answer: Access, *, verbose: bool = False) -> list[str]:
-    """What the input lacks, and what may keep the answer from being the one that the user asked for."""
-    notes = [note_in_documents(note, answer.case.file_names) for note in answer.notes]
-    return [*_missing(answer), *first_lines(notes, full=verbose)]
+def input_caveats(access: Access) -> list[str]:
+    """List what the input lacks, and where the question may have been misread."""
+    missing = _missing_kinds(access)
+    return [*([missing] if missing else []), *note_caveats(_notes(access))]
 
 
-def _missing(answer: Access) -> list[str]:
-    kinds = listed([f"{kind}s" for kind in answer.missing])
-    return [f"{MISSING}: {kinds}. {how_to_add(answer.case, answer.missing)}"] if answer.missing else []
+def _notes(access: Access) -> list[Note]:
+    return [note_in_documents(note, access.case.file_names) for note in access.notes]
 
 
-def _request(answer: Access, everywhere: str) -> str:
-    """The request in words; *everywhere* stands for the lack of a namespace."""
-    request = answer.request
+def _missing_kinds(access: Access) -> str:
+    return f"The input lacks {listed([f'{kind}s' for kind in access.missing])}." if access.missing else ""
+
+
+def _dangling_bindings(access: Access) -> Iterator[str]:
+    for binding in () if access.allowed else access.without_role:
+        source = source_in_documents(binding.source, access.case.file_names)
+        yield f"{binding} ({source}) refers to {binding.role}, which is not in the input."
+
+
+def _decide(access: Access, answer: Answer) -> Answer:
+    verdict, word = DECISIONS[access.allowed]
+    request = _format_request(access, "in all namespaces")
+    answer = replace(answer, verdict=verdict, status=word.upper())
+    if access.allowed:
+        grants = list(access.grants.typed_rows())
+        facts = [] if grants else [f"The API server allows {MASTERS} everything without a binding."]
+        return replace(answer, headline=f"{access.subject} can {request}.", table=_rules_grid(grants), facts=facts)
+    misses = list(access.nearest.typed_rows())
+    answer = replace(answer, table=_rules_grid(misses))
+    if access.allowed is None:
+        return replace(answer, headline=f"Nothing in the input allows {access.subject} to {request}.")
+    return replace(
+        answer,
+        headline=f"{access.subject} cannot {request}.",
+        facts=["The table shows the closest rules." if misses else "No rule comes close. Use --list to see all."],
+    )
+
+
+def _list_subjects(access: Access, answer: Answer) -> Answer:
+    grants = sorted(access.grants.typed_rows(), key=lambda grant: grant["built_in"])
+    subjects = {(grant["subject_kind"], grant["subject"]) for grant in grants}
+    custom = [grant for grant in grants if not grant["built_in"]]
+    built_in = subjects - {(grant["subject_kind"], grant["subject"]) for grant in custom}
+    limited = [grant for grant in access.nearest.typed_rows() if not grant["built_in"]]
+    count = counted(len(subjects), "subject")
+    request = _format_request(access, "in at least one namespace")
+    rows = tuple(
+        row(_subject(grant), _scope(grant), _workloads(grant), _binding(grant))
+        for grant in (*(custom or grants), *limited)
+    )
+    columns = (Heading("Subject"), Heading("Scope"), Heading("Used by"), Heading("Binding"))
+    return replace(
+        answer,
+        headline=f"At least {count} can {request}." if access.missing else f"{count} can {request}.",
+        table=Grid(name="grants", title="Subjects", columns=columns, rows=tuple(dict.fromkeys(rows))),
+        facts=[f"Not shown: {counted(len(built_in), 'subject')} with built-in bindings."]
+        if custom and built_in
+        else [],
+    )
+
+
+def _list_permissions(access: Access, answer: Answer) -> Answer:
+    if MASTERS in access.groups:
+        return replace(answer, headline=f"{access.subject} can do everything, as a member of {MASTERS}.")
+    custom = [grant for grant in access.grants.typed_rows() if not grant["built_in"]]
+    scope = f" in {access.namespace}" if access.namespace else ""
+    at_least = "at least " if access.missing else ""
+    built_in = len(access.grants) - len(custom)
+    return replace(
+        answer,
+        headline=f"{access.subject} has {at_least}{counted(len(custom), 'rule')}{scope}.",
+        table=_rules_grid(custom),
+        facts=[f"Not shown: {counted(built_in, 'built-in rule')}."] if built_in else [],
+    )
+
+
+def _format_request(access: Access, without_namespace: str) -> str:
+    request = access.request
     assert request is not None
     resource = f"{request.resource}.{request.group}" if request.group else request.resource
-    resource += " of the core group" if resource == ANY else ""
-    part = f"/{request.subresource}" if request.subresource else ""
-    name = f" named {request.name}" if request.name else ""
-    where = f" in namespace {answer.namespace}" if answer.namespace else f" {everywhere}"
-    return f"{request.verb} {request.url or resource}{part}{name}{where if answer.is_namespaced else ''}"
+    if resource == ANY:
+        resource += " of the core group"
+    words = [request.verb, "/".join(filter(None, (request.url or resource, request.subresource)))]
+    if request.name:
+        words.append(f"named {request.name}")
+    if access.is_namespaced:
+        words.append(f"in {access.namespace}" if access.namespace else without_namespace)
+    return " ".join(words)
 
 
-def _verdict(answer: Access) -> str:
-    request = _request(answer, "in all namespaces")
-    if answer.allowed is None:
-        return f"Nothing in the input allows {answer.subject} to {request}."
-    return f"{answer.subject} may{'' if answer.allowed else ' not'} {request}."
+def _rules_grid(grants: Sequence[Grant]) -> Grid:
+    """Tabulate rules with their binding. Near misses start with what differs."""
+    titles = ["Scope", "Verbs", "Resources", "Binding", "Rule"]
+    rows = [
+        [
+            _scope(grant),
+            str(grant["verbs"]),
+            listed(grant["resources"].items, MAX_RESOURCES),
+            _binding(grant),
+            grant["rule_source"],
+        ]
+        for grant in grants
+    ]
+    if grants and "differs" in grants[0]:
+        titles.insert(0, "Differs in")
+        rows = [[grant["differs"], *texts] for grant, texts in zip(grants, rows, strict=True)]
+    columns = tuple(map(Heading, titles))
+    return Grid(name="grants", title="Rules", columns=columns, rows=tuple(row(*texts) for texts in rows))
 
 
-def _reasons(answer: Access, rows: Sequence[Row], near: Sequence[Row]) -> Iterator[str]:
-    """The bindings and rules that allow the request, or those that come nearest."""
-    if answer.allowed:
-        yield from (f"{_grant(one, answer)}." for one in rows[:MOST_LINES])
-        if not rows:
-            yield f"The API server allows the group {MASTERS} everything, without a binding."
-        return
-    yield from _without_role(answer)
-    yield from (f"Nearest, {BUT[one['differs']].format(**one)}: {_grant(one, answer)}." for one in near[:MOST_LINES])
-    if not near and answer.allowed is False:
-        yield "None of its rules comes near; --list shows them all."
-
-
-def _grant(one: Row, answer: Access) -> str:
-    """``RoleBinding shop/web (a.yaml:9) gives Role reader: get on pods (a.yaml:6)``."""
-    group = f"the group {one['subject']} " if one["subject_kind"] == GROUP else ""
-    names = f" named {one['names']}" if one["names"] else ""
-    asked = (answer.request.url or answer.request.resource) if answer.request else ""
-    targets = sorted(one["resources"].items, key=lambda target: not target.startswith((asked, ANY)))
-    most = max(4, 1 + sum(target.startswith(asked) for target in targets))
-    rule = f"{one['verbs']} on {listed(targets, most)}{names} ({one['rule_source']})"
-    return f"{one['binding']} ({one['binding_source']}) gives {group}{one['role']}: {rule}"
-
-
-def _without_role(answer: Access) -> Iterator[str]:
-    for binding in answer.without_role:
-        source = source_in_documents(binding.source, answer.case.file_names)
-        yield f"{binding} ({source}) names {binding.role}, which is not in the input."
-
-
-def _who_sentence(answer: Access, own: Sequence[Row], built_in: Sequence[Row]) -> str:
-    subjects, others = ({(one["subject_kind"], one["subject"]) for one in rows} for rows in (own, built_in))
-    request, others = _request(answer, "in some namespace"), others - subjects
-    names = [name for _, name in sorted(others, key=lambda other: (other[0] != GROUP, other))]
-    who = counted(len(subjects) + len(others), "subject")
-    start = f"unknown: by the input {who}" if answer.missing else who.capitalize()
-    which = "only" if not subjects and not answer.missing else f"{len(others)} of them" if subjects else "all"
-    return f"{start} may {request}{f', {which} by built-in bindings ({listed(names, 3)})' if others else ''}."
-
-
-def _list_sentence(answer: Access, own: Sequence[Row], built_in: Sequence[Row]) -> str:
-    where = f" in namespace {answer.namespace}" if answer.namespace else ""
-    if MASTERS in answer.groups:
-        return f"{answer.subject} may do everything: the API server allows that to the group {MASTERS}."
-    bindings = f" from {counted(len({one['binding'] for one in own}), 'binding')}" if own else ""
-    rules = f"{counted(len(own), 'rule')}{bindings}{where}, beside {counted(len(built_in), 'built-in rule')}"
-    return f"{'unknown: by the input ' if answer.missing else ''}{answer.subject} has {rules}."
-
-
-def _subjects(title: str, name: str, rows: Sequence[Row]) -> Grid:
-    """Who may, where, by which binding, and what runs under each account."""
-    names = ["names"] * any(one["names"] for one in rows)
-    return Grid(
-        name=name,
-        title=title,
-        legend="Subjects without a kind are ServiceAccounts, roles without one are Roles.",
-        columns=headings(GRANTS, "subject", "namespace", *names, "workloads", "role", "binding"),
-        rows=tuple(
-            row(
-                one["subject"] if one["subject_kind"] == ACCOUNT else f"{one['subject_kind']} {one['subject']}",
-                one["namespace"] or "all",
-                *(one[column] or "all" for column in names),
-                _workloads(one),
-                one["role"].removeprefix("Role "),
-                _binding(one),
-            )
-            for one in rows
-        ),
+def _all_rules_grid(title: str, name: str, grants: Sequence[Grant]) -> Grid:
+    rows = tuple(
+        row(_subject(grant), _scope(grant), f"{grant['verbs']} on {grant['resources']}", grant["role"], _binding(grant))
+        for grant in grants
     )
+    columns = tuple(map(Heading, ("Subject", "Scope", "Rule", "Role", "Binding")))
+    return Grid(name=name, title=title, columns=columns, rows=rows)
 
 
-def _rules(title: str, name: str, rows: Sequence[Row]) -> Grid:
-    """What the rules allow, and where they come from."""
-    return Grid(
-        name=name,
-        title=title,
-        columns=headings(GRANTS, "namespace", "verbs", "resources", "binding", "rule_source"),
-        rows=tuple(
-            row(
-                one["namespace"] or "all",
-                one["verbs"],
-                str(one["resources"]) + (f" named {one['names']}" if one["names"] else ""),
-                _binding(one),
-                _with_source(one["role"].partition(" ")[2], one["rule_source"]),
-            )
-            for one in rows
-        ),
-    )
+def _subject(grant: Grant) -> str:
+    kind = "SA" if grant["subject_kind"] == ACCOUNT else grant["subject_kind"]
+    return f"{kind} {grant['subject']}"
 
 
-def _workloads(one: Row) -> str:
-    """The first workloads of a row; those of an account are in its namespace."""
-    namespace = one["subject"].partition("/")[0]
-    return listed([name.removeprefix(f"{namespace}/") for name in one["workloads"].items], 3) or "–"
+def _scope(grant: Grant) -> str:
+    scope = grant["namespace"] or "cluster"
+    return f"{scope} (only {listed(grant['names'].items, 2)})" if grant["names"] else scope
 
 
-def _binding(one: Row) -> str:
-    """The name of the binding of a row, whose namespace stands in another column."""
-    return _with_source(one["binding"].partition(" ")[2].rpartition("/")[2], one["binding_source"])
+def _workloads(grant: Grant) -> str:
+    namespace = grant["subject"].partition("/")[0]
+    names = [name.removeprefix(f"{namespace}/") for name in grant["workloads"].items]
+    return listed(names, 2) if names else "–"
 
 
-def _with_source(name: str, source: str) -> str:
-    return name if source == BUILT_IN else f"{name} ({source})"
+def _binding(grant: Grant) -> str:
+    name = grant["binding"].partition(" ")[2].rpartition("/")[2]
+    return name if grant["binding_source"] == BUILT_IN else f"{name} ({grant['binding_source']})"

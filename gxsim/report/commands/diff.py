@@ -1,37 +1,338 @@
-"""What ``diff`` shows."""
+"""The report of ``gxsim diff``: each changed object with its consequences, as in ``terraform plan``."""
 
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from math import inf
+from typing import Any
 
+from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.edits import pod_spec_path
+from gxsim.analysis.review.base.object_changes import Action, FieldChange, ObjectChange
 from gxsim.analysis.review.diff import Review
+from gxsim.analysis.review.diff_rules.connection_table import CLOSES, OPENS
+from gxsim.analysis.review.diff_rules.removal import MADE_ANEW
+from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
+from gxsim.loader.files.documents import dotted_path
+from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
-from gxsim.report.capacity.whatif import in_other_namespaces, unready_grid
-from gxsim.report.ci.connection_changes import changes_grids
-from gxsim.report.ci.diff import finding_lines, verdict
+from gxsim.report.ci.findings import (
+    LEVELS,
+    MAX_HEADLINE_LENGTH,
+    count_severities,
+    findings_grid,
+    format_exception,
+    format_headline,
+    format_location,
+    format_message,
+    idle_exceptions,
+    table_grid,
+    top_fixes,
+)
+from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
+from gxsim.report.common.footer import footer_document
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import approximate_duration, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.units import counted, listed
+
+SIGNS = {Action.ADD: Cell("+", "good"), Action.UPDATE: Cell("~", "warn"), Action.REMOVE: Cell("-", "bad")}
+CHANGES_TABLE = "changes"
+MAX_ROWS = 14  # above this, each object shows fewer fields and findings
+MAX_LINE_LENGTH = 89  # of the second column
+MAX_NAMED = 3
+ROLLOUT_RULES = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED)
+STOPPED_STATES = (("replicas", "0"), ("pod-security", "refused"))  # rule, and state after the change
+DRIFT_TITLES = ("different", "only in the manifests", "only in the snapshot")
+
+Rows = list[tuple[Cell, ...]]
 
 
-def diff_answer(review: Review, namespace: str = "", *, drift: Sequence[str] = (), full: bool = False) -> Answer:
-    """The verdict and the findings, of *namespace* if one is given; *drift* are the lines on that, *full* cuts none."""
-    own = review.of_namespaces([namespace]) if namespace else review
-    elsewhere = [*in_other_namespaces(review, namespace)] if namespace else []
+def diff_answer(review: Review, namespace: str = "", *, is_complete: bool = False) -> Answer:
+    """Report what a change does to *namespace*, or to the whole cluster. *is_complete* lists every finding in full."""
+    scoped = review.in_namespace(namespace)
+    drift = _drift(review, namespace)
+    is_unsafe = scoped.verdict.is_error and scoped.verdict is not Verdict.DATA_LOSS
     return Answer(
-        sentences=[verdict(own, namespace)],
-        lines=[*finding_lines(own, full=full), *drift, *elsewhere],
-        grids=lambda: [*changes_grids(own.connection_changes, full=full), *moves_grids(review)],
-        details=lambda: [unready_grid(own), changed_nodes_grid(own)],
-        document=lambda: tables_document(
-            "DiffResult",
-            replace(review, connection_changes=own.connection_changes).tables.values(),
-            hasEffect=own.has_effect,
-            verdict=str(own.verdict),
-            passed=not own.fails,
-            drift="".join(drift),
-        ),
+        verdict=scoped.verdict,
+        status="UNSAFE" if is_unsafe else "",
+        headline=_headline(scoped),
+        table=_changes_grid(scoped, is_complete=is_complete),
+        facts=[fact for fact in (_plan(scoped), _rollout(scoped), _side_effects(scoped)) if fact],
+        fixes=_fixes(scoped.all_findings),
+        caveats=list(_caveats(review, scoped, drift)),
+        details=lambda: _detail_grids(scoped, drift, is_complete=is_complete),
+        document=lambda: _document(review, scoped, drift),
         main_table="moves",
-        whole_tables=[review.connection_changes.name],
+        beginning=_relevant_input(review),
+        reports_baseline=not review.has_effect,
+        of_all_namespaces="node metrics",
+        whole_tables=[CHANGES_TABLE, review.connection_changes.name],
         new_namespaces=review.namespaces,
-        of_all_namespaces="the figures of nodes",
-        beginning=review.beginning,
     )
+
+
+def _document(review: Review, scoped: Review, drift: dict[str, list[str]]) -> dict[str, Any]:
+    parts = "; ".join(f"{title}: {', '.join(names)}" for title, names in drift.items())
+    return tables_document(
+        "DiffResult",
+        replace(review, connection_changes=scoped.connection_changes).tables.values(),
+        hasEffect=scoped.has_effect,
+        verdict=str(scoped.verdict),
+        passed=not scoped.fails,
+        drift=f"The old manifests differ from the snapshot and are assumed applied ({parts})." if drift else "",
+        unchecked=[*review.unjudged, *review.lacking],
+        **(footer_document(review.beginning) if review.beginning else {}),
+    )
+
+
+def _relevant_input(review: Review) -> Beginning | None:
+    """For a change without effect, keep only the notes that could hide an effect."""
+    if review.has_effect or review.beginning is None:
+        return review.beginning
+    notes = tuple(note for note in review.beginning.notes if note.about == ABOUT_STAND_INS)
+    return replace(review.beginning, notes=notes, unknown_needs=(0, 0))
+
+
+def _headline(review: Review) -> str:
+    worst = _worst_finding(review)
+    if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
+        return format_headline(worst)
+    if unchecked := [*review.unjudged, *review.lacking]:
+        headline = f"The effect of the change is unknown: cannot check {listed(unchecked, 2)}."
+        return headline if len(headline) <= MAX_HEADLINE_LENGTH else "The effect of the change is partly unknown."
+    if stalled := [workload.partition(" ")[2] for workload in review.unready_rollouts.columns["workload"]]:
+        return f"The rollout of {listed(stalled, 2)} stalls, as any restart would."
+    if services := review.interrupted_services.columns["service"]:
+        return f"The rollout takes down {listed(services, 2)}, as any restart would."
+    if not review.has_effect:
+        return "The change has no effect on placement, resilience or capacity."
+    if review.all_findings:
+        return "Exceptions accept all findings of the change."
+    return "The change adds no risk."
+
+
+def _worst_finding(review: Review) -> Finding | None:
+    """Return the first finding. If admission causes a new outage by rejecting pods, prefer that rejection."""
+    findings = [finding for finding in review.all_findings if finding.severity in (ERROR, WARNING)]
+    if not findings:
+        return None
+    first = findings[0]
+    if first.downtime is None or first.cause is None:
+        return first
+    same_cause = (finding for finding in findings if (finding.severity, finding.cause) == (first.severity, first.cause))
+    rejections = (finding for finding in same_cause if finding.rule in ("quota", "pod-security"))
+    return min(rejections, key=lambda finding: finding.object != first.object, default=first)
+
+
+def _fixes(findings: Sequence[Finding]) -> list[Fix]:
+    """Fix the errors, or else the first warning. A new outage needs no fix of its own if its cause has one."""
+    errors = [finding for finding in findings if finding.severity == ERROR]
+    explained = {finding.cause for finding in errors if finding.downtime is None}
+    causes = [finding for finding in errors if finding.downtime is None or finding.cause not in explained]
+    return top_fixes(_edits_first(causes) or findings[:1])
+
+
+def _edits_first(findings: Sequence[Finding]) -> list[Finding]:
+    return sorted(findings, key=lambda finding: finding.rule != "replicas")
+
+
+def _plan(review: Review) -> str:
+    counts = Counter(change.action for change in review.object_changes)
+    sentences = []
+    if counts:
+        sentences.append(
+            f"Plan: {counts[Action.ADD]} to add, {counts[Action.UPDATE]} to change, {counts[Action.REMOVE]} to remove."
+        )
+    if severities := count_severities(review.all_findings):
+        sentences.append(f"{severities}.")
+    if held := sum(verdict == HOLDS for verdict in review.expected.columns["verdict"]):
+        sentences.append(f"{counted(held, 'expectation')} {plural(held, 'holds', 'hold')}.")
+    return " ".join(sentences)
+
+
+def _rollout(review: Review) -> str:
+    """Describe a rollout that no finding covers."""
+    if any(map(_concerns_rollout, review.all_findings)) or len(review.drain_obstacles):
+        return ""
+    if stalled := [workload.partition(" ")[2] for workload in review.unready_rollouts.columns["workload"]]:
+        is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
+        return "" if is_of_jobs else f"Rollout: stalls for {listed(stalled, MAX_NAMED)}, as any restart would."
+    if len(review.interrupted_services):
+        gaps = [
+            f"{gap['service']} ({approximate_duration(inf if gap['none_s'] is None else gap['none_s'])})"
+            for gap in review.interrupted_services.rows()
+        ]
+        return f"Rollout: downtime for {listed(gaps, 2)}, as in any restart."
+    if not review.has_effect:
+        return f"Rollout: restarts {listed(review.replaced, MAX_NAMED)} without downtime." if review.replaced else ""
+    if not review.rolled_out:
+        return ""
+    duration = f", done in {approximate_duration(review.rollout_s)}" if review.rollout_s >= 10 else ""
+    is_qualified = review.interrupted_anyway or any(finding.rule == "removed" for finding in review.all_findings)
+    return f"Rollout: no {'other ' if is_qualified else ''}downtime{duration}."
+
+
+def _concerns_rollout(finding: Finding) -> bool:
+    return (
+        finding.rule in ROLLOUT_RULES or finding.after == MADE_ANEW or (finding.rule, finding.after) in STOPPED_STATES
+    )
+
+
+def _side_effects(review: Review) -> str:
+    pairs = Counter[str]()
+    for change in review.connection_changes.rows():
+        pairs[change["change"]] += change["pairs"]
+    sentences = [f"Connections: {pairs[OPENS]:,} opened, {pairs[CLOSES]:,} closed."] if pairs else []
+    if review.gain:
+        sentences.append(f"{review.gain}.")
+    return " ".join(sentences)
+
+
+def _caveats(review: Review, scoped: Review, drift: dict[str, list[str]]) -> Iterator[str]:
+    kept = set(map(id, scoped.all_findings))
+    hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
+    if namespaces := sorted({namespace_in(finding.object) for finding in hidden}):
+        yield f"The change also causes errors in {listed(namespaces, MAX_NAMED)}."
+    if review.unjudged:
+        yield f"Not checked (not simulated): {listed(review.unjudged, MAX_NAMED)}."
+    if review.lacking:
+        yield f"Not checked (not in the input): {listed(review.lacking, MAX_NAMED)}."
+    yield from idle_exceptions(review.exceptions)
+    for verdict, label in ((AS_BEFORE, "Already failing"), (NO_OBJECT, "No longer matches anything")):
+        if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
+            yield f"{label}: {listed(texts, 2)}."
+    if drifted := [name for names in drift.values() for name in names]:
+        yield f"The old manifests differ from the snapshot: {listed(drifted, 2)}."
+
+
+def _drift(review: Review, namespace: str) -> dict[str, list[str]]:
+    """Return the objects in which snapshot and old manifests differ, by the kind of difference."""
+    drift = defaultdict(list)
+    for title, subjects in zip(DRIFT_TITLES, review.drift, strict=True):
+        for subject in subjects:
+            if not namespace or namespace_in(subject) in ("", namespace):
+                drift[title].append(subject)
+    return dict(drift)
+
+
+def _changes_grid(review: Review, *, is_complete: bool) -> Grid:
+    """List the changed objects, those with the worst findings first."""
+    consequences = defaultdict[Key | None, list[Finding]](list)
+    for finding in review.all_findings:
+        consequences[finding.cause].append(finding)
+    changes = {change.key: change for change in review.object_changes}
+    for max_fields, max_findings in ((4, 8), (2, 4), (1, 2)):
+        rows: Rows = []
+        for key in dict.fromkeys((*consequences, *changes)):
+            findings, change = consequences.get(key, []), changes.get(key) if key else None
+            rows.append(_object_row(key, change, findings))
+            rows += _field_rows(change, findings, max_fields) if change else []
+            rows += _finding_rows(findings, None if is_complete else max_findings)
+        if is_complete or len(rows) <= MAX_ROWS:
+            break
+    columns = (Heading(""), Heading("Change", stays=True))
+    return Grid(name=CHANGES_TABLE, title="Changes", columns=columns, rows=tuple(rows))
+
+
+def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
+    sources = (*findings, *([change] if change else []))
+    location = next((format_location(source.file, source.line) for source in sources if source.file), "")
+    subject = f"{key[0]} {name_of(key)}" if key else "Cluster or Model"
+    return row(SIGNS[change.action if change else Action.UPDATE], f"{subject} ({location})" if location else subject)
+
+
+def _field_rows(change: ObjectChange, findings: Sequence[Finding], limit: int) -> Rows:
+    explained = {finding.path for finding in findings if finding.rule == "replicas"}  # its message has both values
+    texts = [format_field(change.key[0], field) for field in change.fields if field.path not in explained]
+    if len(texts) > limit:
+        texts[limit - 1 :] = [f"{texts[limit - 1]} (+{counted(len(texts) - limit, 'field')})"]
+    return [row("", Cell(f"  {text}", "quiet")) for text in texts]
+
+
+def format_field(kind: str, field: FieldChange) -> str:
+    """Return ``containers[0].image: web:1 → web:2``, with the path starting at the pod spec or the spec."""
+    path = field.path
+    for prefix in (pod_spec_path(kind), ("spec",)):
+        if prefix and len(path) > len(prefix) and path[: len(prefix)] == prefix:
+            path = path[len(prefix) :]
+            break
+    if field.old or field.new:
+        return f"{dotted_path(path)}: {field.old or '(none)'} → {field.new or '(none)'}"
+    outcome = {Action.ADD: "added", Action.UPDATE: "changed", Action.REMOVE: "removed"}[field.action]
+    return f"{dotted_path(path)}: {outcome}"
+
+
+def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
+    shown = findings if limit is None or len(findings) <= limit + 1 else findings[:limit]
+    rows = [
+        row(LEVELS[finding.severity], f"  {_consequence(finding, is_brief=limit is not None)}")
+        for finding in _edits_first(shown)
+    ]
+    if hidden := findings[len(shown) :]:
+        rows.append(row(LEVELS[hidden[0].severity], Cell(f"  … {count_severities(hidden)} more (-v)", "quiet")))
+    return rows
+
+
+def _consequence(finding: Finding, *, is_brief: bool) -> str:
+    """Describe *finding* below the object that causes it."""
+    is_implied = finding.object == CLUSTER or (finding.cause is not None and name_of(finding.cause) == finding.object)
+    text = format_message(finding)
+    if is_brief and finding.downtime:
+        failure, before_s, after_s = finding.downtime
+        duration = "until repair" if after_s == inf else f"for {approximate_duration(after_s)}"
+        before = "new" if before_s is None else f"was {approximate_duration(before_s)}"
+        text = f"losing {failure} takes it down {duration} ({before})"
+    if not is_implied:
+        text = f"{finding.object}: {text}"
+    if is_brief and len(text) > MAX_LINE_LENGTH:
+        text = min(text, finding.summary, key=len)
+    return f"{text}. {format_exception(finding)}" if finding.severity == ACCEPTED else text
+
+
+def _detail_grids(review: Review, drift: dict[str, list[str]], *, is_complete: bool) -> Iterator[Grid]:
+    if not is_complete:
+        yield findings_grid(review.all_findings)
+    fields = [(change.key, field) for change in review.object_changes for field in change.fields]
+    yield Grid(
+        name="fields",
+        title="Changed fields",
+        columns=(Heading("Object"), Heading("Field", stays=True)),
+        rows=tuple(row(f"{key[0]} {name_of(key)}", format_field(key[0], field)) for key, field in fields),
+    )
+    yield _connections_grid(review)
+    yield table_grid(review.unready_rollouts, "Pods that do not become Ready", "workload", "unready", "why")
+    yield table_grid(review.expected, "Expectations", "expectation", "verdict", "object", "observed")
+    yield table_grid(review.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
+    if review.has_effect:
+        yield from moves_grids(review)
+        yield changed_nodes_grid(review)
+    elif review.beginning:
+        other_notes = [note for note in review.beginning.notes if note.about != ABOUT_STAND_INS]
+        yield replace(notes_grid(other_notes), title="Other notes")
+    yield Grid(
+        name="drift",
+        title="Drift before the change",
+        legend="The old manifests are assumed to be applied.",
+        columns=(Heading("Object"), Heading("Drift", stays=True)),
+        rows=tuple(row(subject, title) for title, subjects in drift.items() for subject in subjects),
+    )
+
+
+def _connections_grid(review: Review) -> Grid:
+    rows = tuple(
+        row(
+            Cell(change["change"], "warn" if change["change"] == OPENS else ""),
+            change["from"],
+            change["to"],
+            change["ports"] if change["is_certain"] else f"{change['ports']} (possibly)",
+            format_location(change["file"], change["line"]),
+        )
+        for change in review.connection_changes.rows()
+    )
+    columns = tuple(Heading(title, stays=True) for title in ("Change", "From", "To", "Ports", "Where"))
+    return Grid(name=review.connection_changes.name, title="Connections", columns=columns, rows=rows)

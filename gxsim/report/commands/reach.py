@@ -1,284 +1,338 @@
-"""What ``reach`` shows."""
+"""The report of ``gxsim reach``: one connection, a file of expectations, or many pairs."""
 
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+import json
+import shlex
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby, islice
 from typing import Any
 
-import msgspec
 import numpy as np
 
 from gxsim.analysis.access.reach import CONNECTIONS, ISOLATION, Pairs, Reach
 from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS
-from gxsim.analysis.connectivity.one_connection import ALLOWED, NOT_IN_SNAPSHOT, Connection, Ruling
+from gxsim.analysis.connectivity.one_connection import ALLOWED, DENIED, NOT_IN_SNAPSHOT, PARTLY, Connection, Ruling
 from gxsim.analysis.connectivity.open_ports import alike_pairs, is_proxied
 from gxsim.analysis.connectivity.peers import Party, ShortNames
-from gxsim.kube.netpol.connections import OpenPorts
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
-from gxsim.report.text.advice_text import AdviceList
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.util.units import counted, listed
 
-MOST_IN_GRID = 16  # workloads; their columns fit into 100 characters
-MOST_ROWS, MOST_ROWS_IN_FULL = 30, 2_000
-MOST_NAMED, MOST_NAMED_IN_FULL = 4, 200
-TONES: dict[str, Tone] = {HOLDS: "good", FAILS: "bad", UNKNOWN: "warn"}
+MAX_MATRIX_WORKLOADS = 16  # their columns fit 100 characters
+MAX_ROWS = 2_000
+MAX_NAMED, MAX_NAMED_IN_DETAILS = 3, 200
+VERDICTS = {ALLOWED: Verdict.OK, PARTLY: Verdict.DEGRADED, DENIED: Verdict.BLOCKED, UNKNOWN: Verdict.UNKNOWN}
+EXPECTATION_TONES: dict[str, Tone] = {FAILS: "bad", UNKNOWN: "warn", HOLDS: "good"}  # worst first
+ACTIONS = {ACCEPT: Cell("allows", "good"), DENY: Cell("denies", "bad")}
 
 
-def reach_answer(answer: Reach, *, verbose: bool = False, table: str = "") -> Answer:
-    """The verdict and what decides it, the expectations, or the pairs; of the tables only *table* is made, if given."""
-    shown = Answer(
-        sentences=[f"Unknown: {NOT_IN_SNAPSHOT}."],
-        document=lambda: _document(answer, table),
-        beginning=answer.beginning,
-        is_of_namespace=True,
+def reach_answer(reach: Reach, *, table: str = "") -> Answer:
+    """Report on whatever *reach* was asked. If *table* is given, the document need not contain the others."""
+    answer = Answer(
+        document=lambda: _document(reach, table), beginning=reach.beginning, reports_baseline=True, is_of_namespace=True
     )
-    if answer.expected is not None:
-        return _of_expectations(shown, answer.expected)
-    if one := answer.connection:
-        return replace(shown, sentences=[*_sentences(one)], lines=[*_lines(one)], advice=_advice(one))
-    if answer.pairs is None:
-        return shown
-    pairs, isolation = answer.pairs, answer.isolation
-    if isolation is None:
-        return replace(shown, sentences=[_of_one(answer, pairs)], grids=lambda: _of_line(pairs, verbose))
-    shown = replace(shown, sentences=[_of_all(answer, pairs, isolation)])
-    if not answer.policies:
-        return shown
-    shown = replace(shown, lines=[*_isolation_lines(isolation, MOST_NAMED_IN_FULL if verbose else MOST_NAMED)])
-    if len(isolation) <= MOST_IN_GRID:
-        return replace(shown, grids=lambda: [_matrix_grid(pairs, answer.namespace), _ports_grid(pairs, verbose)])
-    return replace(
-        shown,
-        grids=lambda: [_namespaces_grid(pairs, isolation, verbose), *[_ports_grid(pairs, verbose)] * verbose],
-        closing=[] if verbose else ["With -v: the open ports. -n NAMESPACE, --from and --to show a part."],
+    if reach.expected is not None:
+        return _report_expectations(answer, reach.expected)
+    if reach.connection is not None:
+        return _report_connection(answer, reach.connection)
+    if reach.pairs is None:
+        return replace(
+            answer,
+            verdict=Verdict.UNKNOWN,
+            headline=f"Connectivity is unknown: {NOT_IN_SNAPSHOT}.",
+            fixes=[Fix("Take a snapshot that includes NetworkPolicies.")],
+        )
+    if reach.isolation is None:
+        return _report_peers(answer, reach, reach.pairs)
+    return _report_overview(answer, reach, reach.pairs, reach.isolation)
+
+
+def _document(reach: Reach, table: str) -> dict[str, Any]:
+    if table == ISOLATION.name and reach.isolation is not None:
+        return tables_document("ReachResult", [reach.isolation])
+    tables = [reach.connections] if reach.has_too_many else reach.tables.values()  # the former raises
+    if (connection := reach.connection) is None:
+        return tables_document("ReachResult", tables)
+    return tables_document(
+        "ReachResult", tables, verdict=connection.verdict, why=connection.why, patch=list(connection.patch)
     )
 
 
-def _document(answer: Reach, table: str) -> dict[str, Any]:
-    if table == ISOLATION.name and answer.isolation is not None:
-        return tables_document("ReachResult", [answer.isolation])
-    tables = [answer.connections] if answer.has_too_many else answer.tables.values()  # which raises
-    one = answer.connection
-    fields = {"verdict": one.verdict, "why": one.why, "patch": [*one.patch]} if one else {}
-    return tables_document("ReachResult", tables, **fields)
+def _format_port_set(ports: PortSet) -> str:
+    return "all ports" if ports == ALL_PORTS else str(ports)
 
 
-# ---- one connection -------------------------------------------------------------------------------------------------
-
-
-def _sentences(one: Connection) -> Iterator[str]:
-    ports = f"on {one.asked}" if one.asked else f"on {_ports(one.ports)}" if one.ports.certain else "on any port"
-    is_translated = is_proxied(one.target) and one.at_pods and one.at_pods != (one.asked or one.ports.certain)
-    at_pods = f" ({one.at_pods} at its pods)" if is_translated else ""
-    why = "" if one.verdict == ALLOWED and one.rulings and not one.entrances else f": {one.why}"
-    yield f"{one.verdict.capitalize()}: {one.source.key} → {one.target.key} {ports}{at_pods}{why}."
-    if one.without_dns:
-        yield f"But {one.source.key} may not ask DNS, so that only a connection by address works: {one.without_dns}."
-
-
-def _lines(one: Connection) -> Iterator[str]:
-    for (service, port, nodes), node_port in one.entrances:
-        names = listed([node.vertex.name for node in nodes], MOST_NAMED)
-        number = f"node port {node_port}" if node_port else f"port {port.port}"
-        yield f"Service {service.key} of type {service.type} lets it in: {number}, through {names}."
-    for side, party in ((EGRESS, one.source), (INGRESS, one.target)):
-        rulings = [ruling for ruling in one.rulings if ruling.side == side]
-        yield from (f"{side.capitalize()} of {party.key}: {text}." for text in _rulings(rulings))
-    if one.asked and one.verdict != ALLOWED and one.rulings and one.ports.certain:
-        yield f"Open between them: {_ports(one.ports)}."
-
-
-def _advice(one: Connection) -> list[AdviceList]:
-    manifests = "---\n".join(msgspec.yaml.encode(policy).decode() for policy in one.patch)
-    sentence = "Add these policies." if one.patch[1:] else "Add this policy."
-    return [AdviceList("To allow it:", [(sentence, manifests.splitlines())], is_shell=False)] if one.patch else []
-
-
-def _rulings(rulings: Sequence[Ruling]) -> Iterator[str]:
-    """A clause for each rule, and one for all policies that isolate the side."""
-    isolating = {f"{one.policy.title} ({one.place})": one for one in rulings if one.policy and not one.rule}
-    for _, action, ports, policy, rule, place in rulings:
-        if policy is None:
-            yield "no policy restricts it" if ports == ALL_PORTS or not rulings[1:] else f"no policy restricts {ports}"
-        elif rule:
-            verb = {ACCEPT: "allows", DENY: "denies"}.get(action, "passes on")
-            yield f"{rule.path} of {policy.title} {verb} {'all ports' if ports == ALL_PORTS else ports} ({place})"
-    if isolating:
-        yield f"isolated, and no rule for it in {listed(list(isolating), MOST_NAMED)}"
-
-
-def _ports(ports: OpenPorts) -> str:
-    """Such as ``TCP 80, maybe UDP 53``."""
-    certain, maybe = ports.certain, ports.possible - ports.certain
-    further = "all others" if certain and ports.possible == ALL_PORTS else "all ports" if maybe == ALL_PORTS else maybe
-    parts = ["all ports" if certain == ALL_PORTS else str(certain)] * bool(certain) + [f"maybe {further}"] * bool(maybe)
+def _format_ports(ports: OpenPorts) -> str:
+    """Return a text such as ``TCP 80, maybe UDP 53``."""
+    parts = [_format_port_set(ports.certain)] if ports.certain else []
+    if uncertain := ports.possible - ports.certain:
+        is_rest = ports.certain and ports.possible == ALL_PORTS
+        parts.append(f"maybe {'all others' if is_rest else _format_port_set(uncertain)}")
     return ", ".join(parts)
 
 
-# ---- expectations ---------------------------------------------------------------------------------------------------
-
-
-def _of_expectations(shown: Answer, expected: Table) -> Answer:
-    rows = list(expected.typed_rows())
-    wrong = [one for one in rows if one["verdict"] != HOLDS]
-    counts = ((sum(one["verdict"] == verdict for one in wrong), verdict) for verdict in (FAILS, UNKNOWN))
-    words = {FAILS: ("fails", "fail"), UNKNOWN: ("is unknown", "are unknown")}
-    others = "".join(f", {count} {words[verdict][count > 1]}" for count, verdict in counts if count)
-    lines = [
-        f"Line {one['line']}: {one['expectation']}: {one['verdict']} for {one['failing']} of "
-        f"{counted(one['pairs'], 'pair')}; {one['why']}."
-        for one in wrong
-        if one["failing"]
-    ]
-    grid = Grid(
-        name=expected.name,
-        title="Expected connections",
-        columns=(Heading("Expectation"), Heading("Verdict"), Heading("Comment")),
-        rows=tuple(
-            row(one["expectation"], Cell(one["verdict"], TONES[one["verdict"]]), one["comment"]) for one in rows
-        ),
+def _report_connection(answer: Answer, connection: Connection) -> Answer:
+    ports = str(connection.asked or "any port")
+    if not connection.asked and connection.ports.certain:
+        ports = _format_ports(connection.ports)
+    translated = connection.at_pods and connection.at_pods != (connection.asked or connection.ports.certain)
+    if is_proxied(connection.target) and translated:
+        ports += f" (targetPort {connection.at_pods})"
+    headline = f"{connection.source.key} → {connection.target.key} on {ports}"
+    verdict = VERDICTS[connection.verdict]
+    if verdict is Verdict.OK and connection.without_dns:
+        verdict, headline = Verdict.WARNING, f"{headline}, but only by IP address"
+    columns = tuple(map(Heading, ("Side", "Action", "Ports", "Policy", "Where")))
+    rows = tuple(map(_ruling_row, sorted(connection.rulings, key=lambda ruling: ruling.side != EGRESS)))
+    return replace(
+        answer,
+        verdict=verdict,
+        status=connection.verdict.upper(),
+        headline=f"{headline}.",
+        table=Grid(name="rulings", title="Policies", columns=columns, rows=rows),
+        facts=list(_connection_facts(connection)),
+        fixes=[_allow(connection.patch)] if connection.patch else [],
     )
-    held = len(rows) - len(wrong)
-    sentence = f"{held} of {counted(len(rows), 'expectation')} {'holds' if held == 1 else 'hold'}{others}."
-    return replace(shown, sentences=[sentence, *_lacking_namespaces(rows)], lines=lines, grids=lambda: [grid])
 
 
-def _lacking_namespaces(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """The lines that are not judged in full, as the input lacks the workloads of their namespaces."""
-    if own := [one for one in rows if one["lacking"]]:
-        numbers = listed([str(one["line"]) for one in own], len(own))
-        names = dict.fromkeys(name for one in own for name in one["lacking"].items)
-        lines = f"Lines {numbers} name" if own[1:] else f"Line {numbers} names"
-        yield f"{lines} namespaces in which the input has no workload: {', '.join(names)}. Add their manifests with -f."
+def _ruling_row(ruling: Ruling) -> tuple[Cell, ...]:
+    action = ACTIONS.get(ruling.action, Cell("passes"))
+    if ruling.policy is None:
+        return row(ruling.side, action, _format_port_set(ruling.ports), "none applies", "")
+    rule = ruling.rule.path if ruling.rule else "no rule matches"
+    policy = ruling.policy.title.removeprefix("NetworkPolicy ")
+    return row(ruling.side, action, _format_port_set(ruling.ports), f"{policy} ({rule})", ruling.place)
 
 
-# ---- many pairs -----------------------------------------------------------------------------------------------------
+def _connection_facts(connection: Connection) -> Iterator[str]:
+    is_explained = connection.verdict in (ALLOWED, DENIED) and connection.rulings and not connection.entrances
+    if connection.why and not is_explained:
+        yield f"Reason: {connection.why}."
+    if connection.without_dns:
+        yield f"DNS is denied: {connection.without_dns}."
+    for (service, port, nodes), node_port in connection.entrances:
+        number = f"nodePort {node_port}" if node_port else f"port {port.port}"
+        names = listed([node.vertex.name for node in nodes], MAX_NAMED)
+        yield f"Entry point: {service.type} Service {service.key}, {number} on {names}."
+    if connection.asked and connection.verdict != ALLOWED and connection.rulings and connection.ports.certain:
+        yield f"Open ports: {_format_ports(connection.ports)}."
 
 
-def _on(answer: Reach) -> str:
-    return f" on {answer.asked}" if answer.asked else ""
+def _allow(policies: Sequence[dict[str, Any]]) -> Fix:
+    names = listed([policy["metadata"]["name"] for policy in policies])
+    return Fix(
+        f"To allow it, apply {plural(len(policies), 'NetworkPolicy', 'NetworkPolicies')} {names} (see -v).",
+        commands=[f"echo {shlex.quote(json.dumps(policy))} | kubectl apply -f -" for policy in policies],
+    )
 
 
-def _of_one(answer: Reach, pairs: Pairs) -> str:
-    """The sentence on a row or a column."""
-    *inside, outside = pairs.are_open.ravel().tolist()
-    of = f" of {answer.namespace}" if answer.namespace else ""
-    workloads = f"{sum(inside)} of {counted(len(inside), 'workload')}{of}"
-    if answer.source:
-        hosts = "" if answer.source.is_outside else f", and {'to' if outside else 'not to'} hosts outside"
-        return f"{answer.source.key} may connect{_on(answer)} to {workloads}{hosts}."
-    hosts = "" if pairs.targets[0].is_outside else f"; hosts outside may{', too' if outside else ' not'}"
-    return f"{workloads} may connect to {pairs.targets[0].key}{_on(answer)}{hosts}."
+def _report_expectations(answer: Answer, expected: Table) -> Answer:
+    results = sorted(expected.typed_rows(), key=lambda result: list(EXPECTATION_TONES).index(result["verdict"]))
+    failing, unknown = (sum(result["verdict"] == verdict for result in results) for verdict in (FAILS, UNKNOWN))
+    total = counted(len(results), "expectation")
+    verdict, headline = Verdict.OK, f"{len(results)} of {total} {plural(len(results), 'holds', 'hold')}."
+    if failing:
+        verdict, headline = Verdict.BLOCKED, f"{failing} of {total} {plural(failing, 'fails', 'fail')}."
+    elif unknown:
+        verdict, headline = Verdict.UNKNOWN, f"{unknown} of {total} cannot be checked."
+    lacking = list(dict.fromkeys(name for result in results if result["lacking"] for name in result["lacking"].items))
+    unmet = [result for result in results if result["verdict"] != HOLDS]
+    rows = tuple(
+        row(
+            Cell(result["verdict"], EXPECTATION_TONES[result["verdict"]]),
+            str(result["line"]),
+            result["expectation"],
+            f"{result['failing']} of {result['pairs']}",
+        )
+        for result in unmet
+    )
+    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs failing", True))
+    is_explained = bool(unmet) and unmet[0]["failing"]
+    return replace(
+        answer,
+        verdict=verdict,
+        status="FAILED" if failing else "",
+        headline=headline,
+        table=Grid(name=expected.name, title="Unmet expectations", columns=columns, rows=rows),
+        facts=[f"Line {unmet[0]['line']}: {unmet[0]['why']}."] if is_explained else [],
+        fixes=[Fix(f"Add the manifests of {listed(lacking)} with -f.")] if lacking else [],
+        details=lambda: [_expectations_grid(expected)],
+    )
 
 
-def _of_all(answer: Reach, pairs: Pairs, isolation: Table) -> str:
-    workloads, own = len(pairs.sources) - 1, len(isolation)
-    if not own:
-        return f"{answer.namespace or 'The input'} has no workload."
-    if not answer.policies:
-        return f"No network policy is in force: each of {counted(workloads, 'workload')} may connect to any."
-    count, possible = int(pairs.are_open[:-1, :-1].sum()), workloads**2 - (workloads - own) ** 2
-    of = f" with one of {answer.namespace}" if answer.namespace else ""
-    policies = "1 policy" if answer.policies == 1 else f"{answer.policies} policies"
-    return f"Under {policies}, {count:,} of {possible:,} pairs of workloads{of} may connect{_on(answer)}."
+def _expectations_grid(expected: Table) -> Grid:
+    rows = tuple(
+        row(
+            str(result["line"]),
+            result["expectation"],
+            Cell(result["verdict"], EXPECTATION_TONES[result["verdict"]]),
+            result["why"] or result["comment"],
+        )
+        for result in expected.rows()
+    )
+    columns = (Heading("Line", True), Heading("Expectation"), Heading("Result"), Heading("Reason or comment"))
+    return Grid(name=expected.name, title="All expectations", columns=columns, rows=rows)
 
 
-def _isolation_lines(isolation: Table, most: int) -> Iterator[str]:
-    groups = defaultdict[str, list[str]](list)
-    for one in isolation.rows():
-        free = [side for side in (INGRESS, EGRESS) if not one[f"{side}_isolated"]]
-        groups[" and ".join(free)].append(one["workload"])
-        groups["DNS"] += [one["workload"]] * one["without_dns"]
-    if groups["DNS"]:
-        yield f"May not ask DNS: {listed(groups['DNS'], most)}."
-    for sides in (f"{INGRESS} and {EGRESS}", INGRESS, EGRESS):
-        if names := groups[sides]:
-            yield f"No policy isolates the {sides} of {len(names)} of {len(isolation)}: {listed(names, most)}."
+def _report_peers(answer: Answer, reach: Reach, pairs: Pairs) -> Answer:
+    """Report the targets of one source, or the sources of one target."""
+    *workloads_open, is_outside_open = pairs.are_open.ravel().tolist()
+    peers = f"{sum(workloads_open)} of {counted(len(workloads_open), 'workload')}"
+    if reach.namespace:
+        peers += f" in {reach.namespace}"
+    port = f" on {reach.asked}" if reach.asked else ""
+    party = reach.source or pairs.targets[0]
+    if reach.source:
+        headline = f"{party.key} can connect to {peers}{port}."
+        outside = f"It {'can' if is_outside_open else 'cannot'} connect to external hosts."
+    else:
+        headline = f"{peers} can connect to {party.key}{port}."
+        outside = f"External hosts {'can' if is_outside_open else 'cannot'} connect."
+    grid = _ports_grid(pairs, MAX_NAMED)
+    peer_column = 1 if reach.source else 0
+    rows = tuple((cells[peer_column], cells[-1]) for cells in grid.rows)
+    return replace(
+        answer,
+        headline=headline,
+        table=replace(grid, columns=(grid.columns[peer_column], grid.columns[-1]), rows=rows),
+        facts=[] if party.is_outside else [outside],
+        details=lambda: [_ports_grid(pairs, MAX_NAMED_IN_DETAILS)],
+    )
+
+
+def _report_overview(answer: Answer, reach: Reach, pairs: Pairs, isolation: Table) -> Answer:
+    workloads, in_scope = len(pairs.sources) - 1, len(isolation)
+    if not in_scope:
+        return replace(answer, headline=f"{reach.namespace or 'The input'} has no workloads.")
+    if not reach.policies:
+        return replace(
+            answer, headline=f"No NetworkPolicy applies: {counted(workloads, 'workload')} can connect freely."
+        )
+    connected, possible = int(pairs.are_open[:-1, :-1].sum()), workloads**2 - (workloads - in_scope) ** 2
+    scope = f" involving {reach.namespace}" if reach.namespace else ""
+    port = f" on {reach.asked}" if reach.asked else ""
+    policies = f"{reach.policies} {plural(reach.policies, 'policy', 'policies')}"
+    is_small = in_scope <= MAX_MATRIX_WORKLOADS
+
+    def details() -> Iterator[Grid]:
+        if is_small:
+            yield _matrix_grid(pairs, reach.namespace)
+        yield _ports_grid(pairs, MAX_NAMED_IN_DETAILS)
+        yield _isolation_grid(isolation)
+
+    return replace(
+        answer,
+        headline=f"{connected:,} of {possible:,} workload pairs{scope} can connect{port} under {policies}.",
+        table=_ports_grid(pairs, MAX_NAMED) if is_small else _namespaces_grid(pairs, isolation),
+        facts=list(_isolation_facts(isolation)),
+        details=details,
+    )
+
+
+def _isolation_facts(isolation: Table) -> Iterator[str]:
+    if names := [workload["workload"] for workload in isolation.rows() if workload["without_dns"]]:
+        yield f"Cannot reach DNS: {listed(names, MAX_NAMED)}."
+    for side in (INGRESS, EGRESS):
+        if names := [workload["workload"] for workload in isolation.rows() if not workload[f"{side}_isolated"]]:
+            yield f"Unrestricted {side}: {listed(names, MAX_NAMED)}."
+
+
+def _isolation_grid(isolation: Table) -> Grid:
+    rows = tuple(
+        row(
+            workload["workload"],
+            *("isolated" if workload[f"{side}_isolated"] else Cell("open", "warn") for side in (INGRESS, EGRESS)),
+            Cell("denied", "bad") if workload["without_dns"] else "",
+        )
+        for workload in isolation.rows()
+    )
+    columns = tuple(map(Heading, ("Workload", "Ingress", "Egress", "DNS")))
+    return Grid(name=ISOLATION.name, title="Isolation", columns=columns, rows=rows)
+
+
+def _matrix_cell(ports: OpenPorts) -> Cell:
+    if ports.certain:
+        return Cell("•", "good")
+    return Cell("?", "warn") if ports.possible else Cell("·", "quiet")
 
 
 def _matrix_grid(pairs: Pairs, namespace: str) -> Grid:
-    own = [at for at, one in enumerate(pairs.sources) if one.is_outside or namespace in ("", one.vertex.namespace)]
-    codes, ports = pairs.matrix
-    cells = [
-        Cell("•", "good") if one.certain else Cell("?", "warn") if one.possible else Cell("·", "quiet") for one in ports
+    shown = [
+        index
+        for index, party in enumerate(pairs.sources)
+        if party.is_outside or namespace in ("", party.vertex.namespace)
     ]
-    rows = (
-        row(f"{number:>2} {pairs.sources[at].key}", *(cells[code] for code in codes[at, own].tolist()))
-        for number, at in enumerate(own, 1)
+    cells = [_matrix_cell(ports) for ports in pairs.matrix.ports]
+    rows = tuple(
+        row(f"{number:>2} {pairs.sources[index].key}", *(cells[code] for code in pairs.matrix.codes[index, shown]))
+        for number, index in enumerate(shown, 1)
     )
     return Grid(
         name=CONNECTIONS.name,
-        title="Which workload may connect to which",
-        legend="•: it may, from the row to the column; ·: it may not; ?: some pods or addresses may, or it is unknown.",
-        columns=(Heading("From"), *(Heading(str(number), stays=True) for number in range(1, len(own) + 1))),
-        rows=tuple(rows),
+        title="Connectivity from row to column",
+        legend="• allowed, · denied, ? partly allowed or unknown.",
+        columns=(Heading("From"), *(Heading(str(number), stays=True) for number in range(1, len(shown) + 1))),
+        rows=rows,
     )
 
 
-def _ports_grid(pairs: Pairs, verbose: bool) -> Grid:
-    """A row for all sources that have the same ports of the same targets."""
-    most_rows, most = (MOST_ROWS_IN_FULL, MOST_NAMED_IN_FULL) if verbose else (MOST_ROWS, MOST_NAMED)
-    is_one = len(pairs.sources) == 1 or len(pairs.targets) == 1
-    names = ShortNames(max(pairs.sources, pairs.targets, key=len))
-    blocks = list(islice(alike_pairs(np.where(pairs.are_open, pairs.matrix.codes, -1)), most_rows + 1))
+def _ports_grid(pairs: Pairs, max_named: int) -> Grid:
+    """Tabulate open ports, with one row for all sources that reach the same ports of the same targets."""
+    short_names = ShortNames(max(pairs.sources, pairs.targets, key=len))
+    blocks = list(islice(alike_pairs(np.where(pairs.are_open, pairs.matrix.codes, -1)), MAX_ROWS + 1))
 
-    def named(parties: Sequence[Party], chosen: Sequence[int]) -> str:
-        keys = [*names.of(parties[at] for at in chosen)] if parties[1:] else [parties[0].key]
-        return listed(keys, max(most, MOST_ROWS) if is_one else most)
+    def name(parties: Sequence[Party], indexes: Sequence[int]) -> str:
+        if len(parties) == 1:
+            return parties[0].key
+        return listed(list(short_names.of(parties[index] for index in indexes)), max_named)
 
-    rows = (
-        row(named(pairs.sources, sources), named(pairs.targets, targets), _ports(pairs.matrix.ports[code]))
-        for sources, targets, code in blocks[:most_rows]
+    rows = tuple(
+        row(name(pairs.sources, sources), name(pairs.targets, targets), _format_ports(pairs.matrix.ports[code]))
+        for sources, targets, code in blocks[:MAX_ROWS]
     )
     return Grid(
         name=CONNECTIONS.name,
         title="Open ports",
-        note=f"The first {most_rows} rows; -o csv has all." if blocks[most_rows:] else "",
-        columns=(Heading("From"), Heading("To"), Heading("Ports", stays=True)),
-        rows=tuple(rows),
+        legend=f"Showing the first {MAX_ROWS:,} rows; use -o csv for all." if len(blocks) > MAX_ROWS else "",
+        columns=tuple(Heading(title, stays=True) for title in ("From", "To", "Ports")),
+        rows=rows,
     )
 
 
-def _of_line(pairs: Pairs, verbose: bool) -> list[Grid]:
-    """The open ports of a row or a column, without the party that all of them have."""
-    grid, other = _ports_grid(pairs, verbose), int(len(pairs.sources) == 1)
-    rows = tuple((cells[other], cells[-1]) for cells in grid.rows)
-    return [replace(grid, columns=(grid.columns[other], grid.columns[-1]), rows=rows)] if rows else []
+def _namespaces_grid(pairs: Pairs, isolation: Table) -> Grid:
+    namespaces = [party.vertex.namespace or "outside" for party in pairs.sources]
+    last = len(namespaces) - 1
+    starts = [index for index, name in enumerate(namespaces) if index in (0, last) or name != namespaces[index - 1]]
+    names = [namespaces[index] for index in starts]
+    # A host-network pod always reaches the pods of its node, which says nothing about the policies.
+    is_host_network = np.array([[party.ends[0].host_network] for party in pairs.sources])
+    are_open = np.where(is_host_network, pairs.matrix.where(ALL_PORTS, certain=True), pairs.are_open)
+    are_open = np.logical_or.reduceat(np.logical_or.reduceat(are_open, starts, axis=0), starts, axis=1)
 
-
-def _namespaces_grid(pairs: Pairs, isolation: Table, verbose: bool) -> Grid:
-    groups = [name or "outside" for name in (one.vertex.namespace for one in pairs.sources)]
-    firsts = [at for at, name in enumerate(groups) if not at or name != groups[at - 1] or at == len(groups) - 1]
-    names = [groups[at] for at in firsts]
-    on_nodes = np.array([[one.ends[0].host_network] for one in pairs.sources])  # each may reach the pods of its node
-    are_open = np.where(on_nodes, pairs.matrix.where(ALL_PORTS, certain=True), pairs.are_open)
-    are_open = np.logical_or.reduceat(np.logical_or.reduceat(are_open, firsts, axis=0), firsts, axis=1)
-
-    def others(own: int, line: np.ndarray) -> str:
-        found = [names[at] for at in np.flatnonzero(line).tolist() if at != own]
-        return "all" if len(found) == len(names) - 1 else listed(found, MOST_NAMED_IN_FULL if verbose else MOST_NAMED)
+    def name_peers(namespace_index: int, is_open: np.ndarray) -> str:
+        peers = [names[index] for index in np.flatnonzero(is_open).tolist() if index != namespace_index]
+        return "all" if len(peers) == len(names) - 1 else listed(peers, 2)
 
     rows = []
-    for namespace, group in groupby(isolation.rows(), lambda one: namespace_in(one["workload"])):
-        own, at = list(group), names.index(namespace)
-        counts = (len(own), *(sum(one[f"{side}_isolated"] for one in own) for side in (INGRESS, EGRESS)))
-        rows.append(row(namespace, *map(str, counts), others(at, are_open[:, at]), others(at, are_open[at])))
-    is_cut = len(rows) > MOST_ROWS and not verbose
-    numbers = (Heading(title, numeric=True) for title in ("Workloads", "In", "Out"))
-    return Grid(
-        name=ISOLATION.name,
-        title="Namespaces",
-        note=f"The first {MOST_ROWS} of {len(rows)}; -v shows all." if is_cut else "",
-        legend="In, Out: workloads whose ingress or egress a policy isolates. From, To: other namespaces that may "
-        "connect; pods on the network of a node also reach all pods of that node.",
-        columns=(Heading("Namespace"), *numbers, Heading("From"), Heading("To")),
-        rows=tuple(rows[:MOST_ROWS] if is_cut else rows),
+    for namespace, group in groupby(isolation.rows(), lambda workload: namespace_in(workload["workload"])):
+        workloads, index = list(group), names.index(namespace)
+        isolated = (sum(workload[f"{side}_isolated"] for workload in workloads) for side in (INGRESS, EGRESS))
+        shares = (f"{count}/{len(workloads)}" for count in isolated)
+        rows.append(row(namespace, *shares, name_peers(index, are_open[:, index]), name_peers(index, are_open[index])))
+    columns = (
+        Heading("Namespace"),
+        Heading("Ingress isolated", numeric=True),
+        Heading("Egress isolated", numeric=True),
+        Heading("Reachable from"),
+        Heading("Can reach"),
     )
+    return Grid(name=ISOLATION.name, title="Namespaces", columns=columns, rows=tuple(rows))

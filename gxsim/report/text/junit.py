@@ -1,4 +1,4 @@
-"""JUnit XML, which has no standard: as GitLab and Jenkins read it.
+"""Write JUnit XML in the dialect that GitLab and Jenkins read. The format has no standard.
 
 Sources: lib/gitlab/ci/parsers/test/junit.rb of GitLab, and junit-10.xsd of https://github.com/jenkinsci/xunit-plugin.
 """
@@ -11,7 +11,7 @@ from gxsim.report.text.printable import printable
 
 
 class Check(NamedTuple):
-    """One test case, which has a *failure*, a reason why it is *skipped*, or has passed; *detail* is shown with it."""
+    """One test case. It passes unless it has a *failure* or a reason why it is *skipped*."""
 
     group: str
     name: str
@@ -21,7 +21,7 @@ class Check(NamedTuple):
 
 
 def junit_xml(suite: str, checks: Sequence[Check]) -> str:
-    """The test suite of *checks*."""
+    """Return *checks* as one test suite."""
     failures = sum(bool(check.failure) for check in checks)
     root = ET.Element("testsuite", name=suite, tests=str(len(checks)), failures=str(failures), errors="0")
     if skipped := sum(bool(check.skipped and not check.failure) for check in checks):

@@ -185,10 +185,12 @@ class Change:
         rows = still_waiting(self.old.placed, self.new.placed) if idle else ()
         reasons = {key_of(row["workload"]): brief_text(row["why"]) for row in rows}
         refused = {brief_text(row["why"]) for row in self.new.placed.refused().rows()} if reasons else set()
-        waiting = {key: ("no node takes its pods before and after", "") for key in idle if key[0] == "DaemonSet"}
+        waiting = {
+            key: ("no node fits its pods, before or after the change", "") for key in idle if key[0] == "DaemonSet"
+        }
         for key in (key for key in idle if key in reasons):
-            why, fate = reasons[key], "refused" if reasons[key] in refused else "Pending"
-            waiting[key] = f"its pods are {fate} before and after", why
+            why, fate = reasons[key], "rejected" if reasons[key] in refused else "Pending"
+            waiting[key] = f"its pods are {fate} before and after the change", why
         return waiting
 
     def keeps_rules(self, key: Key) -> bool:

@@ -24,7 +24,12 @@ from gxsim.model.k8s.pod import NODE_CONDITIONS, PodTemplate, Toleration
 from gxsim.simulation.dependencies.build import zone_of
 
 FEW_NODES = 50  # with room on more, the pods of others are taken not to keep a pod from all of them; chosen
-SELECTOR, TAINTS, SIZE, VOLUME = "its node selector or affinity", "taints or cordons", "its requests", "its volume"
+SELECTOR, TAINTS, SIZE, VOLUME = (
+    "node selector or affinity",
+    "taints or cordons",
+    "resource requests",
+    "volume location",
+)
 
 
 class Nodes:
@@ -174,7 +179,7 @@ class Surges:
 def describe_stuck_rollout(*, has_node_autoscaler: bool) -> tuple[str, str]:
     """Return the effect and its cause for a Deployment whose surge pod fits nowhere."""
     unless = " unless a node is added" if has_node_autoscaler else ""
-    return f"its next rollout gets stuck{unless}", "no node takes one more pod, and none may be unavailable"
+    return f"the next rollout stalls{unless}", "no node fits the surge pod, and maxUnavailable is 0"
 
 
 def next_pod_denial(state: ClusterState, admission: Admission, owner: int) -> Denial | None:

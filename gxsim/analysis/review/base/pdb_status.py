@@ -44,15 +44,25 @@ class Guard(NamedTuple):
         return listed([" ".join(map(str, bound_of(one))) for one in self.budgets])
 
     @property
+    def fix(self) -> str:
+        """Say how to let drains proceed."""
+        names = listed([budget.name for budget in self.budgets])
+        if self.is_ambiguous:
+            return f"Change PDBs {names} so that each pod matches only one"
+        if self.failure or not self.pods:
+            return f"Limit the selector of PDB {names} to the pods of one Deployment or StatefulSet"
+        return f"Relax PDB {names}, or run more ready replicas than it requires"
+
+    @property
     def refusal(self) -> str:
         """Which budgets allow no eviction, and why."""
         names = listed([one.name for one in self.budgets])
-        budgets = f"{BUDGET}s {names} allow" if self.budgets[1:] else f"{BUDGET} {names} allows"
+        budgets = f"PDBs {names} allow" if self.budgets[1:] else f"PDB {names} allows"
         if self.is_ambiguous:
-            return f"{budgets} no eviction: a pod may have only one"
+            return f"{budgets} no eviction: a pod may have only one PDB"
         if self.failure or not self.pods:
             why = self.failure or "its pods have no controller"
-            return f"{budgets} no eviction: {self.written} needs a number of replicas, and {why}"
+            return f"{budgets} no eviction: {self.written} requires a replica count, but {why}"
         return f"{budgets} no eviction: {self.written} of {self.pods}"
 
 

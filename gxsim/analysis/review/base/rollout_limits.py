@@ -8,10 +8,10 @@ from gxsim.kube.controllers.workloads.deployment import bounds, resolve
 
 FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # what it does to a workload, the worst last
 EFFECTS = {
-    SMALLER_SURGE: "its next rollout has no room for all pods of its surge",
-    NO_SURGE: "its next rollout has no pod to spare",
-    STUCK: "its next rollout gets stuck",
-    NOT_REPLACED: "a lost pod is not replaced",
+    SMALLER_SURGE: "the next rollout cannot fully surge",
+    NO_SURGE: "the next rollout cannot surge",
+    STUCK: "the next rollout stalls",
+    NOT_REPLACED: "failed pods are not replaced",
 }
 
 

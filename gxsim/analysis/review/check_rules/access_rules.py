@@ -30,35 +30,35 @@ from gxsim.model.k8s.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, Subject
 from gxsim.util.units import counted, listed
 
 OPEN_GRANT, ESCALATION, POWER = "open-grant", "escalation", "power"
-BY_PLACEMENT = "This depends on placement, which gxsim's scheduler chose"
+BY_PLACEMENT = "This path depends on the simulated placement"
 _PLACE = (
-    Column("file", str, "The file of the object that allows it; empty: every cluster has that", "File"),
-    Column("line", int, "The line in that file", "Line"),
-    Column("shipped", bool, "Whether it is of Kubernetes or its distribution, and so no finding", "Shipped"),
+    Column("file", str, "File of the object that allows it; empty for built-in objects", "File"),
+    Column("line", int, "Line in that file", "Line"),
+    Column("shipped", bool, "Whether it ships with Kubernetes or its distribution, and is not reported", "Shipped"),
 )
 POWER_ROWS = TableSchema(
     "powers",
-    "Each line of a role or binding that gives a subject more than it says",
+    "Risky RBAC permissions, one row per rule or binding",
     (
-        Column("subject", str, "Kind, namespace and name of the account, user or group", "Subject"),
-        Column("power", str, f"One of {', '.join(power.name for power in POWERS)}", "Power"),
-        Column("scope", str, "The namespace and the names that it is limited to", "Scope"),
-        Column("binding", str, "The binding that gives it", "Binding"),
-        Column("role", str, "The role of that binding", "Role"),
-        Column("workloads", str, "The workloads that run under the account", "Workloads"),
+        Column("subject", str, "Kind, namespace and name of the ServiceAccount, user or group", "Subject"),
+        Column("power", str, f"One of {', '.join(power.name for power in POWERS)}", "Permission"),
+        Column("scope", str, "Namespace and resource names that it is limited to", "Scope"),
+        Column("binding", str, "Binding that grants it", "Binding"),
+        Column("role", str, "Role of that binding", "Role"),
+        Column("workloads", str, "Workloads that use the ServiceAccount", "Workloads"),
         *_PLACE,
     ),
     given_by=("gxsim check",),
 )
 PATH_STEPS = TableSchema(
     "escalation_paths",
-    "The steps of the shortest path from a compromised pod of each workload to cluster-admin",
+    "Shortest privilege escalation path from each workload to cluster-admin, one row per step",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("step", int, "The number of the step, from 1", "Step"),
-        Column("how", str, "What allows it", "How"),
-        Column("by_placement", bool, "Whether the path needs a pod on a node that gxsim's scheduler chose"),
+        Column("step", int, "Step number, from 1", "Step"),
+        Column("how", str, "What allows this step", "How"),
+        Column("by_placement", bool, "Whether the path depends on the simulated placement"),
         *_PLACE,
     ),
     given_by=("gxsim check",),
@@ -139,7 +139,8 @@ def power_finding(inspection: Inspection, subject: Subject, *powers: Sequence[Ho
     is_admin = power is EVERYTHING and not grant.namespace and (subject.kind == ACCOUNT or is_broad(subject))
     is_of_all = is_broad(subject) and not subject.name.startswith(f"{ACCOUNTS}:") and power is not WILDCARD
     phrase = listed([*map(phrase_of, powers)])
-    return _finding(inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_of_all else WARNING)
+    finding = _finding(inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_of_all else WARNING)
+    return replace(finding, problem="is cluster-admin" if is_admin else f"can {power.words}")
 
 
 def open_finding(inspection: Inspection, subject: Subject, grant: Grant) -> Finding:
@@ -155,7 +156,9 @@ def _finding(inspection: Inspection, subject: Subject, phrase: str, *, grant: Gr
         severity=severity,
         before="",
         after=phrase,
-        message=f"{described(inspection, subject)} {phrase} by {grant.binding}",
+        message=f"{described(inspection, subject)} {phrase} through {grant.binding}",
+        problem=phrase,
+        fix=f"Narrow {grant.binding.role}, or remove {subject.key} from {grant.binding}",
         summary=f"{subject} {phrase}",
         cause=grant.binding.full_key,
     )
@@ -167,23 +170,25 @@ def described(inspection: Inspection, subject: Subject) -> str:
         return f"the {subject.kind.lower()}"
     users = inspection.users.get(subject, [])
     if not users:
-        return "the account, which no workload uses,"
-    unmounted = "" if users[0].has_token else ", whose token no pod mounts,"
-    return f"the account of {listed([f'{one.workload[0]} {one.workload[2]}' for one in users], 3)}{unmounted}"
+        return "the unused ServiceAccount"
+    unmounted = "" if users[0].has_token else " (token not mounted)"
+    return f"the ServiceAccount of {listed([f'{one.workload[0]} {one.workload[2]}' for one in users], 3)}{unmounted}"
 
 
 def path_finding(path: Path) -> Finding:
     """The finding that a pod reaches cluster-admin by *path*."""
     steps = [step.sentence for step in path.sentences]
     reaches = f"reaches cluster-admin in {counted(len(steps), 'step')}"
+    caveat = f". {BY_PLACEMENT}" if path.by_placement else ""
     return Finding(
         object=path.group.name,
         rule=ESCALATION,
         severity=ERROR,
         before="",
         after=reaches,
-        message=f"a compromised pod {reaches}: {'; '.join(steps)}{f'. {BY_PLACEMENT}' * path.by_placement}",
-        summary=f"a compromised pod of {path.group.name} reaches cluster-admin",
+        message=f"a compromised pod {reaches}: {'; '.join(steps)}{caveat}",
+        problem="can escalate to cluster-admin",
+        summary=f"a compromised pod of {path.group.name} can escalate to cluster-admin",
         cause=path.group.workload,
     )
 
@@ -227,19 +232,18 @@ def unknown_access(inspection: Inspection) -> Iterator[str]:
     """The sentences on what the input does not show, so that there may be more powers and paths."""
     permissions, paths = inspection.permissions, inspection.escalation.paths
     if permissions.missing:
-        kinds = listed([f"{kind}s" for kind in permissions.missing])
-        yield f"Powers, and paths to cluster-admin through them, are unknown: the snapshot lacks {kinds}"
+        yield "RBAC is unchecked (not in the snapshot)"
     elif all(binding.source == BUILT_IN for binding in permissions.bindings):
-        yield "The input has no binding, so what the cluster allows its accounts is unknown"
+        yield "RBAC is unchecked (no bindings in the input)"
     elif roles := sorted({one.role for one in permissions.bindings if _lacks_role(inspection, one)}):
-        yield f"What {listed(roles, 3)} allow{'s' * (not roles[1:])} is unknown: bound, and not in the input"
+        yield f"The permissions of {listed(roles, 2)} are unknown (not in the input)"
     if accounts := _assumed_tokens(inspection):
-        yield f"It is assumed that pods mount the token of {listed(accounts, 3)}: the snapshot has no ServiceAccounts"
+        yield f"Pods are assumed to mount the token of {listed(accounts, 2)} (no ServiceAccounts in the snapshot)"
     loose = [one for one in inspection.groups if one.access and not (one.nodes or inspection.possible_nodes.get(one))]
     loose += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
     if names := [*dict.fromkeys(one.name for one in loose if not (one.is_shipped or one.workload in paths))]:
-        why = "no node allows them now" if inspection.cluster.nodes else "the input has no nodes"
-        yield f"Pods of {listed(names, 3)} can get at a node; which pods share it is unknown, as {why}"
+        why = "no eligible node" if inspection.cluster.nodes else "no nodes in the input"
+        yield f"Escalation through the host access of {listed(names, 2)} is unchecked ({why})"
 
 
 def _assumed_tokens(inspection: Inspection) -> list[str]:
@@ -261,11 +265,11 @@ def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterato
     """The notes on roles that *grants* allow to bind and the input lacks, and on local volumes without a path."""
     names = {name for grant in Holder(grants).may(*BIND.actions) for name in grant.rule.resource_names}
     if absent := sorted(names - {name for _, _, name in inspection.permissions.roles}):
-        reason = "may be bound, and not in the input; taken to allow nothing"
+        reason = "can be bound but is not in the input; it grants nothing"
         yield Note(category=ASSUMED, subject=f"role {listed(absent, 3)}", reason=reason)
     local = (volume for volume in inspection.cluster.volumes if "local" in volume.spec)
     if pathless := sorted(volume.name for volume in local if not at_path(dict(volume.spec), ("local", "path"))):
-        reason = "its local path is not in the input; taken to give no access to the node"
+        reason = "its local path is not in the input; it gives no host access"
         yield Note(category=ASSUMED, subject=f"PersistentVolume {listed(pathless, 3)}", reason=reason)
 
 
@@ -280,16 +284,16 @@ def access_notes(inspection: Inspection) -> Iterator[Note]:
     grants = [grant for _, grants in _own_grants(inspection) for grant in grants]
     yield from permissions.notes_on(grants)
     if permissions.missing:
-        reason = "only what every cluster has is judged"
+        reason = "only built-in roles and bindings are checked"
         yield Note(category=UNKNOWN, subject="permissions", reason=reason, missing=permissions.missing)
     if inspection.cluster.lacks(ACCOUNT) and not inspection.accounts:
-        reason = "taken as true where a template does not say"
+        reason = "assumed true unless the pod template sets it"
         yield Note(category=UNKNOWN, subject="automountServiceAccountToken", reason=reason, missing=(ACCOUNT,))
     yield from _notes_on_absent(inspection, grants)
     if any(one.power is SECRETS for one in Holder(grants).holdings()) and not escalation.has_old_tokens:
-        reason = "only those in the input; one that was made by hand, or before v1.24, may open a path"
-        yield Note(category=ASSUMED, subject="Secrets with the token of an account", reason=reason)
+        reason = "none beyond the input; a manual or pre-1.24 token could allow escalation"
+        yield Note(category=ASSUMED, subject="ServiceAccount token Secrets", reason=reason)
     named = {place.key for path in escalation.paths.values() for step in path.steps for place in step.places}
     if absent := sorted(key[2] for key in named if key[0] == "Namespace" and key not in inspection.documents):
-        reason = "not in the input; taken to enforce no Pod Security"
+        reason = "not in the input; it enforces no Pod Security level"
         yield Note(category=ASSUMED, subject=f"Namespace {listed(absent)}", reason=reason)

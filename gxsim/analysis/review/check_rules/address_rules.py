@@ -70,12 +70,14 @@ def _findings(
         return
     replaced = next((name for name in needed if name in similar), "")
     what = f"{target.name}.{target.namespace}, which {'does not exist' if replaced else 'is not in the input'}"
-    instead = f"it needs Service {replaced}" if replaced else f"the nearest is Service {similar[0]}"
+    instead = f"it depends on Service {replaced}" if replaced else f"did you mean Service {similar[0]}?"
     yield Finding.on(
         key,
         NO_ENDPOINT,
         ERROR if replaced else WARNING,
-        f"it calls {what} ({reference.why}; {instead})",
+        f"calls {what} ({reference.why}; {instead})",
+        problem=f"calls unknown {target.name}.{target.namespace}",
+        fix=f"Point {name_of(key)} at Service {replaced or similar[0]}",
         before=replaced,
         after=f"no Service {target.key}",
         summary=f"{name_of(key)} calls {what}",

@@ -41,13 +41,18 @@ def _of(side: Side) -> list[SeparateDatabases]:
 
 def _finding(databases: SeparateDatabases) -> Finding:
     """An error where the Model states it; manifests alone do not show what was set up by hand."""
+    problem = f"{len(databases.pods)} databases do not share their data"
     return Finding(
         object=databases.service,
         rule=RULE,
         severity=ERROR if databases.is_stated else WARNING,
         before="",
         after=f"{len(databases.pods)} databases",
-        message=f"it{databases.sentences.removeprefix(databases.service).removesuffix('.')}",
+        message=f"the Service's {problem}: {databases.effect}",
+        problem=problem,
+        fix=""
+        if databases.is_stated
+        else f"Replicate the databases behind {databases.service}, or declare their replicas in a Model",
         summary=databases.summary,
         cause=key_of(f"{SERVICE} {databases.service}"),
         path=SELECTOR,

@@ -10,7 +10,6 @@ from gxsim.analysis.rbac.pod_groups import Place
 from gxsim.analysis.review.base.change import Side
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.pdb_status import (
-    BUDGET,
     Guard,
     allowed_of,
     bound_of,
@@ -27,7 +26,7 @@ from gxsim.simulation.reasons import ReasonCode
 from gxsim.util.units import counted, listed
 
 RULE = "drain"
-NEVER = "its nodes cannot be drained"
+NEVER = "drains are blocked"
 
 
 def drain_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -45,7 +44,9 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
                 before="",
                 after=guard.written,
                 message=f"{text} ({why})",
-                summary=f"a budget blocks the eviction of {name_of(key)}",
+                summary=f"a PDB blocks the eviction of {name_of(key)}",
+                problem="PDB blocks every drain" if severity == ERROR else "PDB blocks drains at times",
+                fix=_fix(side, key, guard),
                 cause=guard.keys[0],
                 root_cause=guard.keys[0],
                 workloads=(key,),
@@ -53,6 +54,14 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
             )
             field = "selector" if guard.is_ambiguous else bound_of(guard.budgets[0])[0]
             yield inspection.located(finding, [Place(guard.keys[0], ("spec", field))])
+
+
+def _fix(side: Side, key: Key, guard: Guard) -> str:
+    """Operators use PDBs to protect data, so never advise relaxing one that an operator may own."""
+    owner = side.workloads.get(key)
+    if owner is None or owner.workload.operator_owner or guard.budgets[0].owner:
+        return f"Find out what PDB {guard.budgets[0].name} protects before you drain; an operator may own it"
+    return guard.fix
 
 
 def _guarded(side: Side) -> Iterator[tuple[Key, Guard, list[int]]]:
@@ -72,13 +81,13 @@ def _judged(inspection: Inspection, key: Key, guard: Guard, pods: Sequence[int])
         return _now(inspection, pods) or _at_minimum(inspection, key, guard) or _during_jobs(inspection, guard)
     state = inspection.state
     if guard.failure.startswith("jobs."):
-        return WARNING, f"{NEVER} while a pod of a Job exists", guard.refusal
+        return WARNING, f"{NEVER} while a Job pod exists", guard.refusal
     budget = guard.budgets[0]
     is_for_role = (
         not (guard.is_ambiguous or guard.failure) and budget.selector and role_keys(state, budget.selector, pods)
     )
     if is_for_role and any(budget not in covering(state, pod) for pod in pods):
-        return WARNING, "a drain waits until another pod has taken over a role", guard.refusal
+        return WARNING, "drains wait for a failover to another pod", guard.refusal
     return ERROR, NEVER, guard.refusal
 
 
@@ -91,7 +100,7 @@ def _now(inspection: Inspection, pods: Sequence[int]) -> tuple[str, str, str] | 
         if (blocker := eviction_blocker(state, pod)) and blocker.code is ReasonCode.PDB_EXHAUSTED:
             status = budget_status(state, blocker.details["pdbs"][0])
             has = f"needs {counted(status.desired_healthy, 'ready pod')} and has {status.current_healthy}"
-            return WARNING, f"{NEVER} until more pods are ready", f"{BUDGET} {blocker.object} {has}"
+            return WARNING, f"{NEVER} until more pods are ready", f"PDB {blocker.object} {has}"
     return None
 
 
@@ -103,7 +112,7 @@ def _at_minimum(inspection: Inspection, key: Key, guard: Guard) -> tuple[str, st
     fewest = guard.pods - inspection.side.workloads[key].replicas + max(1, autoscaler.least)
     if fewest < 1 or allowed_of(guard.budgets[0], fewest):
         return None
-    text = f"{NEVER} while autoscaler {autoscaler.name} is at its minimum"
+    text = f"{NEVER} while HPA {autoscaler.name} is at minReplicas"
     return WARNING, text, guard._replace(pods=fewest).refusal
 
 
@@ -113,6 +122,6 @@ def _during_jobs(inspection: Inspection, guard: Guard) -> tuple[str, str, str] |
         owners = inspection.side.in_namespace.get(budget.namespace, ())
         jobs = (one for one in owners if one.kind in ("Job", "CronJob") and not one.workload.finished)
         if names := [one.name for one in jobs if budget.selector and budget.selector.matches(one.template.labels)]:
-            why = f"{BUDGET} {budget.name} selects it, and {guard.written} needs a number of replicas"
+            why = f"PDB {budget.name} selects it, but {guard.written} requires a replica count"
             return WARNING, f"{NEVER} while a pod of {listed(names, 2)} exists", why
     return None

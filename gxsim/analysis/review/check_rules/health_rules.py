@@ -61,6 +61,7 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     NOT_READY,
                     problem.severity,
                     f"{subject} {problem.status}",
+                    problem=f"{subject} {problem.status} ({problem.why})",
                     why=problem.why,
                     workloads=(workload,),
                     weight=pods,
@@ -81,7 +82,7 @@ def _node_findings(inspection: Inspection) -> Iterator[Finding]:
         key = "Node", "", state.nodes[node].name
         pods = np.flatnonzero(state.pod_exists & (state.pod_node == node) & (state.pod_active | state.pod_terminating))
         severity = WARNING if all(belongs_to_node(state, pod) for pod in pods.tolist()) else ERROR
-        text = f"the node is not Ready and has {counted(len(pods), 'pod')}"
+        text = f"NotReady, with {counted(len(pods), 'pod')}"
         finding = Finding.on(key, NODE_NOT_READY, severity, text, effect=Verdict.DEGRADED, root_cause=key)
         yield inspection.located(finding, [Place(key)])
 
@@ -116,13 +117,16 @@ def _explain_outage(
     elif workloads and all(_is_scaled_to_zero(inspection, workload) for workload in workloads):
         why, root_cause, is_error = f"{name_of(workloads[0])} is scaled to zero", workloads[0], bool(dependents)
     elif outage.kind is OutageKind.QUORUM and not workloads and _failed_nodes(state):
-        why, root_cause, is_error = "nodes of its members are not Ready", None, True
+        why, root_cause, is_error = "member nodes are NotReady", None, True
     else:
         return
-    rule, text = NO_ENDPOINT, "the Service is down"
+    rule, text = NO_ENDPOINT, "Service is down"
+    summary = f"Service {vertex.key} is down"
     if outage.kind is OutageKind.QUORUM:
         votes = health.own.votes(vertex)
-        rule, text = NO_QUORUM, f"quorum is lost with {votes.up[0]} of {votes.members} members up"
+        rule, text = NO_QUORUM, f"quorum lost, {votes.up[0]} of {votes.members} members up"
+        summary = f"{vertex.key} has lost quorum"
+    brief = f"{text} ({why})"
     if affected := at_stake(inspection.single_points, dependents):
         text += f", which takes down {affected}"
     finding = Finding.on(
@@ -130,6 +134,9 @@ def _explain_outage(
         rule,
         ERROR if is_error else WARNING,
         text,
+        summary=summary,
+        problem=brief,
+        fix=f"Restore the pods of {name_of(workloads[0])}" if workloads else "",
         why=why,
         workloads=tuple(workloads),
         weight=len(dependents),
@@ -211,10 +218,10 @@ class _PodDiagnoser:
         if node != PENDING and state.node_ready[node] != READY:
             name, severity = state.nodes[node].name, None if belongs_to_node(state, pod) else ERROR
             return _Problem(
-                status="down", why=f"node {name} is not Ready", severity=severity, root_cause=("Node", "", name)
+                status="down", why=f"node {name} is NotReady", severity=severity, root_cause=("Node", "", name)
             )
         if state.pod_terminating[pod]:
-            return _Problem(status="terminating", why="its pods are terminating", severity=None, is_transient=True)
+            return _Problem(status="terminating", why="pods are terminating", severity=None, is_transient=True)
         if node != PENDING:
             return self._diagnose_bound(pod, node)
         if not self._inspection.has_all_nodes:
@@ -237,7 +244,7 @@ class _PodDiagnoser:
         decision = self._framework.decide(pod)
         reason = pending_reason(decision)
         if reason is None or self._framework.preempt(pod, decision):
-            return _Problem(status="Pending", why="its pods are being scheduled", severity=None, is_transient=True)
+            return _Problem(status="Pending", why="pods are being scheduled", severity=None, is_transient=True)
         document = inspection.documents.get(workload_key(state, pod))
         is_guessed = bool(document and document.is_live and inspection.cluster.lacks("Pod", template.namespace))
         may_resolve = is_guessed or bool(template.scheduling_gates or new_node(state, pod))
@@ -252,12 +259,12 @@ class _PodDiagnoser:
         if image := state.records.take(Images).unpullable(state, template, node):
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
-            return _Problem(status="not Ready", why="its volume is attached to another node")
+            return _Problem(status="not Ready", why="volume is attached to another node")
         if state.details.pod_stuck[pod]:
-            symptom = "running, but not Ready" if state.pod_running[pod] else "containers do not start"
+            symptom = "readiness check fails" if state.pod_running[pod] else "containers do not start"
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom
             return _Problem(status="not Ready", why=why)
-        return _Problem(status="starting", why="its pods are starting", severity=None, is_transient=True)
+        return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True)
 
     @cached_property
     def _framework(self) -> Framework:

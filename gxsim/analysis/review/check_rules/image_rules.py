@@ -38,9 +38,11 @@ def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Fin
     }
     if not obstacles:
         return None
-    effect = "could not start again" if state.pod_running[list(obstacles)].all() else "cannot start"
+    effect = "cannot restart" if state.pod_running[list(obstacles)].all() else "cannot start"
     found = _finding(workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why)
-    return replace(found, obstacle="image not to be pulled", root_cause=workload)
+    return replace(
+        found, obstacle="image cannot be pulled", problem=f"{effect} (image cannot be pulled)", root_cause=workload
+    )
 
 
 def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
@@ -55,11 +57,11 @@ def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) 
         return None
     image, nodes = obstacles[0].image, listed(sorted(state.nodes[node].name for node in own), 3)
     is_known = all(images.is_known(state, node, image) for node in others)
-    why = "no registry has it" if images.entry_of(image) else "its imagePullPolicy is Never"
-    reason = f"its image is on no other node than {nodes}{'' if is_known else ', as far as the input shows'}"
-    runs = f"{counted(len(pods), 'pod')} run{'' if pods[1:] else 's'}"
-    found = _finding(workload, WARNING, f"{runs} and could not start again elsewhere", f"{reason} ({image}; {why})")
-    return replace(found, obstacle="image on no other node")
+    why = "no registry has it" if images.entry_of(image) else "imagePullPolicy is Never"
+    reason = f"the image is {'only' if is_known else 'only known to be'} on {nodes}"
+    effect = f"{counted(len(pods), 'pod')} cannot be rescheduled"
+    found = _finding(workload, WARNING, effect, f"{reason} ({image}; {why})")
+    return replace(found, obstacle="image on no other node", problem="image is on no other node")
 
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:
@@ -71,6 +73,7 @@ def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:
         after=reason,
         message=f"{what}: {reason}",
         summary=f"{name_of(workload)}: {what}",
+        fix=f"Push the image of {name_of(workload)} to a registry, and allow pulling it",
         cause=workload,
         path=in_template(workload, "containers").path,
         workloads=(workload,),

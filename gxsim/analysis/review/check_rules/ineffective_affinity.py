@@ -30,7 +30,7 @@ class PlacementRule(NamedTuple):
 
     @property
     def subject(self) -> str:
-        return f"a rule of its {self.kind}"
+        return "topology spread" if self.kind == SPREAD else self.kind
 
 
 def placement_rules(template: PodTemplate) -> Iterator[PlacementRule]:
@@ -93,9 +93,9 @@ class _Topology:
         areas = Counter(value for node, _ in nodes if (value := self.labels.get(node, {}).get(key)))
         if not areas or (most := areas.most_common(1)[0])[1] < 2:
             return ""
-        when = "today" if all(is_real for _, is_real in nodes) else "as gxsim places them"
-        area = f"the node {most[0]}" if key == HOSTNAME else f"{key}={most[0]}"
-        return f"{most[1]} of its {len(nodes)} pods share {area} {when}"
+        when = "now" if all(is_real for _, is_real in nodes) else "in the simulated placement"
+        area = f"node {most[0]}" if key == HOSTNAME else f"{key}={most[0]}"
+        return f"{most[1]} of {len(nodes)} pods share {area} {when}"
 
 
 def _place(workload: Key, rule: PlacementRule, field: str) -> Place:
@@ -121,15 +121,16 @@ def _of_selector(topology: _Topology, member: Member, rule: PlacementRule) -> Ve
         if not any(one.key == key for one in selections.pods.selected(term.selector, namespaces)):
             near = Near(member, tuple(one for one in term.selector.requirements if not one.matches(member.labels)))
             effect, weight = _together(topology, key, rule)
-            what = f"{rule.subject} does not select its own pods"
-            yield selections.finding(place, what, f" ({Miss(term.selector, near)}): {effect}", weight)
+            what = f"{rule.subject} misses its own pods"
+            fix = f"Use the workload's own pod labels in the {SPREAD} of {name_of(key)}"
+            yield selections.finding(place, what, f" ({Miss(term.selector, near)}): {effect}", weight, fix=fix)
     elif miss and rule.kind == AFFINITY:
         is_stuck = rule.is_hard and (miss.is_mistake or selections.shows_all(namespaces))
         effect = "new pods stay Pending" if rule.is_hard else "it has no effect"
         yield selections.idle(place, rule.subject, miss, effect, OUTAGE if is_stuck else LEFTOVER)
     elif miss and (miss.near is None or miss.near.member.key != key) and term.selector:
         weight = UNPROTECTED if rule.is_hard and miss.is_mistake else LEFTOVER
-        yield selections.idle(place, rule.subject, miss, "it keeps its pods from no others", weight)
+        yield selections.idle(place, rule.subject, miss, "it separates nothing", weight)
     elif miss:
         effect, weight = _together(topology, key, rule)
         if miss.near and not (miss.near.is_typo or _names_own(miss, member)):
@@ -152,7 +153,7 @@ def _together(topology: _Topology, workload: Key, rule: PlacementRule) -> tuple[
     """
     key = rule.term.topology_key if rule.term.topology_key in topology.values else HOSTNAME
     if not (sharing := topology.sharing(workload, key)):
-        return "it does not keep its pods apart", LEFTOVER
+        return "replicas are not kept apart", LEFTOVER
     nodes = topology.selections.pods.nodes[workload]
     areas = {topology.labels[node].get(key) for node, _ in nodes}
     return sharing, UNPROTECTED if len(areas) < min(len(nodes), len(topology.values.get(key, ()))) else LEFTOVER
@@ -168,22 +169,22 @@ def _of_empty_selector(
     if other := next(
         (one for one in selections.pods.selected(term.selector, namespaces) if one.key != place.key), None
     ):
-        effects = {AFFINITY: "any of them meets it", ANTI_AFFINITY: "it avoids them all", SPREAD: "it counts them all"}
-        details = f" ({{}}; also those of {name_of(other.key)}): {effects[rule.kind]}"
-        yield selections.finding(place, f"{rule.subject} selects every pod of the namespace", details, LEFTOVER)
+        effects = {AFFINITY: "any pod satisfies it", ANTI_AFFINITY: "it repels all of them", SPREAD: "all are counted"}
+        details = f" (empty selector, also matches {name_of(other.key)}): {effects[rule.kind]}"
+        yield selections.finding(place, f"{rule.subject} selects every pod in the namespace", details, LEFTOVER)
 
 
 def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Verdicts:
     selections, key, nodes = topology.selections, rule.term.topology_key, len(topology.labels)
     if not topology.values:
         if key != HOSTNAME:
-            yield Note(category=UNKNOWN, subject=f"whether nodes differ in {key}", reason="the input lacks the Nodes")
+            yield Note(category=UNKNOWN, subject=f"topologyKey {key}", reason="the input lacks the Nodes")
         return
     values, pods = topology.values.get(key), len(selections.pods.pods.get(member.key, ()))
     is_own = rule.term.selects(member.labels, member.labels)
     if values is None:
         near = topology.nearest_key(key)
-        what, details = f"no node has the topologyKey of {rule.subject}", f"{key}; nodes have {near}" if near else key
+        what, details = f"no node has the {rule.subject} key", f"{key}; nodes have {near}" if near else key
         if rule.is_hard and rule.kind != ANTI_AFFINITY:
             effect, weight = "new pods stay Pending", OUTAGE
         elif rule.kind != AFFINITY and is_own and (near or rule.is_hard):
@@ -191,10 +192,10 @@ def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Verdict
         else:
             effect, weight = "it has no effect", LEFTOVER
     elif nodes > 1 and [*values.values()] == [nodes]:
-        what = f"all {counted(nodes, 'node')} have one value of the topologyKey of {rule.subject}"
-        details, effect, weight = f"{key}={next(iter(values))}", "it tells no nodes apart", LEFTOVER
+        what = f"all {counted(nodes, 'node')} are in one {rule.subject} domain"
+        details, effect, weight = f"{key}={next(iter(values))}", "it has no effect", LEFTOVER
         if rule.is_hard and rule.kind == ANTI_AFFINITY:
-            effect = "only one of its pods gets a node" if is_own else "no node takes its pods beside those it avoids"
+            effect = "only one pod can be scheduled" if is_own else "its pods cannot run while the avoided pods do"
             weight = OUTAGE if pods > 1 or not is_own else LEFTOVER
     else:
         return

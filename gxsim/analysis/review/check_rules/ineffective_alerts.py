@@ -57,7 +57,7 @@ def monitoring_verdicts(selections: Selections) -> Verdicts:
     try:
         setup = monitoring_setup(selections.inspection.case)
     except ScenarioError as error:
-        yield Note(category=UNKNOWN, subject="what monitors and alerts select", reason=str(error))
+        yield Note(category=UNKNOWN, subject="selectors of monitors and alerts", reason=str(error))
         return
     documents = selections.inspection.documents
     services = Labelled(Member(key, labels_in(one)) for key, one in documents.items() if key[0] == "Service")
@@ -90,13 +90,13 @@ def _of_service_monitor(selections: Selections, monitor: MonitorSelection, servi
     place, namespaces = Place(monitor.key, ("spec", "selector")), monitor.namespaces or None
     if any(services.matching(monitor.selector, namespaces)):
         return
-    near, what = services.nearest(monitor.selector, namespaces), "the ServiceMonitor selects no Service"
+    near, what = services.nearest(monitor.selector, namespaces), "ServiceMonitor selects no Service"
     is_typo = bool(near and near.is_typo)
     doubt = "" if is_typo else selections.why_more(monitor.key[1], namespaces, "Services")
     if not is_typo and any(selections.cluster.lacks("Service", one) for one in namespaces or [""]):
         doubt = "the snapshot lacks the Services"
     if doubt:
-        yield selections.unknown(place, "no Service of the input has its labels", doubt)
+        yield selections.unknown(place, "no Service in the input matches", doubt)
     else:
         details = f" ({Miss(monitor.selector, near)}): it has no targets"
         yield selections.finding(place, what, details, BLIND if is_typo else LEFTOVER)
@@ -106,13 +106,13 @@ def _of_pod_monitor(selections: Selections, monitor: MonitorSelection) -> Verdic
     key, namespaces = monitor.key, monitor.namespaces or None
     if miss := selections.missed(key, monitor.selector, namespaces, selections.pods.named(key)):
         weight = BLIND if miss.is_mistake else LEFTOVER
-        yield selections.idle(Place(key, ("spec", "selector")), "the PodMonitor", miss, "it has no targets", weight)
+        yield selections.idle(Place(key, ("spec", "selector")), "PodMonitor", miss, "it has no targets", weight)
         return
     members = [*selections.pods.selected(monitor.selector, namespaces)]
     for index, name in enumerate(monitor.ports):
         if name and (missed := missed_port(members, name, "")):
             place = Place(key, ("spec", "podMetricsEndpoints", index, "port"))
-            what = f"no pod of the PodMonitor has a port named {name}"
+            what = f"PodMonitor port {name} matches no container port"
             if doubt := selections.why_more_ports(members):
                 yield selections.unknown(place, what, doubt)
             else:
@@ -235,8 +235,8 @@ def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
     recorded = {"ALERTS", *(rule.name for rule in rules if not rule.is_alert)}
     jobs = _jobs(names.selections, prometheus)
     if jobs is None and any(jobs_named_in(prometheus.groups)):
-        reason = f"the input does not give all values of the label job in Prometheus {prometheus.name}"
-        yield Note(category=UNKNOWN, subject="whether the jobs exist that rules name", reason=reason)
+        reason = f"the input does not show all job labels of Prometheus {prometheus.name}"
+        yield Note(category=UNKNOWN, subject="jobs in alerting rules", reason=reason)
     for group, rule in ((own, one) for own in prometheus.groups for one in own.rules if one.is_alert):
         with suppress(QueryError):
             whole, seen = parse(rule.expr), set[Matcher]()
@@ -269,7 +269,7 @@ def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Itera
             near = (names.of("workload", namespace) if matcher.name == "pod" else values).misspelt(matcher)
             doubt = "" if near else selections.why_more(namespace, [namespace] if namespace else None, "objects")
             if selections.cluster.lacks(KINDS[matcher.name], namespace):
-                doubt = "the snapshot has none of that kind"
+                doubt = "the snapshot lacks that kind"
             elif matcher.name == "container" and not near and not selections.shows_all([namespace]):
                 doubt = "a webhook may add it"
             yield Unmatched(matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt)
@@ -280,8 +280,8 @@ def _effect(whole: Expression, selector: Selector) -> str:
     if _needs(whole, selector):
         return "it never fires"
     if any(selector in selectors(part) for part in missed_parts(whole)):
-        return "it takes these series for missing at all times"
-    return "that part of it never holds"
+        return "it always treats these series as absent"
+    return "that part of the expression never matches"
 
 
 def _needs(part: Expression, selector: Selector) -> bool:
@@ -296,9 +296,9 @@ def _needs(part: Expression, selector: Selector) -> bool:
 def _on_alert(selections: Selections, rule: Rule, miss: Unmatched, *, effect: str, namespace: str) -> Verdict:
     matcher, noun, near, doubt = miss
     if doubt:
-        reason = f"no {noun} of the input has {matcher}; {doubt}"
-        return Note(category=UNKNOWN, subject=f"what the alert {rule.name} selects", reason=reason, source=rule.source)
-    details = f" ({matcher}; there is {near}): {effect}" if near else f" ({matcher}): {effect}"
+        reason = f"no {noun} in the input has {matcher}; {doubt}"
+        return Note(category=UNKNOWN, subject=f"selector of alert {rule.name}", reason=reason, source=rule.source)
+    details = f" ({matcher}; did you mean {near}?): {effect}" if near else f" ({matcher}): {effect}"
     place, weight = Place(("Alert", namespace, rule.name)), BLIND if near else LEFTOVER
-    finding = selections.finding(place, f"the alert matches no {noun}", details, weight, rule=ALERT)
+    finding = selections.finding(place, f"alert matches no {noun}", details, weight, rule=ALERT)
     return _at(selections, replace(finding, cause=None), rule.source)

@@ -45,8 +45,8 @@ def policy_verdicts(selections: Selections) -> Verdicts:
         place = Place(key, ("spec", "podSelector" if policy.tier == NAMESPACED else "subject"))
         if idle := _missed(selections, key, policy.subject, selections.pods.named(key)):
             meant = idle[1].near if idle[1].is_mistake else None
-            effect = f"its rules do not hold for {name_of(meant.member.key)}" if meant else "its rules hold for none"
-            yield _idle(selections, place, f"the {policy.kind}", idle, (effect, UNPROTECTED if meant else LEFTOVER))
+            effect = f"it does not apply to {name_of(meant.member.key)}" if meant else "it has no effect"
+            yield _idle(selections, place, policy.kind, idle, (effect, UNPROTECTED if meant else LEFTOVER))
             continue
         for side in PEERS:
             for index, rule in enumerate(policy.rules(side) or ()):
@@ -99,18 +99,18 @@ def _of_peers(selections: Selections, policy: NetworkPolicy, rule: PolicyRule, p
         place = Place(key, (*path, *positions[number : number + 1]))
         if idle := _missed(selections, key, peer):
             meant = idle[1].near if idle[1].is_mistake else None
-            verb = "allow" if rule.action == ACCEPT else "hold for"
+            verb = "allow" if rule.action == ACCEPT else "apply to"
             effect = (
                 f"it does not {verb} {name_of(meant.member.key)}" if meant else f"it does not {verb} any connection"
             )
             weight = (OUTAGE if rule.action == ACCEPT else UNPROTECTED) if meant else LEFTOVER
             if peer.namespace and (whole := _meant_together(selections, peer, peers)):
-                effect = f"the peer before it allows every pod of {whole}; without the dash both selectors are one peer"
+                effect = f"the previous peer allows every pod in {whole}. Remove the dash to combine both selectors"
                 idle, weight = (idle[0], idle[1]._replace(doubt="")), UNPROTECTED
             yield _idle(selections, place, f"a peer of {rule.path}", idle, (effect, weight))
         elif peer == EVERY_POD and (others := [one for one in peers if one.pods.requirements]):
-            what = f"a peer of {rule.path} selects every pod of the cluster"
-            details = f" (namespaceSelector: {{}}): the peer {selector_text(others[0].pods)} beside it has no effect"
+            what = f"a peer of {rule.path} selects every pod in the cluster"
+            details = f" (namespaceSelector: {{}}): the peer {selector_text(others[0].pods)} has no effect"
             yield selections.finding(place, what, details, LEFTOVER)
 
 
@@ -133,7 +133,8 @@ def _of_ports(
             yield selections.unknown(own, what, doubt)
         elif missed:
             weight = OUTAGE if all(one.pods.requirements for one in targets) else LEFTOVER
-            yield selections.finding(own, what, f" ({missed}): the rule matches no connection to it", weight)
+            fix = f"Correct the port name in {place.key[0]} {name_of(place.key)}"
+            yield selections.finding(own, what, f" ({missed}): the rule matches no traffic", weight, fix=fix)
 
 
 def _missed_name(selections: Selections, targets: Targets, port: PolicyPort) -> tuple[str, str]:
@@ -154,6 +155,7 @@ def _allowing_all(selections: Selections, policies: Sequence[NetworkPolicy]) -> 
     for policy, side in ((one, side) for one in policies if not one.subject.pods.requirements for side in PEERS):
         for index, rule in enumerate(policy.rules(side) or ()):
             if rule.peers is None and not rule.ports and (others := restricting[policy.namespace, side]):
-                what = f"{rule.path} allows every connection of every pod of the namespace"
-                details = f": no {side} is refused in spite of {listed(others, 3)}"
-                yield selections.finding(Place(_key(policy), ("spec", side, index)), what, details, LEFTOVER)
+                what = f"{rule.path} allows all traffic in the namespace"
+                details = f", which overrides {listed(others, 3)}"
+                fix = f"Restrict or delete {rule.path} of {policy.title}"
+                yield selections.finding(Place(_key(policy), ("spec", side, index)), what, details, LEFTOVER, fix=fix)

@@ -60,8 +60,11 @@ def manifest_findings(inspection: Inspection) -> Iterator[Finding]:
     rejected = inspection.once(find_rejected)
     for key, update in rejected.items():
         if variables := missing_variables([update.document], inspection.case.notes, ()):
-            text = f"the {key[0]} is not checked; set {listed(sorted(variables))} with --set-var"
-            yield inspection.at_cause(Finding.on(key, NOT_JUDGED, WARNING, text, root_cause=frozenset(variables)))
+            text = f"not checked, {listed(sorted(variables))} unset"
+            fix = f"Set {listed(sorted(variables))} with --set-var"
+            yield inspection.at_cause(
+                Finding.on(key, NOT_JUDGED, WARNING, text, fix=fix, root_cause=frozenset(variables))
+            )
         else:
             yield inspection.at_cause(rejection_finding(key, update))
     for key, document in inspection.documents.items():
@@ -95,7 +98,7 @@ def _is_left_out_otherwise(inspection: Inspection, key: Key, pod: Document) -> b
 
 def rejection_finding(key: Key, update: RefusedUpdate) -> Finding:
     """Return the error for an object that cannot be created or changed."""
-    verb = "change" if update.exists else "create"
+    subject = "the update of " if update.exists else ""
     is_in_spec = len(update.field_path) > 1 and update.field_path[0] == "spec"
     return Finding(
         object=name_of(key),
@@ -103,8 +106,9 @@ def rejection_finding(key: Key, update: RefusedUpdate) -> Finding:
         severity=ERROR,
         before="accepted" if update.exists else "",
         after="refused",
-        message=f"the API server refuses to {verb} the {key[0]}: {update.why.rstrip('.')}",
-        summary=f"the API server refuses to {verb} {update.subject}",
+        message=f"the API server rejects {subject}the {key[0]}: {update.why.rstrip('.')}",
+        summary=f"the API server rejects {subject}{update.subject}",
+        problem=f"{key[0]} rejected: {update.why.rstrip('.')}",
         cause=key,
         path=update.field_path if is_in_spec else (),
         effect=Verdict.BLOCKED,
@@ -112,7 +116,9 @@ def rejection_finding(key: Key, update: RefusedUpdate) -> Finding:
     )
 
 
-def _finding(key: Key, severity: str, states: tuple[str, str], text: str, *, summary: str, path: FieldPath) -> Finding:
+def _finding(
+    key: Key, severity: str, states: tuple[str, str], text: str, *, summary: str, path: FieldPath, fix: str
+) -> Finding:
     return Finding(
         object=name_of(key),
         rule=RULE,
@@ -121,6 +127,8 @@ def _finding(key: Key, severity: str, states: tuple[str, str], text: str, *, sum
         after=states[1],
         message=text,
         summary=f"{key[0]} {name_of(key)} {summary}",
+        problem=summary,
+        fix=fix,
         cause=key,
         path=path,
         effect=Verdict.BLOCKED,
@@ -130,20 +138,21 @@ def _finding(key: Key, severity: str, states: tuple[str, str], text: str, *, sum
 def api_version_findings(placed: Placed, key: Key, version: str, *, before: str, is_in_use: bool) -> Iterator[Finding]:
     """Report a removed or unknown apiVersion. An unnamed release is assumed recent unless the version is in use."""
     minor, current = REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version)), successor(version, key[0])
-    instead = f"; write {current}" if current != version else ""
+    instead = f"; use {current}" if current != version else ""
     if minor:
         cluster = release_of(placed.case.model, placed.state.nodes)
         if cluster.release.minor < minor:
             return
         severity = WARNING if cluster is UNNAMED and is_in_use else ERROR
-        text = f"Kubernetes 1.{minor} and later refuse a {key[0]} of {version}{instead} ({cluster.reason})"
-        summary = f"has the apiVersion {version}, which Kubernetes 1.{minor} removed"
+        text = f"Kubernetes 1.{minor} and later reject {version} {key[0]}{instead} ({cluster.reason})"
+        summary = f"uses {version}, removed in 1.{minor}"
     elif instead:
-        severity, summary = WARNING, f"has the unknown apiVersion {version}"
-        text = f"the API server likely refuses the {key[0]}, as gxsim knows none of {version}{instead}"
+        severity, summary = WARNING, f"uses unknown apiVersion {version}"
+        text = f"the API server likely rejects the unknown {version} {key[0]}{instead}"
     else:
         return
-    yield _finding(key, severity, (before, version), text, summary=summary, path=("apiVersion",))
+    fix = f"Migrate {name_of(key)} to {current}" if instead else f"Remove or replace {key[0]} {name_of(key)}"
+    yield _finding(key, severity, (before, version), text, summary=summary, path=("apiVersion",), fix=fix)
 
 
 def unknown_fields(document: Document) -> dict[str, Violation]:
@@ -153,6 +162,14 @@ def unknown_fields(document: Document) -> dict[str, Violation]:
 
 def unknown_field_finding(key: Key, field: Violation) -> Finding:
     """``--validate=strict`` is the default (AddValidateFlags in kubectl pkg/cmd/util/helpers.go)."""
-    path, hint = tuple(steps(field.path)), re.sub(r"did you mean '(.*)'\?", r" (the nearest is \1)", field.hint)
-    text = f"kubectl apply refuses the unknown field {field.path}, and other tools may drop it{hint}"
-    return _finding(key, WARNING, ("", field.path), text, summary=f"has the unknown field {path[-1]}", path=path)
+    path, hint = tuple(steps(field.path)), f" ({field.hint})" if field.hint else ""
+    text = f"kubectl apply rejects the unknown field {field.path}, and other tools may drop it{hint}"
+    return _finding(
+        key,
+        WARNING,
+        ("", field.path),
+        text,
+        summary=f"has unknown field {path[-1]}",
+        path=path,
+        fix=f"Correct or remove {path[-1]} in {name_of(key)}",
+    )

@@ -23,7 +23,11 @@ def network_findings(inspection: Inspection) -> Iterator[Finding]:
         selecting = (policy for end in party.ends for policy in network.policies.selecting(end, direction))
         cause = next(map(key_of_policy, selecting), party.vertex)
         fields = {"cause": cause, "root_cause": (cause, direction), "effect": Verdict.PERMANENT_OUTAGE}
-        return inspection.at_cause(Finding.on(party.vertex, CUT, severity, text, after="denied", **fields))
+        problem = "DNS lookups are denied" if direction == EGRESS else "ingress traffic is denied"
+        summary = f"{party.vertex.key}: {problem}"
+        return inspection.at_cause(
+            Finding.on(party.vertex, CUT, severity, text, after="denied", problem=problem, summary=summary, **fields)
+        )
 
     for call in network.entry_calls(inspection.case.objects):
         if (denial := network.entry_denial(call)) and denial.verdict == DENIED:
@@ -36,4 +40,4 @@ def network_findings(inspection: Inspection) -> Iterator[Finding]:
             continue
         if lookup := network.connection(party, network.connections.dns, LOOKUPS):
             severity = ERROR if network.needs_dns(party) else WARNING
-            yield finding(party, EGRESS, severity, f"its pods cannot reach DNS: {lookup.why}")
+            yield finding(party, EGRESS, severity, f"pods cannot reach DNS: {lookup.why}")

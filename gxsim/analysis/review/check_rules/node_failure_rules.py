@@ -32,8 +32,22 @@ def node_loss_findings(inspection: Inspection) -> Iterator[Finding]:
         is_occupied = state.node_index[name] in occupied
         down = [vertex for vertex in outages if vertex == CONTROL_PLANE or (is_occupied and vertex.kind == SERVICE)]
         if down and name not in reported:
-            key, text = ("Node", "", name), f"the loss of this node stops {at_stake(inspection.single_points, down)}"
-            yield inspection.located(Finding.on(key, NODE_LOSS, WARNING, text, weight=len(down)), [Place(key)])
+            key, affected = ("Node", "", name), at_stake(inspection.single_points, down)
+            impact = "the control plane" if CONTROL_PLANE in down else counted(len(down), "Service")
+            finding = Finding.on(
+                key,
+                NODE_LOSS,
+                WARNING,
+                f"losing this node takes down {affected}",
+                summary=f"losing {name} takes down {impact}",
+                problem=f"failure takes down {impact}",
+                fix="Run three control-plane nodes"
+                if CONTROL_PLANE in down
+                else f"Replicate the workloads that run only on {name}",
+                failed_node=name,
+                weight=len(down),
+            )
+            yield inspection.located(finding, [Place(key)])
 
 
 def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -53,14 +67,16 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     worst = max(shortages, key=lambda name: len(shortages[name]))
     workloads = listed(sorted({workload for workload, _ in shortages[worst]}), MAX_NAMED)
     pods = counted(len(shortages[worst]), "pod")
-    summary = f"no spare capacity for the failure of {listed(list(shortages), MAX_NAMED)}"
+    nodes = listed(list(shortages), MAX_NAMED)
+    summary = f"no N-1 capacity: losing {worst} leaves {pods} Pending"
     finding = Finding(
         object=CLUSTER,
         rule=CAPACITY,
         severity=WARNING,
         before="",
         after=str(len(shortages[worst])),
-        message=f"{summary}. Losing {worst} leaves {pods} of {workloads} Pending",
+        message=f"no N-1 capacity for {nodes}. Losing {worst} leaves {pods} of {workloads} Pending",
+        problem=f"a node failure leaves up to {pods} Pending",
         summary=summary,
         why=listed(_shortages(shortages[worst][0][1])),
     )

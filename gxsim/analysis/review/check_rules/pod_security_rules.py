@@ -17,17 +17,17 @@ from gxsim.util.units import listed
 RULE = "pod-security"
 VIOLATIONS = TableSchema(
     "pod_security",
-    "Each check of the Pod Security Standards that the pods of a workload fail",
+    "Pod Security Standards checks that each workload fails",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
         Column("kind", str, "Kind of the workload"),
-        Column("level", str, "baseline or restricted: the lowest level that has the check", "Level"),
-        Column("refused", bool, "Whether the namespace enforces the check, so that new pods are refused", "Refused"),
-        Column("reason", str, "The words of the API server", "Reason"),
-        Column("field", str, "The first field at fault, from the pod on, and what to write there", "Field"),
-        Column("file", str, "The file of the workload or pod", "File"),
-        Column("line", int, "The line of that field, or of its nearest parent", "Line"),
-        Column("shipped", bool, "Whether the workload is of Kubernetes or its distribution", "Shipped"),
+        Column("level", str, "Lowest level that includes the check: baseline or restricted", "Level"),
+        Column("refused", bool, "Whether the namespace enforces the check, and rejects new pods", "Rejected"),
+        Column("reason", str, "Message of the API server", "Reason"),
+        Column("field", str, "First offending field of the pod, and how to set it", "Field"),
+        Column("file", str, "File of the workload or pod", "File"),
+        Column("line", int, "Line of that field, or of its nearest parent", "Line"),
+        Column("shipped", bool, "Whether the workload ships with Kubernetes or its distribution", "Shipped"),
     ),
     given_by=("gxsim check",),
 )
@@ -39,12 +39,15 @@ def standard_findings(inspection: Inspection) -> Iterator[Finding]:
         group = failures[0].group
         if refused := [one for one in failures if one.is_refused]:
             standard = enforced_in(inspection.cluster, group.namespace)
-            effect = "could not start again" if group.pods else "cannot start"
-            yield _located(inspection, refused, ERROR, f"{effect}, as the namespace enforces {standard.level}")
+            effect = "cannot restart" if group.pods else "cannot start"
+            yield _located(inspection, refused, ERROR, f"{effect} under the {standard.level} level")
         elif not group.is_shipped and (below := [one for one in failures if one.violation.level == BASELINE]):
             add_on = classify_add_on(group)
             yield _located(
-                inspection, below, INFO if add_on and add_on.needs_host_access else WARNING, "violate baseline"
+                inspection,
+                below,
+                INFO if add_on and add_on.needs_host_access else WARNING,
+                "violate the baseline level",
             )
 
 
@@ -55,7 +58,7 @@ def refused_pod_findings(inspection: Inspection) -> Iterator[Finding]:
         if key[0] == "Pod" and not document.is_live and name_of(key) not in admitted:
             standard = enforced_in(inspection.cluster, key[1])
             if violations := standard.violations(document.value, inspection.minor):
-                finding = _finding(key, violations, ERROR, f"cannot start, as the namespace enforces {standard.level}")
+                finding = _finding(key, violations, ERROR, f"cannot start under the {standard.level} level")
                 yield inspection.located(finding, [Place(key, violations[0].fixes[0].steps)])
 
 
@@ -73,7 +76,8 @@ def _finding(key: Key, violations: list[PodViolation], severity: str, what: str)
         severity=severity,
         before="",
         after=reasons,
-        message=f"its pods {what}: {reasons}; first {violations[0].path}",
+        message=f"pods {what}: {reasons} (see {violations[0].path})",
+        problem=f"pods {what}",
         summary=f"the pods of {name_of(key)} {what}",
         cause=key,
         root_cause=key if severity == ERROR else None,
@@ -83,14 +87,12 @@ def _finding(key: Key, violations: list[PodViolation], severity: str, what: str)
 def unknown_standards(inspection: Inspection) -> Iterator[str]:
     """The sentences on what a snapshot does not show of levels and of the fields that they judge."""
     if inspection.cluster.lacks("Namespace"):
-        yield "Which namespaces enforce Pod Security is unknown: the snapshot lacks Namespaces"
+        yield "Pod Security levels are unknown (no Namespaces in the snapshot)"
     exported = (one for one in inspection.documents.values() if one.origin and one.is_live)
     first = next(exported, None)
     if first and first.origin and not first.value["metadata"].get("resourceVersion"):
-        lacking = (
-            "security contexts" if first.origin.format < WITH_SECURITY_CONTEXTS else "the paths of hostPath volumes"
-        )
-        yield f"What pods may do on their node is partly unknown: the snapshot is anonymised, and lacks {lacking}"
+        lacking = "security contexts" if first.origin.format < WITH_SECURITY_CONTEXTS else "hostPath paths"
+        yield f"Host access is partly unchecked (the anonymised snapshot lacks {lacking})"
 
 
 def violations_table(inspection: Inspection) -> Table:

@@ -77,10 +77,10 @@ def _too_few_objects(inspection: Inspection, counts: ObjectCounts, row: int) -> 
     if room is None or room.more > kept:
         return
     what, field = ("run", "successfulJobsHistoryLimit") if kind == "Job" else ("rollout", "revisionHistoryLimit")
-    text, clause = f"its next {what} cannot begin", f", as it needs a new {kind}"
+    text, clause = f"the next {what} cannot start", f" because it needs a new {kind}"
     needed = room.present + 1
     if room.more:
-        text, clause = f"no {what} can begin after {room.more} more", f", as its {field} keeps old {kind}s"
+        text, clause = f"only {counted(room.more, f'more {what}')} can start", f" because {field} keeps old {kind}s"
         needed += kept
     most = int(counts.quotas[key[1]][room.denial.rule_name].hard[resource].value)
     severity = WARNING if room.more else ERROR
@@ -102,7 +102,7 @@ def _finding(
     """The finding that says *text*; *admitted* is how many the quota admits, of how many, and of what."""
     (most, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
     share = f"{most} of {counted(needed, noun)}"
-    why = f"quota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
+    why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
     unlocated = Finding(
         object=name_of(key),
         rule=RULE,
@@ -110,7 +110,11 @@ def _finding(
         before="",
         after=share,
         message=f"{text}{clause} ({why if denial.exceeded_quota else who_refuses(denial)})",
-        summary=f"{name_of(key)}: {text} under quota {denial.rule_name}",
+        summary=f"{name_of(key)}: {text} under ResourceQuota {denial.rule_name}",
+        problem=text,
+        fix=f"Raise {listed(denial.resources)} in ResourceQuota {name_of(quota)}"
+        if denial.exceeded_quota
+        else f"Set the requests and limits that ResourceQuota {denial.rule_name} requires in {name_of(key)}",
         cause=quota,
         root_cause=quota,
         workloads=(key,),
@@ -128,14 +132,14 @@ def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int,
         )
 
     if most < wanted:
-        text = "its next run gets no pod" if key[0] == "CronJob" else "it cannot have all its replicas"
+        text = "the next run gets no pod" if key[0] == "CronJob" else "some replicas are rejected"
         yield replace(finding(ERROR, text, wanted), effect=Verdict.DEGRADED)
     if most < wanted or key[0] == "CronJob":
         return
     surge, unavailable = rollout_bounds(inspection.side, key, wanted)
     if (effect := rollout_effect(most - wanted, surge, unavailable)) != FINE:
-        slower = ", so that it takes pods down first" if effect == NO_SURGE else ", so that it is slower"
-        clause = ", as no pod may be unavailable" if effect == STUCK else slower
+        slower = ", so it takes pods down first" if effect == NO_SURGE else ", so it is slower"
+        clause = " because maxUnavailable is 0" if effect == STUCK else slower
         yield finding(ERROR if effect == STUCK else WARNING, EFFECTS[effect], wanted + surge, clause)
     if (autoscaler := inspection.autoscalers.get(key)) and most < autoscaler.most:
-        yield finding(WARNING, f"autoscaler {autoscaler.name} cannot reach its maximum", autoscaler.most)
+        yield finding(WARNING, f"HPA {autoscaler.name} cannot reach maxReplicas", autoscaler.most)

@@ -19,12 +19,12 @@ PRIORITY = "PriorityClass"
 # The rule, and what follows where a cluster lacks the class. Sources: kubernetes plugin/pkg/admission/{priority,
 # runtimeclass}/admission.go, provisionClaim in pkg/controller/volume/persistentvolume/pv_controller.go.
 WITHOUT_CLASS = {
-    PRIORITY: ("priority", "its new pods are likely refused"),
-    "RuntimeClass": ("not-ready", "its new pods are likely refused"),
-    "StorageClass": ("not-ready", "it likely gets no volume"),
-    "IngressClass": ("selector", "it is likely served by no controller"),
+    PRIORITY: ("priority", "new pods are likely rejected"),
+    "RuntimeClass": ("not-ready", "new pods are likely rejected"),
+    "StorageClass": ("not-ready", "no volume is likely to be provisioned"),
+    "IngressClass": ("selector", "no ingress controller is likely to serve it"),
 }
-WITHOUT_TARGET = ("selector", "it likely scales nothing")
+WITHOUT_TARGET = ("selector", "the HPA likely scales nothing")
 
 
 class Reference(NamedTuple):
@@ -87,14 +87,17 @@ def missing_target_finding(key: Key, reference: Reference, defined: Collection[K
     if not (others := sorted(other[2] for other in defined if other[:2] == (kind, namespace))):
         return None
     rule, effect = WITHOUT_CLASS.get(kind, WITHOUT_TARGET)
-    hint = f"; the nearest is {near}" if (near := nearest_name(name, others)) else f", which has {others[0]}"
+    near = nearest_name(name, others)
+    hint = f"did you mean {near}?" if near else f"found {others[0]}"
     return Finding.on(
         key,
         rule,
         WARNING,
-        f"{effect} ({kind} {name} is not in the input{hint})",
+        f"{effect} ({kind} {name} is not in the input; {hint})",
+        problem=f"{kind} {name} not found",
+        fix=f"Create {kind} {name}, or correct the name in {name_of(key)}",
         after=f"no {kind} {name}",
-        summary=f"{name_of(key)} names the unknown {kind} {name}",
+        summary=f"{name_of(key)} refers to unknown {kind} {name}",
         path=reference.path,
         root_cause=reference.target,
     )

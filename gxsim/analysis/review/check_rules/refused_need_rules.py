@@ -1,7 +1,7 @@
 """Findings of ``check`` on stated needs, hops of paths and links of channels that a network policy refuses already."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from gxsim.analysis.core.input_summary import apart_at_start
 from gxsim.analysis.core.verdict import Verdict
@@ -37,8 +37,10 @@ def refused_need_findings(inspection: Inspection) -> Iterator[Finding]:
             severity=ERROR if stopped or is_lost else WARNING,
             before="",
             after="denied" if cut else "denied in part",
-            message="; ".join(reasons) + f". That stops {stake} from the start" * bool(stake),
-            summary=_summary(policy, reasons, stake),
+            message=_with_impact("; ".join(reasons), stake),
+            problem=f"{policy.name} denies a dependency",
+            fix=f"Allow the traffic of {name} in {policy.title}",
+            summary=f"{policy.title} takes down {stake}" if stake else f"{policy.title} denies a dependency of {name}",
             cause=policy,
             root_cause=policy,
             effect=Verdict.PERMANENT_OUTAGE if stopped else Verdict.DEGRADED,
@@ -65,8 +67,9 @@ def apart_group_findings(inspection: Inspection) -> Iterator[Finding]:
             severity=ERROR if fails else WARNING,
             before="",
             after="no majority" if fails else "fewer members",
-            message=why + f". That stops {stake} from the start" * bool(stake),
-            summary=f"a network policy keeps the members of {group.key} apart" + f" and stops {stake}" * bool(stake),
+            message=_with_impact(why, stake),
+            problem="NetworkPolicy partitions the members",
+            summary=f"a NetworkPolicy partitions the members of {group.key}",
             cause=next(iter(policies), None),
             effect=Verdict.PERMANENT_OUTAGE,
             weight=len(stopped),
@@ -79,5 +82,5 @@ def _object(graph: Graph, need: Dependency) -> str:
     return (need.source if need.source in graph.workloads else need.caller or need.target).key
 
 
-def _summary(policy: Vertex, reasons: Sequence[str], stake: str) -> str:
-    return f"{policy.title} stops {stake}" if stake else f"by {policy.title}, {reasons[0].partition(': ')[0]}"
+def _with_impact(message: str, affected: str) -> str:
+    return f"{message}. This takes down {affected}" if affected else message

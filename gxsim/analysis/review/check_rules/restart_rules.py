@@ -25,16 +25,16 @@ from gxsim.util.units import counted, listed
 
 RULE = "restart"
 LAST_ENDPOINT, QUORUM, ALL_ENDPOINTS = 3.0, 2.0, 1.0  # weights; the number of pods adds less than 1
-BY_STAGE = {ADMISSION: "refused", SCHEDULER: "no node fits", VOLUME: "no volume", KUBELET: "stopped at the kubelet"}
+BY_STAGE = {ADMISSION: "rejected", SCHEDULER: "no node fits", VOLUME: "no volume", KUBELET: "fails at the kubelet"}
 NOTHING_RUNS = Note(
     category=ASSUMED,
-    subject="pods that admission or the scheduler would not take again",
-    reason="none, as no pod runs in the input; new ones that these refuse are findings of not-ready",
+    subject="pod restarts",
+    reason="not checked, because the input has no running pods",
 )
 OF_PLACEMENT = Note(
     category=ASSUMED,
-    subject="the pods of the Placement",
-    reason="taken to run; Secrets and other objects that the manifests lack are taken to exist when they start again",
+    subject="pods of the Placement",
+    reason="they are running, and the Secrets and other objects that they need exist",
 )
 
 
@@ -57,15 +57,18 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], damages: "_
     weight, damage = damages.of(pods)
     subject = counted(len(pods), "running pod") if pods[1:] else f"pod {state.pod_names[pods[0]]}"
     count, is_bare = counted(len(pods), "pod"), obstacle.stage == CONTROLLER
-    change = "" if is_bare else f"; see {field_of(obstacle.place)}"
+    name, field = name_of(workload), field_of(obstacle.place)
+    problem = f"cannot restart ({_in_short(obstacle)})" if obstacle.stops else "may not restart"
     finding = Finding(
-        object=name_of(workload),
+        object=name,
         rule=RULE,
         severity=ERROR if obstacle.stops else WARNING,
         before="",
         after=obstacle.reason,
-        message=f"{subject}{damage} {_effect(obstacle)}: {obstacle.reason}{change}",
-        summary=f"{'the bare pod' if is_bare else f'{count} of'} {name_of(workload)} {_effect(obstacle)}",
+        message=f"{subject}{damage} {_effect(obstacle)}: {obstacle.reason}",
+        summary=f"{'bare pod' if is_bare else f'{count} of'} {name} {_effect(obstacle)}",
+        problem="bare pod, not recreated" if is_bare else problem,
+        fix=f"Run {name} under a controller" if is_bare else f"Correct {field}",
         cause=obstacle.place.key,
         path=obstacle.place.path,
         root_cause=None if obstacle.place.key == workload else obstacle.place.key,
@@ -81,14 +84,14 @@ def _in_short(obstacle: Obstacle) -> str:
     if obstacle.denial and obstacle.denial.exceeded_quota:
         return "quota full"
     if obstacle.constraint is Constraint.PVC_NOT_FOUND:
-        return "claim does not exist"
+        return "PVC not found"
     return BY_STAGE[obstacle.stage]
 
 
 def _effect(obstacle: Obstacle) -> str:
     if obstacle.stage == CONTROLLER:
-        return "would not be created again"
-    return "could not be created again" if obstacle.stops else "may not come back as before"
+        return "would not be recreated"
+    return "could not be recreated" if obstacle.stops else "may not restart as before"
 
 
 class _Damages:
@@ -102,10 +105,10 @@ class _Damages:
         counts = Counter(service for pod in pods for service in self._services.get(pod, ()))
         whole = sorted((count, name) for (name, ready), count in counts.items() if count == ready)
         if whole and whole[0][0] == 1:
-            return LAST_ENDPOINT, f", with the only ready endpoint of Service {whole[0][1]},"
+            return LAST_ENDPOINT, f" (the only ready endpoint of Service {whole[0][1]})"
         if group := next((self._quorums[pod] for pod in pods if pod in self._quorums), ""):
-            return QUORUM, f", of the quorum of {group},"
-        return (ALL_ENDPOINTS, f", all ready endpoints of Service {whole[0][1]},") if whole else (0.0, "")
+            return QUORUM, f" (part of the quorum of {group})"
+        return (ALL_ENDPOINTS, f" (all ready endpoints of Service {whole[0][1]})") if whole else (0.0, "")
 
     @cached_property
     def _services(self) -> dict[int, list[tuple[str, int]]]:
@@ -135,20 +138,16 @@ def unknown_restarts(inspection: Inspection, namespace: str) -> Iterator[str]:
     kinds = [sorted({one.kind for one in restarts.unknown[pod]}) for pod in running if pod in restarts.unknown]
     if kinds:
         counts = Counter(kind for own in kinds for kind in own).most_common()
-        needs = listed([f"a {kind}{f' ({count})' * (len(counts) > 1)}" for kind, count in counts])
+        needs = listed([f"{kind}s" for kind, _ in counts], 3)
         pods = f"{len(kinds)} of {counted(len(running), 'running pod')}"
-        yield f"Whether {pods} could be created again is unknown: the input does not show {needs} that they need"
+        yield f"Restarts of {pods} are unchecked ({needs} not in the input)"
 
 
 def unknown_on_absent_nodes(inspection: Inspection) -> Iterator[str]:
     """The sentence on the pods that are bound to a node which the input lacks."""
     if pods := inspection.cluster.pods_of_absent_nodes:
-        nodes = listed(sorted({pod.node_name for pod in pods}))
-        placed = "; other findings take them as placed anew on the nodes that it has" * bool(inspection.cluster.nodes)
-        yield (
-            f"Whether {counted(len(pods), 'pod')} on {nodes} could be created again is unknown: the input lacks "
-            f"their nodes (kubectl get nodes -o json){placed}"
-        )
+        nodes = listed(sorted({pod.node_name for pod in pods}), 2)
+        yield f"Restarts of {counted(len(pods), 'pod')} are unchecked (the input lacks {nodes})"
 
 
 def restart_notes(inspection: Inspection) -> Iterator[Note]:
@@ -161,4 +160,4 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
         yield OF_PLACEMENT
     kinds = [f"{kind}s" for kind in cluster.lacking("ResourceQuota", "LimitRange")]
     if kinds := kinds + ["admission webhooks"] * all(map(cluster.lacks, WEBHOOK_KINDS)):
-        yield Note(category=ASSUMED, subject=listed(kinds), reason="none in the snapshot, so none refuses a new pod")
+        yield Note(category=ASSUMED, subject=listed(kinds), reason="not in the snapshot, so they reject no pod")

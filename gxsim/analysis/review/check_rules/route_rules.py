@@ -58,7 +58,9 @@ def route_findings(inspection: Inspection) -> Iterator[Finding]:
         has_endpoints = service.selector is not None or service.type == EXTERNAL_NAME or key in written
         if is_manifest and key in expected and not has_endpoints:
             text = "the Service has no selector, and no manifest defines its endpoints"
-            yield inspection.at_cause(Finding.on(key, NO_ENDPOINT, WARNING, text))
+            fix = f"Add a selector to Service {name_of(key)}"
+            finding = Finding.on(key, NO_ENDPOINT, WARNING, text, problem="Service has no selector", fix=fix)
+            yield inspection.at_cause(finding)
 
 
 def broken_route_finding(link: Link, path: FieldPath, services: Services, *, absence: str) -> Finding:
@@ -68,7 +70,7 @@ def broken_route_finding(link: Link, path: FieldPath, services: Services, *, abs
     is_certain = bool(problem)
     if not is_certain:
         near = nearest_name(link.service[2], [key[2] for key in services if key[1] == link.service[1]])
-        problem = f"is not in the input; the nearest is {near}" if near else "is not in the input"
+        problem = f"is not in the input; did you mean {near}?" if near else "is not in the input"
     return Finding.on(
         link.route,
         NO_ENDPOINT,
@@ -76,6 +78,8 @@ def broken_route_finding(link: Link, path: FieldPath, services: Services, *, abs
         f"requests through the {link.route[0]} {'fail' if is_certain else 'likely fail'} (Service {service} {problem})",
         after=f"no port {link.port}" if exists else f"no Service {service}",
         summary=f"{link.route[0]} {name_of(link.route)} has no backend",
+        problem=f"backend has no port {link.port}" if exists else f"backend {link.service[2]} not found",
+        fix=f"Point {link.route[0]} {name_of(link.route)} at an existing Service and port",
         path=path,
         effect=Verdict.PERMANENT_OUTAGE,
     )

@@ -60,7 +60,7 @@ def missed_port(members: Sequence[Member], name: str, protocol: str) -> str:
         return ""
     names = {f"{own} over {own_protocol}" if own == name else own for own, own_protocol in ports}
     nearest = sorted(names, key=lambda own: (not is_misspelt(name, own), own))
-    return f"they have {listed(nearest, 3)}" if names else "their ports have no names"
+    return f"found {listed(nearest, 3)}" if names else "no port is named"
 
 
 class Selections:
@@ -129,7 +129,7 @@ class Selections:
         values = (value for one in selector.requirements for value in one.values)
         named = (maker for value in values for maker in makers.get(value, ()))
         if maker := next((one for one in named if namespaces is None or one[1] in namespaces), None):
-            return f"an operator may make such pods for {maker[0]} {name_of(maker)}"
+            return f"an operator may create matching pods for {maker[0]} {name_of(maker)}"
         if near and near.is_typo:
             return ""
         if near and not self.shows_all(namespaces) and self._may_label_itself(near):
@@ -142,7 +142,7 @@ class Selections:
         Manifests are taken to have all of the namespace of the selector, its *own*, if they have workloads there.
         """
         if maker := self._unseen_makers.get(own):
-            return f"an operator may make such {noun} for {maker[0]} {name_of(maker)}"
+            return f"an operator may create matching {noun} for {maker[0]} {name_of(maker)}"
         is_own = namespaces is not None and len(namespaces) == 1 and own in namespaces and own != SYSTEM_NAMESPACE
         return (
             "" if (is_own and own in self.with_pods) or self.shows_all(namespaces) else f"the input may lack the {noun}"
@@ -156,7 +156,7 @@ class Selections:
             if not is_seen and (
                 name := next((name for name in names if "inject" in name or name == "istio.io/rev"), "")
             ):
-                return f"a sidecar may bring it, by {name}"
+                return f"an injected sidecar may add it ({name})"
         return ""
 
     def _may_label_itself(self, near: Near) -> bool:
@@ -173,10 +173,15 @@ class Selections:
         if miss.doubt:
             return self.unknown(place, f"{selector_text(miss.selector)} matches no pod of the input", miss.doubt)
         finding = idle_selector(place.key, subject, summary=f"{name_of(place.key)}: {subject}")
-        message = f"{finding.message} ({miss}): {effect}"
-        return self._weighed(replace(finding, message=message), place, weight)
+        finding = replace(finding, message=f"{finding.message} ({miss}): {effect}", problem=finding.message)
+        if miss.near and miss.is_mistake:
+            meant = name_of(miss.near.member.key)
+            finding = replace(finding, fix=f"Change the selector in {finding.object} to match the pods of {meant}")
+        return self._weighed(finding, place, weight)
 
-    def finding(self, place: Place, what: str, details: str, weight: float, *, rule: str = SELECTOR) -> Finding:
+    def finding(
+        self, place: Place, what: str, details: str, weight: float, *, rule: str = SELECTOR, fix: str = ""
+    ) -> Finding:
         """The finding that says *what* of the field at *place*, then the *details*; an error with a *weight*."""
         name = name_of(place.key)
         finding = Finding(
@@ -187,6 +192,8 @@ class Selections:
             after=what,
             message=what + details,
             summary=f"{name}: {what}",
+            problem=what,
+            fix=fix,
             cause=place.key,
         )
         return self._weighed(finding, place, weight)
@@ -194,7 +201,7 @@ class Selections:
     def unknown(self, place: Place, what: str, doubt: str) -> Note:
         """The note that says *what* of the field at *place*, and the *doubt* for which that is no finding."""
         file, line = self.inspection.locate(self._places(place))
-        subject = f"what {place.key[0]} {name_of(place.key)} selects"
+        subject = f"selector of {place.key[0]} {name_of(place.key)}"
         return Note(category=UNKNOWN, subject=subject, reason=f"{what}; {doubt}", source=f"{file}:{line}" * bool(file))
 
     def _weighed(self, finding: Finding, place: Place, weight: float) -> Finding:

@@ -78,7 +78,7 @@ def _of_services(selections: Selections) -> Verdicts:
         if miss := selections.missed(place.key, service.selector, scope, selections.pods.named(place.key)):
             is_broken = miss.is_mistake or (service.called_ports and selections.shows_all(scope))
             weight = OUTAGE if is_broken else LEFTOVER
-            result = selections.idle(place, "the Service", miss, "it has no endpoint", weight)
+            result = selections.idle(place, "Service", miss, "it has no endpoints", weight)
             yield replace(result, effect=Verdict.PERMANENT_OUTAGE) if isinstance(result, Finding) else result
         else:
             members = [*selections.pods.selected(service.selector, scope)]
@@ -91,12 +91,13 @@ def _missed_ports(selections: Selections, service: Service, members: Sequence[Me
     for index, port in enumerate(service.ports):
         if isinstance(port.target_port, str) and (missed := missed_port(members, port.target_port, port.protocol)):
             place = Place(("Service", service.namespace, service.name), ("spec", "ports", index, "targetPort"))
-            what = f"no pod of the Service has a port named {port.target_port}"
+            what = f"targetPort {port.target_port} matches no container port"
             if doubt := selections.why_more_ports(members):
                 yield selections.unknown(place, what, doubt)
             else:
                 weight = LEFTOVER if service.headless else OUTAGE
-                finding = selections.finding(place, what, f" ({missed}): port {port.port} has no endpoint", weight)
+                details = f" ({missed}): port {port.port} has no endpoints"
+                finding = selections.finding(place, what, details, weight, fix=_target_port_fix(service))
                 yield replace(finding, effect=Verdict.PERMANENT_OUTAGE)
 
 
@@ -105,8 +106,15 @@ def _undeclared_ports(selections: Selections, service: Service, members: Sequenc
     if len(templates) == len(members) and not selections.why_more_ports(members):
         for one in undeclared_ports(service, templates):
             place = Place(("Service", service.namespace, service.name), ("spec", "ports", one.position, "targetPort"))
-            effect = f": requests to its port {one.port.port} fail unless they listen on it all the same"
-            yield selections.finding(place, f"the Service {one.what}", effect, LEFTOVER)
+            effect = f". Requests to port {one.port.port} fail unless the pods listen on the undeclared port"
+            finding = selections.finding(
+                place, f"the Service {one.what}", effect, LEFTOVER, fix=_target_port_fix(service)
+            )
+            yield replace(finding, problem="targetPort is not a container port")
+
+
+def _target_port_fix(service: Service) -> str:
+    return f"Set the targetPort of Service {service.key} to a port that its pods declare"
 
 
 def _strangers(selections: Selections, place: Place, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
@@ -116,7 +124,7 @@ def _strangers(selections: Selections, place: Place, service: Service, members: 
         return
     targets = [port.target_port for port in service.ports]
     serving = [one for one in endpoints.values() if one.template and any(map(one.template.container_with, targets))]
-    what = "the Service selects unrelated workloads"
+    what = "Service selects unrelated workloads"
     keys, programs = {one.key for one in serving}, {_program(one.template) for one in serving}
     others = (one for one in endpoints.values() if serving and one.key not in keys)
     if deaf := [one for one in others if _program(one.template) not in programs or one.key[0] in ("Job", "CronJob")]:
@@ -125,7 +133,7 @@ def _strangers(selections: Selections, place: Place, service: Service, members: 
         weight = OUTAGE if is_now and not _are_related([serving[0], deaf[0]], by_name=False) else LEFTOVER
         yield selections.finding(place, what, f" ({selector_text(service.selector)}): {effect}", weight)
     elif any(port.is_for_users for port in service.ports) and not _are_related([*endpoints.values()]):
-        effect = f"its requests are shared among {_names(endpoints.values())}, which run different images"
+        effect = f"requests are balanced across {_names(endpoints.values())}, which run different images"
         yield selections.finding(place, what, f" ({selector_text(service.selector)}): {effect}", LEFTOVER)
 
 
@@ -164,8 +172,8 @@ def _of_budgets(selections: Selections) -> Verdicts:
                 effect, weight = f"a drain may evict all pods of {name_of(meant)} at once", UNPROTECTED
             else:
                 effect, weight = "it protects nothing", LEFTOVER
-            yield selections.idle(place, "the PodDisruptionBudget", miss, effect, weight)
+            yield selections.idle(place, "PDB", miss, effect, weight)
         elif len({one.key for one in members_of(budget)}) > 1 and not _are_related(members_of(budget)):
-            names, what = _names(members_of(budget)), "the PodDisruptionBudget selects unrelated workloads"
+            names, what = _names(members_of(budget)), "PDB selects unrelated workloads"
             effect = f"it counts the pods of {names} together"
             yield selections.finding(place, what, f" ({selector_text(budget.selector)}): {effect}", LEFTOVER)

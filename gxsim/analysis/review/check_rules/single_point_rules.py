@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from gxsim.analysis.rbac.pod_groups import Place
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
@@ -36,17 +36,21 @@ RULE = "single-point"
 # What is at stake beside Services and workloads, in the order in which a sentence names it.
 NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "path", CHANNEL: "channel"}
 NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
+FAILURES = {POD: "pod failure", VOLUME: "PVC failure", GROUP: "one member failure", ZONE: "zone failure"}
 OF_ALL, OF_DOUBT = 10.0, 0.5  # weights of the control plane, a quorum or DNS, and of what only may fail; chosen
 SINGLE_POINTS = TableSchema(
     "single_points",
-    "What fails with each single point of failure; of a node or zone, what no single pod or node in it stops already",
+    "What each single point of failure takes down; for a node or zone, only what no single pod or node in it does",
     (
-        Column("object", str, "The object of the finding", "Object"),
+        Column("object", str, "Object of the finding", "Object"),
         Column(
-            "lost", str, "Kind and name of the pod, volume, node or zone, or of a group that loses any member", "Lost"
+            "lost",
+            str,
+            "Kind and name of the failed pod, volume, node or zone, or of a group that loses a member",
+            "Failure",
         ),
-        Column("failing", str, "Kind and name of a Service, workload, path, channel or consensus group", "What"),
-        Column("state", str, "fails, or may fail where the need is only inferred", "State"),
+        Column("failing", str, "Kind and name of a Service, workload, path, channel or consensus group", "Affected"),
+        Column("state", str, "fails, or may fail if the dependency is only inferred", "State"),
     ),
     given_by=("gxsim check",),
 )
@@ -105,9 +109,9 @@ def at_stake(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
 def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
     """A sentence on what only nodes would show, where there are pods and the input lacks nodes."""
     if not inspection.cluster.nodes and inspection.state.pod_active.any():
-        yield "Without nodes each pod counts as ready; DaemonSets and the loss of a node or zone are not judged"
+        yield "Node failures and DaemonSets are unchecked (no nodes in the input)"
     elif inspection.cluster.nodes and inspection.cluster.pods_of_absent_nodes:
-        yield "The input lacks some nodes, so the loss of a node or zone is not judged"
+        yield "Node and zone failures are unchecked (the input lacks some nodes)"
 
 
 def _is_lone(points: SinglePoints, point: SinglePoint) -> bool:
@@ -149,26 +153,71 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     if lost.kind == POD and points.workloads[point.pods[0]] in point.hit:  # its own Services go without saying
         fails = [one for one in fails if one not in point.hit or one.kind == GROUP]
     fails = [one for one in fails if one.kind == GROUP or _key(one) not in workloads]
-    effects = [f"stops {_stopped(points, point, fails)}"] * bool(fails or point.further_paths)
-    effects += [f"may stop {_listed(may_fail)}"] * bool(may_fail)
+    effects = [f"takes down {_stopped(points, point, fails)}"] * bool(fails or point.further_paths)
+    effects += [f"may take down {_listed(may_fail)}"] * bool(may_fail)
     effect, is_by_chance = ", and ".join(effects), _is_by_chance(inspection, point)
-    remarks = "; ".join([*["where gxsim places the pods"] * is_by_chance, *_remarks(inspection, point)])
+    remarks = "; ".join([*["simulated placement"] * is_by_chance, *_remarks(inspection, point)])
     has_quorum = lost.kind != ZONE and any(points.voters.get(one, 0) > 1 for one in point.hit)
     cause = workloads[0] if lost.kind in (POD, GROUP) else _cause(inspection, point)
+    impact = _impact(inspection, point, fails, may_fail)
     finding = Finding(
         object=name,
         rule=RULE,
         severity=ERROR if (has_quorum or _has_all_dns_replicas(points, point)) and not is_by_chance else WARNING,
         before="",
         after=effect,
-        message=f"the loss of {_what(points, point)} {effect}" + f" ({remarks})" * bool(remarks),
-        summary=f"losing {_short(point, name)} {effects[0]}",
+        message=f"losing {_what(points, point)} {effect}" + f" ({remarks})" * bool(remarks),
+        summary=f"losing {_short(point, name)} {impact}",
+        problem=f"{FAILURES.get(lost.kind, 'failure')} {impact}",
+        fix=_fix(inspection, point, cause, fails),
+        failed_node=lost.name if lost.kind == NODE else "",
         cause=cause,
         workloads=workloads,
         weight=_weight({*fails, *_services_down(inspection, point)}) + OF_DOUBT * len(may_fail),
     )
     field = ("spec", "replicas") if lost.kind in (POD, GROUP) else ()
     return inspection.located(finding, [Place(cause, field), *map(Place, workloads)])
+
+
+def _impact(inspection: Inspection, point: SinglePoint, fails: Sequence[Vertex], may_fail: Sequence[Vertex]) -> str:
+    """Name the worst effect of *point* in a few words."""
+    if CONTROL_PLANE in fails:
+        return "takes down the control plane"
+    if quorums := [vertex for vertex in fails if vertex.kind == GROUP]:
+        if point.lost.kind in (POD, GROUP):
+            return "breaks quorum"
+        return f"breaks quorum of {quorums[0].name.rpartition('/')[2]}"
+    if DNS in fails:
+        return "takes down cluster DNS"
+    down = list(dict.fromkeys((*fails, *point.further_paths, *_services_down(inspection, point))))
+    verb, affected = ("takes down", down) if down else ("may take down", may_fail)
+    for kind, noun in ((PATH, "request path"), (CHANNEL, "channel"), (SERVICE, "Service")):
+        if count := sum(vertex.kind == kind for vertex in affected):
+            return f"{verb} {counted(count, noun)}"
+    return f"{verb} {counted(len(affected), 'dependant')}"
+
+
+def _fix(inspection: Inspection, point: SinglePoint, cause: Key, fails: Sequence[Vertex]) -> str:
+    """Suggest redundancy without advising more replicas for a workload that would not replicate its data."""
+    name, state = name_of(cause), inspection.state
+    if CONTROL_PLANE in fails:
+        return f"Run three control-plane nodes{' in separate zones' if point.lost.kind == ZONE else ''}"
+    if point.lost.kind == VOLUME:
+        return f"Back up PVC {name}, or move it to replicated storage"
+    if point.lost.kind == GROUP:
+        return f"Run {name} with at least 3 healthy members"
+    if point.lost.kind == POD:
+        owner = inspection.side.workloads.get(cause)
+        if owner and owner.workload.operator_owner:
+            return f"Enable high availability for {name} through its operator"
+        if state.templates[state.pod_template[point.pods[0]]].claims:
+            return f"Set up replication and failover for {name}"
+        return f"Run a second replica of {name}{'' if DNS in fails else ', if it is stateless'}"
+    if quorum := next((vertex for vertex in fails if vertex.kind == GROUP), None):
+        return f"Spread the members of {quorum.key} across {point.lost.kind.lower()}s"
+    if cause[0] == NODE:
+        return f"Add redundancy for what runs only on {point.lost.name}"
+    return f"Spread the pods of {name} across {point.lost.kind.lower()}s"
 
 
 def _services_down(inspection: Inspection, point: SinglePoint) -> set[Vertex]:
@@ -227,7 +276,7 @@ def _what(points: SinglePoints, point: SinglePoint) -> str:
 
 
 def _short(point: SinglePoint, name: str) -> str:
-    return {POD: f"one pod of {name}", GROUP: "one member", NODE: name}.get(
+    return {POD: f"one pod of {name}", GROUP: f"one member of {name}", NODE: name}.get(
         point.lost.kind, f"{point.lost.kind.lower()} {name}"
     )
 
@@ -242,9 +291,9 @@ def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:
     elif point.lost.kind == NODE:
         services = _services_down(inspection, point)
         if services.difference(point.hit, point.fails):
-            yield f"{counted(len(services), 'Service')} down in all"
+            yield f"{counted(len(services), 'Service')} down in total"
     elif point.further:
-        yield f"also {counted(point.further, 'Service')} that one pod or node there is enough to stop"
+        yield f"plus {counted(point.further, 'Service')} with a single point of failure in this zone"
 
 
 def _is_by_chance(inspection: Inspection, point: SinglePoint) -> bool:

@@ -34,7 +34,7 @@ def _ineffective_probes(inspection: Inspection) -> Iterator[Finding]:
     for key, owner in inspection.active_workloads.items():
         for why in idle_liveness_probes(owner.workload.template.manifest.get("spec") or {}):
             path = *pod_spec_path(key[0]), "containers"
-            yield Finding.on(key, PROBE, ERROR, "a container that hangs is not restarted", why=why, path=path)
+            yield Finding.on(key, PROBE, ERROR, "livenessProbe has no effect", why=why, path=path)
 
 
 def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
@@ -44,7 +44,7 @@ def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
     for row, owner in enumerate(state.owners):
         is_scheduled = owner.kind == "CronJob" and owner.full_key in inspection.active_workloads
         if is_scheduled and (denial := next_pod_denial(state, admission, row)):
-            yield Finding.on(owner.full_key, NOT_READY, ERROR, "its next pod is rejected", why=who_refuses(denial))
+            yield Finding.on(owner.full_key, NOT_READY, ERROR, "the next pod is rejected", why=who_refuses(denial))
 
 
 def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
@@ -55,10 +55,10 @@ def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
         eligible, why = nodes_left(causes), narrowest_cause(causes)
         if key[0] == "CronJob" and not eligible.any():
             severity = WARNING if autoscaler_of(inspection.cluster) else ERROR
-            yield Finding.on(key, PINNED, severity, "no node takes its next pod", why=why)
+            yield Finding.on(key, PINNED, severity, "no node fits the next pod", why=why)
         elif key[0] in WITH_REPLICAS and eligible.sum() == 1 < len(eligible) and not owner.workload.operator_owner:
             [name] = nodes.names("node", eligible)
-            text = f"its pods can run only on {name}"
+            text = f"pinned to {name}"
             yield Finding.on(key, PINNED, WARNING, text, why=why, root_cause=(PINNED, name, why))
 
 
@@ -70,4 +70,13 @@ def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
             effect, detail = describe_stuck_rollout(has_node_autoscaler=bool(new_node(side.state, side.pods[key][-1])))
             text = f"{effect} ({detail})"
             root_cause = None if surges.nodes_with_room(key) else STRATEGY  # full nodes are one cause
-            yield Finding.on(key, STRATEGY, WARNING, text, path=("spec", "strategy"), root_cause=root_cause)
+            yield Finding.on(
+                key,
+                STRATEGY,
+                WARNING,
+                text,
+                problem=effect,
+                summary=f"{owner.key}: {effect}",
+                path=("spec", "strategy"),
+                root_cause=root_cause,
+            )

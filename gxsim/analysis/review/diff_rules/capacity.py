@@ -30,13 +30,11 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
         return
     more = _more_requested(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
-    parts = [f"{listed(more)} requested"] if more else []
+    parts = [f"total requests grow: {listed(more)}"] if more else []
     if new > old + max(0, len(change.new.surplus) - len(change.restarted.surplus)):
-        parts.append(
-            f"with one node less {counted(new, 'pod')} {'stays' if new == 1 else 'stay'} Pending, before: {old}"
-        )
+        parts.append(f"a node failure leaves {counted(new, 'pod')} Pending (was {old})")
     if parts:
-        text = ": ".join(parts)
+        text = "; ".join(parts)
         yield Finding(
             object=CLUSTER,
             rule="capacity",
@@ -44,7 +42,7 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             before=str(old),
             after=str(new),
             message=text,
-            summary=parts[0],
+            summary=parts[-1],
             cause=_grown_workload(change) if more and change.has_other_nodes else None,  # else a node would be named
         )
 
@@ -84,7 +82,7 @@ class Rooms(NamedTuple):
         if self.new == self.old or any(map(lt, self.new, self.old)):
             return ""
         changes = [f"{old} → {new}" for old, new in zip(self.old, self.new, strict=True)]
-        return f"Room for pods {self.size}: {changes[0]}; with one node less: {changes[1]}"
+        return f"Headroom for pods {self.size} grows: {changes[0]} (N-1: {changes[1]})"
 
 
 def rooms_of(change: Change) -> Rooms | None:
@@ -105,15 +103,15 @@ def headroom_findings(rooms: Rooms) -> Iterator[Finding]:
     """That fewer pods fit."""
     size, old, new = rooms
     if new[0] < old[0] or new[1] < old[1]:
-        summary = f"room for {counted(new[0], 'more pod')} {size}"
+        summary = f"headroom for pods {size}: {old[0]} → {new[0]} (N-1: {old[1]} → {new[1]})"
         yield Finding(
             object=CLUSTER,
             rule="headroom",
             severity=WARNING,
-            before=f"{old[0]}; with one node less {old[1]}",
-            after=f"{new[0]}; with one node less {new[1]}",
-            message=f"{summary}, before: {old[0]}; with one node less {new[1]}, before: {old[1]}",
-            summary=f"{summary}, before: {old[0]}",
+            before=f"{old[0]} (N-1: {old[1]})",
+            after=f"{new[0]} (N-1: {new[1]})",
+            message=summary,
+            summary=summary,
         )
 
 

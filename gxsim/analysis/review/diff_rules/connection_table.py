@@ -7,17 +7,17 @@ from gxsim.model.base.table import Column, Table, TableSchema
 OPENS, CLOSES = "opens", "closes"
 CONNECTION_CHANGES = TableSchema(
     "connection_changes",
-    "The connections that the change opens or closes: a row for all sources with the same targets and ports",
+    "Connections that the change opens or closes, grouped by targets and ports",
     (
         Column("change", str, f"{OPENS} or {CLOSES}", "Change"),
-        Column("from", str, "The sources, with commas; shop/* are all workloads of a namespace, */* of all", "From"),
-        Column("to", str, "The targets, written the same way", "To"),
-        Column("ports", str, "The ports of the targets' pods", "Ports"),
-        Column("is_certain", bool, "Whether it holds for all their pods and addresses; else for some, or it may"),
-        Column("pairs", int, "Pairs of a source and a target"),
+        Column("from", str, "Comma-separated sources; shop/* is a whole namespace, */* every workload", "From"),
+        Column("to", str, "Targets, in the same form", "To"),
+        Column("ports", str, "Ports of the target pods", "Ports"),
+        Column("is_certain", bool, "Whether the row certainly applies to all their pods and addresses"),
+        Column("pairs", int, "Number of source and target pairs"),
         Column("cause", str, "Kind, namespace and name of the changed object that causes it for the first pair"),
-        Column("file", str, "Its file; empty: unknown", "File"),
-        Column("line", int, "The line of the rule or field in that file; empty: unknown"),
+        Column("file", str, "File of that object; empty if unknown", "File"),
+        Column("line", int, "Line of the rule or field; empty if unknown"),
     ),
     given_by=("gxsim diff",),
 )

@@ -13,6 +13,7 @@ from gxsim.analysis.review.base.change import Change, Side
 from gxsim.analysis.review.diff_rules.loss_areas import NODE, ZONE, label_with_leader
 from gxsim.analysis.review.findings import ERROR, Finding, Key
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.util.units import counted
 
 STOPPED = "until repaired"
 
@@ -40,10 +41,12 @@ def control_plane_findings(change: Change) -> Iterator[Finding]:
     nodes = [("Node", "", name) for name in (*(name for name in before if name not in after), *after)]
     cause = change.edits.first(nodes)
     if loses_control_plane(change.old.placed, change.new.placed):
-        text = "no node is left that runs the control plane"
+        text = "no control-plane node is left"
         if after:
             text = "the remaining nodes cannot run the control plane"
-        yield replace(_finding(NODE, cause, f"{text}, before: {len(before)}", text), effect=Verdict.PERMANENT_OUTAGE)
+        yield replace(
+            _finding(NODE, cause, f"{text} (was {counted(len(before), 'node')})", text), effect=Verdict.PERMANENT_OUTAGE
+        )
         return
     old, new = _stopping(change.old), _stopping(change.new)
     for kind in (NODE, ZONE):
@@ -51,8 +54,8 @@ def control_plane_findings(change: Change) -> Iterator[Finding]:
             return
         if kind in new:
             area, why = new[kind]
-            message = f"{label_with_leader(area, leader_of(change.new))} lost: stopped {STOPPED} ({why}), before: none"
-            yield _finding(kind, cause, message, f"losing {area.label} stops the control plane")
+            message = f"losing {label_with_leader(area, leader_of(change.new))} now takes it down {STOPPED} ({why})"
+            yield _finding(kind, cause, message, f"losing {area.label} takes down the control plane")
             return
 
 
@@ -79,5 +82,6 @@ def _finding(kind: str, cause: Key | None, message: str, summary: str) -> Findin
         after=STOPPED,
         message=message,
         summary=summary,
+        fix=f"Keep at least three control-plane nodes{' in separate zones' if kind == ZONE else ''}",
         cause=cause,
     )

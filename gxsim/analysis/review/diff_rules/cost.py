@@ -44,8 +44,8 @@ def _dearer_nodes(old: Prices, new: Prices, *, added: Prices, removed: Prices) -
     more = (per_month(added.values()) or 0.0) - (per_month(removed.values()) or 0.0)
     if more >= LEAST_PER_MONTH:
         before, after = (_money(per_month(side.values()), added.values()) for side in (old, new))
-        text = f"the nodes cost {_money(more, added.values())} more a month"
-        total = "" if "unknown" in (before, after) else f": {after}, before: {before}"
+        text = f"node cost rises by {_money(more, added.values())} a month"
+        total = "" if "unknown" in (before, after) else f" ({before} → {after})"
         yield _finding(text, total, (before, after), cause=("Node", "", min(added)))
 
 
@@ -59,8 +59,8 @@ def _dearer_requests(change: Change, prices: Iterable[Price | None]) -> Iterator
         total * float((side.requested[[CPU, MEMORY]] / offered).mean()) for side in (change.restarted, change.new)
     )
     if new - old >= LEAST_PER_MONTH:
-        text = f"the requests take {_money(new - old, prices)} more a month of what the nodes cost"
-        yield _finding(text, f" ({_money(total, prices)})", (_money(old, prices), _money(new, prices)))
+        text = f"the cost of requests rises by {_money(new - old, prices)} a month"
+        yield _finding(text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices)))
 
 
 def _finding(summary: str, more: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
@@ -80,8 +80,8 @@ def _notes(prices: list[Price | None], *, is_named: bool) -> Iterator[Note]:
     """That list prices stand in for what is paid, or that only some prices are known."""
     dates = sorted({price.listed for price in prices if price and price.listed})
     if is_named and dates:
-        reason = f"list prices on demand of {listed(dates)}, of one region; the annotation {PRICE} gives a node its own"
-        yield Note(category=ASSUMED, subject="Cost", reason=reason, first=True)
+        reason = f"on-demand list prices of {listed(dates)}; override with {PRICE}"
+        yield Note(category=ASSUMED, subject="cost", reason=reason, first=True)
     elif any(prices) and per_month(prices) is None:
-        reason = f"not compared, as not all nodes have a price in one currency; the annotation {PRICE} gives it"
-        yield Note(category=ASSUMED, subject="Cost", reason=reason, first=True)
+        reason = f"not compared; annotate all nodes with {PRICE} in one currency"
+        yield Note(category=ASSUMED, subject="cost", reason=reason, first=True)

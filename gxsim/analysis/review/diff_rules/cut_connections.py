@@ -36,13 +36,13 @@ from gxsim.simulation.dependencies.states import FAILS, failing_by_policies
 from gxsim.simulation.results.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE
 from gxsim.traffic.refused_paths import ROUNDING, RefusedPath
 
-OF_MEMBERS = "members of a consensus group, taken to find each other by host names when one starts"
+OF_MEMBERS = "consensus members, assumed to find each other by DNS"
 OF_SCRAPES = "a scrape"
 OF_LINKS = {  # the severity of each kind, and what is lost with it
-    CONSENSUS: (ERROR, "members of a consensus group"),
-    LEDGER: (ERROR, "a link of a channel"),
+    CONSENSUS: (ERROR, "consensus members"),
+    LEDGER: (ERROR, "a channel link"),
     SCRAPE: (WARNING, OF_SCRAPES),
-    NOTIFICATION: (WARNING, "notifications of alerts"),
+    NOTIFICATION: (WARNING, "alert notifications"),
 }
 
 
@@ -85,7 +85,7 @@ def cuts_of(sides: NetworkSides, blocks: Sequence[Block], *, of_links: bool) -> 
             cuts[cut.pair] = replace(own, shares=shares, severity=min(own.severity, cut.severity))
     except ScenarioError as error:
         if sides.new.case.model.paths:
-            notes.append(Note(category=UNKNOWN, subject="requests that network policies make fail", reason=str(error)))
+            notes.append(Note(category=UNKNOWN, subject="requests denied by NetworkPolicies", reason=str(error)))
     reached = {(cut.source.vertex, one.vertex) for cut in cuts.values() for one in _workloads(sides.new, cut.target)}
     others = [*_of_places(sides), *(cut for cut in _of_rules(sides, blocks) if cut.pair not in reached)]
     for cut in others:
@@ -138,7 +138,7 @@ def _stopping_channels(sides: NetworkSides) -> set[Vertex]:
 def _purpose(need: Dependency) -> str:
     if need.source.kind == CHANNEL:
         return f"a link of channel {need.source.name}"
-    return "a stated need" if need.is_certain else "an inferred need"
+    return "a declared dependency" if need.is_certain else "an inferred dependency"
 
 
 def _of_places(sides: NetworkSides) -> Iterator[Cut]:
@@ -146,13 +146,13 @@ def _of_places(sides: NetworkSides) -> Iterator[Cut]:
     for need, source, target in placed_needs(sides):
         is_lookup = need.target == DNS
         name = "DNS" if is_lookup else target.vertex.name
-        why = "the policies admit only some of the nodes and addresses that these may get"
+        why = "the policies allow only some of the nodes and addresses that new pods can get"
         yield Cut(
             source=source,
             target=sides.new.connections.dns if is_lookup else target,
             severity=WARNING,
             purpose="" if is_lookup else _purpose(need),
-            why=DenialMessage(source.vertex.name, f"may not reach {name} once a rollout or a loss replaces pods", why),
+            why=DenialMessage(source.vertex.name, f"may not reach {name} once its pods are replaced", why),
             may=True,
             placed=tuple(one.vertex for one in (source, *_workloads(sides.new, target))),
         )
@@ -162,7 +162,7 @@ def _of_rules(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Cut]:
     """What no known need uses, and a rule was written for."""
     for one in closed_to_named(sides, blocks):
         why = DenialMessage(one.source.vertex.name, f"cannot reach {one.target.vertex.name} on {one.asked}", one.why)
-        purpose = "a declared port, which a rule opened to it"
+        purpose = "a declared port that a rule allowed"
         yield Cut(source=one.source, target=one.target, severity=WARNING, purpose=purpose, why=why, is_used=False)
 
 
@@ -259,7 +259,7 @@ def _of_paths(sides: NetworkSides) -> Iterator[Cut]:
                 source=source,
                 target=target,
                 severity=ERROR if hop.certain else WARNING,
-                purpose="a hop of a request path",
+                purpose="part of a request path",
                 why=DenialMessage(source.vertex.name, f"cannot reach {name}", denial.verdict.why),
                 shares=((path.path, hop.share),),
             )

@@ -15,7 +15,7 @@ from gxsim.analysis.review.base.change import Change, Side
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_findings, leader_of, servers_of
 from gxsim.analysis.review.diff_rules.loss_areas import NODE, ZONE, Spread, label_with_leader, related_workloads
 from gxsim.analysis.review.diff_rules.stranded_workloads import newly_stranded
-from gxsim.analysis.review.findings import CUT, ERROR, WARNING, Finding, Key, key_of
+from gxsim.analysis.review.findings import CUT, ERROR, WARNING, Downtime, Finding, Key, key_of
 from gxsim.kube.state import NO_OWNER, root_of
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.simulation.dependencies.graph import Vertex, group_vertex
@@ -30,9 +30,9 @@ SMALL_PODS = 300  # up to so many, every zone and the leader are lost, and each 
 BUDGET = Budget(pod_runs=20_000, minimum=4)  # for the new side
 # The same pod is back later on a node whose lease is renewed at other times, or that leads the control plane.
 OTHER_NODE_S = 90.0
-BY_CHANCE = "its pods land there by the scheduler's scores, as no rule forbids it"
-CUT_OFF = "its new pods cannot reach what they need"
-LACKS = {OutageKind.SERVICE: "without an endpoint", OutageKind.QUORUM: "without a majority"}
+BY_CHANCE = "No rule keeps the scheduler from placing its pods there"
+CUT_OFF = "replacement pods cannot reach their dependencies"
+LACKS = {OutageKind.SERVICE: "no endpoint", OutageKind.QUORUM: "no quorum"}
 
 
 class Subject(NamedTuple):
@@ -166,13 +166,13 @@ def loss_findings(
         return [], []
     comparison = Comparison(change, losses, findings=findings, moved=moved, crowded=crowded)
     areas, most = comparison.areas(), comparison.most
-    with step(SIMULATE, "losses") as progress:
+    with step(SIMULATE, "failures") as progress:
         for done, area in enumerate(areas[:most]):
             progress.advance(done, len(areas[:most]))
             comparison.new.play(area)
         worse = [*control_plane_findings(change), *comparison.findings()]
-    cut = f"of {len(areas)} that may differ, the {most} most likely to stop something new are compared"
-    note = Note(category=ASSUMED, subject="Losses of nodes and zones", reason=cut, first=True)
+    cut = f"only the {most} riskiest of {len(areas)} are compared"
+    note = Note(category=ASSUMED, subject="node and zone failures", reason=cut, first=True)
     return worse, [note] if areas[most:] else []
 
 
@@ -315,18 +315,24 @@ class Comparison:
         is_new = is_new and not (subject.kind == OutageKind.SERVICE and _has_service(change.old, subject.name))
         is_by_chance = not is_new and self._is_by_chance(stop, before)
         after, was = _lasting(stop.lasts_s), _lasting(before.lasts_s) if before else "none"
-        lacks = f"failing ({stop.why})" if stop.why else LACKS.get(subject.kind, "without a ready pod")
-        effect = f"{lacks} {after}" if stop.lasts_s == inf else f"{after} {lacks}"
+        cause = stop.why or LACKS.get(subject.kind, "no ready pod")
+        duration = after if stop.lasts_s == inf else f"for {after}"
+        before_s = before.lasts_s if before else 0.0
         lost = label_with_leader(stop.area, self.new.leader)
-        message = f"{lost} lost: {effect}, {'it is new' if is_new else f'before: {was}'}"
+        message = f"losing {lost} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
         return Finding(
             object=subject.name,
             rule=f"{stop.area.kind}-loss",
             severity=WARNING if is_new or is_by_chance else ERROR,
             before="" if is_new else was,
             after=after,
-            message=f"{message}; {BY_CHANCE}" if is_by_chance else message,
-            summary=f"losing {stop.area.label} stops {subject.name}{' for longer' if before else ''}",
+            message=f"{message}. {BY_CHANCE}" if is_by_chance else message,
+            summary=f"losing {stop.area.label} now takes down {subject.name}{' for longer' if before else ''}",
+            fix=f"Keep the dependencies of {subject.name} available without {stop.area.label}"
+            if stop.why
+            else f"Spread {subject.name} across {stop.area.kind}s, with spare capacity to reschedule it",
+            failed_node=stop.area.name if stop.area.kind == NODE else "",
+            downtime=Downtime(stop.area.label, None if is_new else before_s, stop.lasts_s),
             cause=key_of(f"Service {subject.name}") if subject.kind == OutageKind.SERVICE else None,
             workloads=(*stop.workloads, *(key for key in stop.needed if key in self.concerned)),
         )

@@ -16,7 +16,7 @@ NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
 
 def label_with_leader(area: FailureKey, leader: str) -> str:
     """Name *area* in a sentence, noting if it is the node that leads the control plane."""
-    return f"{leader} (leader of the control plane)" if area == (NODE, leader) else area.label
+    return f"{leader} (control-plane leader)" if area == (NODE, leader) else area.label
 
 
 class Spread:

@@ -50,7 +50,7 @@ def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     ):
         notes += sides.new.policies.notes
         if lacks_policies(sides.new.state.cluster, sides.new.parties.workloads.values()):
-            taken = "those of the manifests are taken to be all, though others may allow what these refuse"
+            taken = "only those in the manifests are checked; others could allow the denied traffic"
             notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", taken))
     return findings, changes_table(sides, blocks), notes
 
@@ -59,10 +59,9 @@ def _unjudged_closings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator
     """That connections close for callers of which it is not known what they call."""
     sources = dict.fromkeys(one.vertex for block in blocks if not block.opens for one in block.sources)
     if names := [one.key for one in sources if sides.new.graph.known.get(one) == graph.UNKNOWN]:
-        services = "" if sides.new.parties.services else "add the Services, which the input lacks, or "
-        how = f"{services}state them in a Model, which gxsim graph -o yaml begins"
-        reason = f"not judged, as the needs of {listed(names, MOST_NAMED)} are unknown; {how}"
-        yield Note(category=UNKNOWN, subject="whether the connections that close are needed", reason=reason, first=True)
+        how = "declare them in a Model" if sides.new.parties.services else "add the Services to the input"
+        reason = f"dependencies of {listed(names, 2)} are unknown; {how}"
+        yield Note(category=UNKNOWN, subject="use of closed connections", reason=reason, first=True)
 
 
 def _as_policies_see(side: NetworkSide) -> object:
@@ -93,7 +92,8 @@ def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
         finding = _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
         if any(map(_ends_scrapes, own)) and (lost := blind.pop(finding.object, "")):
             message = f"{lost}. {finding.message[0].upper()}{finding.message[1:]}"
-            finding = replace(finding, message=message, weight=finding.weight + ABOVE_OTHER_SCRAPES)
+            weight = finding.weight + ABOVE_OTHER_SCRAPES
+            finding = replace(finding, message=message, summary=f"{finding.object} {lost}", weight=weight)
         yield finding
 
 
@@ -109,8 +109,7 @@ def _blind_scrapers(cuts: Sequence[Cut]) -> dict[str, str]:
     for name, own in targets.items():
         namespaces = sorted({one.namespace for one in own})
         where = f"{counted(len(own), 'workload')} in {counted(len(namespaces), 'namespace')}"
-        blind = f"alerts on {'their' if len(own) > 1 else 'its'} metrics go blind"
-        sentences[name] = f"it is cut from {where}, and {blind} ({listed(namespaces, MOST_NAMED)})"
+        sentences[name] = f"cannot scrape {where} ({listed(namespaces, MOST_NAMED)}), so their alerts cannot fire"
     return sentences
 
 
@@ -138,7 +137,7 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
     pair += f" ({first.organisation})" if first.organisation and not likewise else ""
     policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
     deleted = _deleted_policy(sides, cause)
-    subject = f"deleting {deleted}" if deleted else next(policies, "a network policy")
+    subject = f"deleting {deleted}" if deleted else next(policies, "a NetworkPolicy")
     caller, predicate, why = first.why
     why = f"{deleted} is deleted, and {why}" if deleted and why else why
     head = f"{'it' if _about(first) is first.source else caller} {predicate}"
@@ -149,7 +148,7 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         before="allowed" if sides.old.own(first.source) else "",
         after="may be denied" if first.may else "denied",
         message=". ".join((head + likewise + purpose, *(one[0].upper() + one[1:] for one in (why, effects) if one))),
-        summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {effects}' if effects else ''}",
+        summary=f"{subject} {'may cut off' if first.may else 'cuts off'} {pair}{f': {effects}' if effects else ''}",
         workloads=tuple(dict.fromkeys(key for cut in cuts for key in cut.placed)),
         weight=_weight(first),
         effect=Verdict.PERMANENT_OUTAGE,
@@ -167,7 +166,7 @@ def _deleted_policy(sides: NetworkSides, cause: Cause) -> str:
 def _of_lookups(cuts: Sequence[Cut]) -> tuple[str, str]:
     """``web and cart from DNS``, and the clause on all *cuts* but the first."""
     sources = [*dict.fromkeys(cut.source.vertex.name for cut in cuts)]
-    likewise = f"; the same for {listed(sources[1:], MOST_NAMED)}" if sources[1:] else ""
+    likewise = f"; also affects {listed(sources[1:], MOST_NAMED)}" if sources[1:] else ""
     return f"{listed(sources, MOST_NAMED)} from DNS", likewise
 
 
@@ -180,7 +179,7 @@ def _of_pairs(cuts: Sequence[Cut]) -> tuple[str, str]:
     further = [*targets[cuts[0].source.vertex]][1:]
     others = [f"to {listed(further, MOST_NAMED)}"] if further else []
     others += [f"from {source} to {names}" for source, names in named[1:]]
-    likewise = f"; the same {', and '.join(others)}" if others else ""
+    likewise = f"; also denied {', and '.join(others)}" if others else ""
     return ", and ".join(f"{source} from {names}" for source, names in named), likewise
 
 
@@ -193,13 +192,13 @@ def _stopped(cuts: Sequence[Cut]) -> str:
 
 
 def _shares(cuts: Sequence[Cut], *, is_certain: bool) -> str:
-    """Such as ``100 % of the requests of purchase fail``."""
+    """Such as ``100% of purchase requests fail``."""
     by_path, paths = defaultdict[str, float](float), defaultdict[str, list[str]](list)
     for path, share in (one for cut in cuts for one in cut.shares):
         by_path[path] = min(1.0, by_path[path] + share)
     for path, share in sorted(by_path.items(), key=lambda item: -item[1]):
-        paths[f"{100 * share:.3g} %"].append(path)
-    parts = [f"{share} of the requests of {listed(names, MOST_NAMED)}" for share, names in paths.items()]
+        paths[f"{100 * share:.3g}%"].append(path)
+    parts = [f"{share} of {listed(names, MOST_NAMED)} requests" for share, names in paths.items()]
     return f"{listed(parts, MOST_NAMED)} {'fail' if is_certain else 'may fail'}" if parts else ""
 
 
@@ -217,7 +216,7 @@ def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Findi
                 groups[sides.cause_of_freedom(party, side), party.vertex.namespace, side].append(party)
                 free |= {party} if side == INGRESS else set()
     for (cause, _, side), parties in groups.items():
-        yield _opened(cause, parties, ("isolated", "not isolated"), f"no policy isolates the {side} of {{}} any more")
+        yield _opened(cause, parties, ("isolated", "not isolated"), f"the {side} of {{}} is no longer isolated")
     for block in blocks:
         hosts = [source for source in block.sources if source.is_outside]
         by_namespace = defaultdict[str, list[Party]](list)
@@ -226,9 +225,9 @@ def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Findi
         for targets in by_namespace.values():
             cause = sides.cause(hosts[0], targets[0], block.ports, opens=True)
             ranges = [one.key for one in hosts if one != OUTSIDE]
-            who = "hosts outside" if hosts[0] == OUTSIDE and (block.is_certain or not ranges) else listed(ranges)
+            who = "external hosts" if hosts[0] == OUTSIDE and (block.is_certain or not ranges) else listed(ranges)
             ports = ports_text(block.ports)
-            yield _opened(cause, targets, ("denied", "allowed"), f"{who} may now connect to {{}} on {ports}")
+            yield _opened(cause, targets, ("denied", "allowed"), f"{who} can now connect to {{}} on {ports}")
 
 
 def _opened(cause: Cause, parties: Sequence[Party], states: tuple[str, str], sentence: str) -> Finding:
@@ -252,7 +251,7 @@ def _idle_policies(sides: NetworkSides) -> Iterator[Finding]:
         if key not in idle_before:
             selected = _selected(sides.old, policy)
             cause = sides.first([key, *(party.vertex for party in selected)])
-            yield _located(idle_selector(key, f"the {policy.kind}", summary=policy.title), cause)
+            yield _located(idle_selector(key, policy.kind, summary=policy.title), cause)
 
 
 def _idle(side: NetworkSide) -> list[NetworkPolicy]:

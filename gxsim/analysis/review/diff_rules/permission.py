@@ -106,8 +106,8 @@ def _new_users(change: Change, old: Inspection, new: Inspection) -> Iterator[Fin
                     severity=WARNING,
                     before="",
                     after=powers,
-                    message=f"its pods get {text}",
-                    summary=f"{group.name} gets {text}",
+                    message=f"pods now mount {text}",
+                    summary=f"{group.name} now mounts {text}",
                 )
                 yield _located(change, finding, group.token_places)
 

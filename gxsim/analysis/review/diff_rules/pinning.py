@@ -30,7 +30,7 @@ def pinning_findings(change: Change) -> Iterator[Finding]:
         causes = new.of_template(pair.templates[1])
         if not nodes_left(causes).any():
             why = narrowest_cause(causes)
-            yield pair.finding("pinned", ERROR, ("", "none"), "no node takes its pods", detail=why, path=())
+            yield pair.finding("pinned", ERROR, ("", "none"), "no node fits its pods", detail=why, path=())
 
 
 def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator[Finding]:
@@ -42,7 +42,7 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
             why, cause = _cause(pair, before, stranded[0])
             states = counted(int(had[0].sum()), "node"), "none"
             text = _stranded(pair, new)
-            detail = f"{why}; before: {states[0]}"
+            detail = f"{why}; was {states[0]}"
             yield pair.finding("pinned", ERROR, states, text, detail=detail, path=(), cause=cause)
         return
     for area in (area for area in new.areas if not new.is_one(area, new.areas[area] != "")):
@@ -52,10 +52,14 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
             causes, nodes = next((one for one in tied if not _was_tied(one[1], old, new, had)), tied[0])
             (why, cause), name = _cause(pair, before, causes), min(new.names(area, nodes))
             states = counted(len(old.names(area, free[0])), area), name
-            pods = "its pods" if len(tied) == len(has) and len(new.names(area, np.any(has, 0))) == 1 else "a pod of it"
+            pods = (
+                "its pods"
+                if len(tied) == len(has) and len(new.names(area, np.any(has, 0))) == 1
+                else "some of its pods"
+            )
             place = f"on {name}" if area == "node" else f"in zone {name}"
             text = f"{pods} can now run only {place}"
-            detail = f"{why}; before: {states[0]}"
+            detail = f"{why}; was {states[0]}"
             yield pair.finding("pinned", ERROR, states, text, detail=detail, path=(), cause=cause)
             return
 
@@ -63,13 +67,11 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
 def _stranded(pair: Pair, new: Nodes) -> str:
     """That no node takes the successors of some pods; only those of a StatefulSet keep their names."""
     if pair.key[0] == "CronJob":
-        return "no node takes its next pod"
+        return "no node fits the next pod"
     if pair.key[0] != "StatefulSet":
-        return "no node takes the successor of a pod"
+        return "no node fits a replacement pod"
     names = sorted(new.state.pod_names[pod] for pod in new.stranded(pair.key, pair.templates[1]))
-    return (
-        f"{listed(names, MOST_NAMED)} cannot start again once deleted, as no node takes {'them' if names[1:] else 'it'}"
-    )
+    return f"{listed(names, MOST_NAMED)} cannot be rescheduled once deleted"
 
 
 def _was_tied(nodes: np.ndarray, old: Nodes, new: Nodes, had: Sequence[np.ndarray]) -> bool:
@@ -82,7 +84,7 @@ def _cause(pair: Pair, before: Sequence[dict[str, np.ndarray]], after: dict[str,
     edits, kinds = pair.change.edits, VOLUMES if why == VOLUME else NODES
     others = (key for key in edits if key[0] in kinds and key[1] in ("", pair.key[1]))
     if after[why].all():
-        why = "the other nodes are gone"
+        why = "the other nodes are removed"
     return "nodeName" if why == SELECTOR and pair.templates[1].node_name else why, edits.first((pair.key, *others))
 
 
@@ -94,6 +96,6 @@ def _uncovered(pair: Pair, old: Nodes, new: Nodes) -> Iterator[Finding]:
     if any(name in new.state.node_index and name not in wanted for name in had):
         left = len(wanted)
         states = counted(len(had), "node"), counted(left, "node")
-        text = f"it now runs on {states[1] if left else 'no node'}"
-        detail = f"before: {states[0]}"
+        text = f"now runs on {states[1] if left else 'no node'}"
+        detail = f"was {states[0]}"
         yield pair.finding("pinned", ERROR if left < 2 else WARNING, states, text, detail=detail, path=())

@@ -99,7 +99,7 @@ def _weaker(pair: Pair, rule: str, lost: Sequence[Apart], now: Sequence[Apart]) 
     is_same = getattr(pair.templates[0], field) == getattr(pair.templates[1], field)
     is_other_key = left is not None and _words(left) == kind
     what = (
-        f"now goes by {AREAS.get(left.key, left.key)}"
+        f"now uses {AREAS.get(left.key, left.key)}"
         if left and is_other_key
         else f"is now {_words(left, beside=first)}"
         if left
@@ -112,12 +112,12 @@ def _weaker(pair: Pair, rule: str, lost: Sequence[Apart], now: Sequence[Apart]) 
     elif first.other == pair.key:
         text = f"replicas may now share a {area}"
     else:
-        text = f"its pods may now share a {area} with {listed([name_of(one.other) for one in lost], 2)}"
+        text = f"pods may now share a {area} with {listed([name_of(one.other) for one in lost], 2)}"
     state = pair.change.new.state
     nodes = [state.nodes[node] for node in state.pod_node[pair.change.new.pods[pair.key]]]
     remark = ""
     if first.other == pair.key and (count := len({node.labels.get(first.key) for node in nodes})) > 1:
-        remark = f". They still run {'on' if area == 'node' else 'in'} {counted(count, area)}: no outage yet"
+        remark = f". They still run {'on' if area == 'node' else 'in'} {counted(count, area)}"
     path = pair.in_pod("topologySpreadConstraints") if is_spread else pair.in_pod("affinity", "podAntiAffinity")
     cause, path = (first.other, ("spec", "template", "metadata")) if is_same else (None, path)
     states = f"{kind} by {area}", _words(left, beside=first) if left else "none"
@@ -143,5 +143,4 @@ def _idle_rules(change: Change, key: Key) -> Iterator[Finding]:
         return idle_kinds(side.selectable, owner.workload.template)
 
     for name in dict.fromkeys(name for name in idle(change.new) if name not in idle(change.old)):
-        subject = f"a rule of its {name}"
-        yield idle_selector(key, subject, summary=f"{name_of(key)}: {subject}", workloads=(key,))
+        yield idle_selector(key, name, summary=f"{name_of(key)}: {name}", workloads=(key,))

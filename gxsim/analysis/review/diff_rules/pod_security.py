@@ -22,7 +22,7 @@ from gxsim.util.units import counted, listed
 RULE = "pod-security"
 MOST_FIXES = 4  # in one message; so many has a container without a securityContext
 UNLABELLED = ""  # in place of a mode: baseline, where no label says what a namespace enforces
-EFFECTS = {WARN: "kubectl warns of it", AUDIT: "the audit log notes it", UNLABELLED: "no label enforces a level"}
+EFFECTS = {WARN: "kubectl prints a warning", AUDIT: "the audit log records it", UNLABELLED: "no level is enforced"}
 
 
 @dataclass(frozen=True)
@@ -94,8 +94,9 @@ def _lowered(change: Change, namespace: str, old: Judge, new: Judge) -> Iterator
         before, after = old.standard(namespace, mode), new.standard(namespace, mode)
         if after.rank < before.rank:
             level = after.level if f"{PREFIX}{mode}" in new.labels(namespace) else "none"
-            text, detail = "its Pod Security level is lowered", f"({mode}: {before.level} → {level})"
+            text, detail = "the Pod Security level is lowered", f"({mode}: {before.level} → {level})"
             finding = _finding(("Namespace", "", namespace), WARNING, (before.level, level), text, detail)
+            finding = replace(finding, fix=f"Keep {PREFIX}{mode}: {before.level} on namespace {namespace}")
             yield _at(change, finding, ("Namespace", "", namespace), ("metadata", "labels", f"{PREFIX}{mode}"))
             return
 
@@ -119,12 +120,12 @@ def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> F
     details = _details(of_template or added, path)
     if is_enforced:
         is_running = not of_template and key[0] != "CronJob" and change.old.pods.get(old_key)
-        pods = "the replacement of a lost pod" if is_running else "its new pods"
+        pods = "replacement pods" if is_running else "new pods"
         finding = _finding(
-            key, ERROR, ("admitted", "refused"), f"Pod Security {standard} refuses {pods}", f"({details})"
+            key, ERROR, ("admitted", "refused"), f"Pod Security {standard} rejects {pods}", f"({details})"
         )
     else:
-        text, detail = f"its pods violate Pod Security {standard.level}", f"({details}); {EFFECTS[mode]}"
+        text, detail = f"pods violate Pod Security {standard.level}", f"({details}); {EFFECTS[mode]}"
         finding = _finding(key, WARNING, ("", listed([one.reason for one in added])), text, detail)
     if of_template and key in change.edits:
         return _at(change, finding, key, (*path, *of_template[0].fixes[0].steps))
@@ -146,7 +147,7 @@ def _details(violations: Sequence[PodViolation], template: Sequence[str]) -> str
     """The fields at fault with what to write, below the *template* of a workload."""
     fixes = [fix for violation in violations for fix in violation.fixes]
     more = [f"and {counted(len(fixes) - MOST_FIXES, 'more field')}"] if fixes[MOST_FIXES:] else []
-    return f"{'in its template, ' if template else ''}{'; '.join([*map(str, fixes[:MOST_FIXES]), *more])}"
+    return f"{'in the pod template, ' if template else ''}{'; '.join([*map(str, fixes[:MOST_FIXES]), *more])}"
 
 
 def _finding(key: Key, severity: str, states: tuple[str, str], text: str, detail: str) -> Finding:

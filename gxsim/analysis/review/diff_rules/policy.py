@@ -40,7 +40,7 @@ def policy_findings(change: Change) -> Iterator[Finding]:
     for pair in new_jobs(change):
         state = change.new.state
         if denial := next_pod_denial(state, admission(state), state.owners.index(pair.new)):
-            text = "its pods are refused"
+            text = "pods are rejected"
             detail = str(who_refuses(denial))
             yield pair.finding("quota", ERROR, ("", "refused"), text, detail=detail, path=())
     if not change.is_restart:
@@ -57,7 +57,7 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
     )
     if new.budgets and not new.allowed and (old.allowed or not old.budgets):
         rule, severity = "drain", ERROR
-        text = "its nodes can no longer be drained"
+        text = "drains are now blocked"
         detail = str(new.refusal)
     elif old.allowed < old.pods and not new.budgets:
         rule, severity = "budget", ERROR
@@ -66,12 +66,12 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
         )
         how = "no longer selects them" if is_there else "removed"
         text = "a drain may now evict all its pods at once"
-        detail = f"{BUDGET} {names} {how}"
+        detail = f"PDB {names} {how}"
     elif old.budgets and new.allowed > old.allowed and old.written != new.written and new.allowed >= min(2, new.pods):
         rule, severity = "budget", ERROR if new.allowed >= new.pods > 1 else WARNING
         pods = "all its pods" if new.allowed >= new.pods else f"{new.allowed} of {new.pods} pods"
         text = f"a drain may now evict {pods} at once"
-        detail = f"{BUDGET} {names}: {old.written} → {new.written}"
+        detail = f"PDB {names}: {old.written} → {new.written}"
     else:
         return
     yield Finding(
@@ -82,6 +82,7 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
         after=new.written,
         message=f"{text} ({detail})",
         summary=f"{name}: {text}",
+        fix=new.fix if rule == "drain" else "",
         cause=cause,
         workloads=(key,),
     )
@@ -117,7 +118,7 @@ def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) 
 
 def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -> Finding:
     """A smaller surge is an error where one of the edited *policies* causes it, and not the growth of a workload."""
-    what = "its next pod is refused" if pair.key[0] == "CronJob" else EFFECTS[effect]
+    what = "the next pod is rejected" if pair.key[0] == "CronJob" else EFFECTS[effect]
     causes = sorted(policies, key=lambda key: (key[2] != denial.exceeded_quota, POLICIES.index(key[0])))
     is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
     cause, detail = pair.change.edits.first((*causes, pair.key)), str(who_refuses(denial))
@@ -144,4 +145,4 @@ def _idle_selectors(change: Change) -> Iterator[Finding]:
     said = {gap.name for gap in change.rollout.interrupted}
     for key in sorted(now - _selecting_nothing(change.old, namespaces) if now else ()):
         if key[0] == BUDGET or name_of(key) not in said:
-            yield idle_selector(key, f"the {key[0]}", summary=f"{key[0]} {name_of(key)}")
+            yield idle_selector(key, "PDB" if key[0] == BUDGET else key[0], summary=f"{key[0]} {name_of(key)}")

@@ -76,7 +76,7 @@ class References:
                 severity=ERROR if key[0] == "RuntimeClass" else WARNING,  # without it no pod is created
                 before=f"a {key[0]}",
                 after="none",
-                message=f"the {key[0]} is removed, and {users[key][0]} {name_of(users[key])} names it",
+                message=f"the {key[0]} is removed, but {users[key][0]} {name_of(users[key])} still uses it",
                 summary=f"{key[0]} {key[2]} is removed",
                 cause=key,
             )
@@ -102,7 +102,7 @@ class References:
             severity=ERROR if had_priority else WARNING,
             before=before,
             after=after,
-            message=f"PriorityClass {before} → {after}, so that its priority may be lower ({why})",
+            message=f"PriorityClass {before} → {after} may lower its priority ({why})",
             summary=f"{name_of(key)}: PriorityClass {before} → {after}",
             cause=key,
             path=old.path,

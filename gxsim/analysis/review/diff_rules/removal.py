@@ -11,7 +11,7 @@ from gxsim.kube.apiserver.pod_references import ACCOUNT, lacking_objects
 from gxsim.loader.apply.immutable_fields import CLAIM, remade_objects
 from gxsim.util.units import counted, listed
 
-MADE_ANEW = "made anew"
+MADE_ANEW = "recreated"
 
 
 def removal_findings(change: Change) -> Iterator[Finding]:
@@ -31,14 +31,15 @@ def removal_findings(change: Change) -> Iterator[Finding]:
         elif key[0] == "Service" and all(one.key != name_of(key) for one in change.new.state.cluster.services):
             yield _removed(key, "a Service", "the Service is removed")
         elif key[0] == "Namespace" and (names := sorted(one.name for one in change.new.in_namespace.get(key[2], ()))):
-            text = f"the Namespace is removed, and a tool that prunes deletes all in it: {listed(names, 3)}"
+            text = f"the Namespace is removed, so pruning deletes {listed(names, 3)}"
             yield replace(_removed(key, counted(len(names), "workload"), text, ERROR), effect=Verdict.PERMANENT_OUTAGE)
     for key, tool in remade_objects(change.sides.old.objects, change.sides.new.objects):
         loss = "its data may be lost" if key[0] == CLAIM else "all its pods stop at once"
-        text = f"{tool} deletes the {key[0]} to make this change, so that {loss}"
+        text = f"{tool} deletes the {key[0]} to apply this change, so {loss}"
         yield replace(
             _removed(key, "", text, ERROR),
             after=MADE_ANEW,
+            fix=f"Revert the change to the immutable field of {name_of(key)}, or plan a migration",
             effect=Verdict.DATA_LOSS if key[0] == CLAIM else Verdict.OUTAGE,
             summary=f"{tool} deletes {key[0]} {name_of(key)}",
         )
@@ -61,9 +62,11 @@ def _replaced(change: Change, key: Key, successor: Key) -> Finding:
     """The claims of a StatefulSet have its name in theirs."""
     loses_data = bool(change.old.workloads[key].workload.claim_templates)
     summary = f"{successor[0]} {name_of(successor)} replaces {key[0]} {name_of(key)}"
-    text = f"it replaces the {key[0]} {key[2]}{', whose volumes its pods do not get' * loses_data}"
+    text = f"replaces {key[0]} {key[2]}{' and starts with empty volumes' if loses_data else ''}"
     finding = _removed(successor, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
-    finding = replace(finding, effect=Verdict.DATA_LOSS) if loses_data else finding
+    finding = replace(finding, fix=f"Confirm that nothing still refers to {name_of(key)}")
+    if loses_data:
+        finding = replace(finding, effect=Verdict.DATA_LOSS, fix=f"Keep the name {key[2]}, or migrate its PVCs first")
     return replace(finding, after=f"{successor[0]} {successor[2]}", summary=summary, path=("metadata", "name"))
 
 
@@ -71,9 +74,10 @@ def _claims(pair: Pair) -> Iterator[Finding]:
     """A claim that is being deleted keeps new pods from any node (PreFilter of the scheduler's VolumeBinding)."""
     for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
         if pair.change.edits.removes(key):
-            text = "its new pods stay Pending"
+            text = "new pods stay Pending"
             detail = f"{key[0]} {key[2]} is removed"
-            yield pair.finding("removed", ERROR, (key[2], "none"), text, detail=detail, path=(), cause=key)
+            finding = pair.finding("removed", ERROR, (key[2], "none"), text, detail=detail, path=(), cause=key)
+            yield replace(finding, fix=f"Keep PVC {name_of(key)}, or remove the volume from {pair.name}")
 
 
 def _required(change: Change, key: Key) -> Iterator[Finding]:
@@ -92,10 +96,10 @@ def _required(change: Change, key: Key) -> Iterator[Finding]:
             continue
         what = f"{f'key {required.key} of ' if required.key else ''}{required.kind} {required.name}"
         is_error = is_sure and not is_secret
-        fate = ("are refused" if required.kind == ACCOUNT else "do not start") + (
-            "" if is_error else ", unless it comes from elsewhere"
+        fate = ("are rejected" if required.kind == ACCOUNT else "do not start") + (
+            "" if is_error else " unless it is created elsewhere"
         )
-        text = f"its new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
+        text = f"new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
         yield Finding(
             object=name_of(key),
             rule="removed" if is_removed else "not-ready",
@@ -104,6 +108,7 @@ def _required(change: Change, key: Key) -> Iterator[Finding]:
             after=f"no {what}",
             message=text,
             summary=f"{name_of(key)} lacks {what}",
+            fix=f"Provide {what}, or remove the reference from {name_of(key)}",
             cause=source if is_removed else key,
             workloads=(key,),
         )

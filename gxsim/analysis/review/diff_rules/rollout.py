@@ -73,12 +73,12 @@ def _stuck_anyway(change: Change) -> Iterator[Finding]:
             key, why = key_of(row["workload"]), row["why"]
             old, new = (_nodes_with_images(side, key) for side in (change.old, change.new))
             if new < old.intersection(change.new.state.node_index):
-                text, summary = "the rollout gets stuck", f"the rollout of {name_of(key)} gets stuck"
+                text, summary = "the rollout stalls", f"the rollout of {name_of(key)} stalls"
                 yield _finding(key, "not-ready", ERROR, ("stuck", "no image"), text, summary, why)
                 continue
             if len(new) == len(change.new.state.nodes):  # no image holds it: the verdict tells of such restarts
                 continue
-            text = "the change will not roll out: it gets stuck, as any restart does"
+            text = "the change will not roll out, because any restart stalls"
             yield _finding(
                 key, "not-ready", WARNING, ("stuck", "stuck"), text, f"{name_of(key)} will not roll out", why
             )
@@ -105,12 +105,14 @@ def _unready(change: Change) -> Iterator[Finding]:
         count, had = row["unready"], 0 if row["stuck"] else waiting[name_of(key)]
         new = "new " * (change.rollout.rolled_out and not had)
         pods = (
-            f"{counted(count, f'{new}pod')} {'does' if count == 1 else 'do'} not get ready"
+            f"{counted(count, f'{new}pod')} {'does' if count == 1 else 'do'} not become Ready"
             if count
-            else "new pods are refused"
+            else "new pods are rejected"
         )
-        text = f"{'the rollout gets stuck: ' if row['stuck'] else ''}{pods}{f', before: {had}' * bool(had)}"
-        summary = f"the rollout of {name_of(key)} gets stuck" if row["stuck"] else f"{name_of(key)}: {pods}"
+        text = f"the rollout stalls: {pods}" if row["stuck"] else pods
+        if had:
+            text += f" (was {had})"
+        summary = f"the rollout of {name_of(key)} stalls" if row["stuck"] else f"{name_of(key)}: {pods}"
         yield _finding(
             key,
             "not-ready",
@@ -139,9 +141,12 @@ def _interrupted(change: Change) -> Iterator[Finding]:
             rule="no-endpoint" if gap.vertex.kind == SERVICE else "drain",
             severity=ERROR,
             before=before or "none",
-            after="for good" if gap.downtime_s == inf else human_duration(gap.downtime_s),
-            message=f"{text}, before: {before}{when}" if before else text,
-            summary=f"{gap.name} has {text}",
+            after="permanent" if gap.downtime_s == inf else human_duration(gap.downtime_s),
+            message=f"{text} (was {before}{when})" if before else text,
+            summary=f"{gap.name} {text}",
+            fix=f"Keep a ready pod behind {gap.name} throughout the change"
+            if gap.is_direct
+            else f"Keep the dependencies of {gap.name} available",
             cause=key_of(f"Service {gap.name}"),
             workloads=change.old.workloads_of(pods),
             weight=gap.downtime_s if gap.is_direct else 0.0,
@@ -150,10 +155,10 @@ def _interrupted(change: Change) -> Iterator[Finding]:
 
 
 def _describe(gap: Interruption) -> str:
-    missing = "no ready endpoint" if gap.vertex.kind == SERVICE else "no quorum"
+    missing = "goes down" if gap.vertex.kind == SERVICE else "loses quorum"
     if gap.is_permanent:
-        return f"{missing} any more" if gap.is_direct else "a dependency that stays down"
-    problem = missing if gap.is_direct else "a dependency down"
+        return f"{missing} permanently" if gap.is_direct else "loses a dependency permanently"
+    problem = missing if gap.is_direct else "loses a dependency"
     if gap.observed_s is None:
         return f"{problem} until a later change"
     phase = "while nodes are drained" if gap.ends_with_drain else "during the rollout"
@@ -164,7 +169,7 @@ def _lesser(change: Change) -> Iterator[Finding]:
     """Preempted pods, and rollouts that are held back."""
     anyway = {row["workload"]: row["pods"] for row in change.restart.preempted}
     for row in (row for row in change.rollout.preempted if row["pods"] > anyway.get(row["workload"], 0)):
-        key, text = key_of(row["workload"]), f"{counted(row['pods'], 'pod')} preempted to make room"
+        key, text = key_of(row["workload"]), f"{counted(row['pods'], 'pod')} preempted"
         states = str(anyway.get(row["workload"], 0)), str(row["pods"])
         yield _finding(key, "preempted", WARNING, states, text, f"{name_of(key)}: {text}")
     held = {row["workload"] for row in change.restart.held}
@@ -183,11 +188,11 @@ def _stopped(change: Change) -> Iterator[Finding]:
     for pair in _edited(change):
         old, new = pair.old.workload, pair.new.workload
         if new.paused and not old.paused and pair.key not in held:
-            text = "it is paused"
-            detail = "no change of its template is rolled out"
+            text = "the rollout is paused"
+            detail = "template changes have no effect"
             yield pair.finding("held", WARNING, ("", "paused"), text, detail=detail, path=("spec", "paused"))
         elif (new.cron or new).suspend and not (old.cron or old).suspend:
-            text = "it is suspended"
+            text = f"the {pair.key[0]} is suspended"
             detail = f"it {'starts no Job' if new.cron else 'runs no pod'}"
             yield pair.finding("held", WARNING, ("", "suspended"), text, detail=detail, path=("spec", "suspend"))
 
@@ -199,7 +204,7 @@ def _other_schedulers(change: Change) -> Iterator[Finding]:
     for pair in _edited(change):
         old, new = (template.scheduler_name for template in pair.templates)
         if (new != old or pair.is_new) and new not in known and not _has_placed(change, new):
-            text = f"its new pods stay Pending unless the scheduler {new} runs"
+            text = f"new pods stay Pending unless scheduler {new} is running"
             states = "" if pair.is_new else old, new
             yield pair.finding("not-ready", WARNING, states, text, path=pair.in_pod("schedulerName"))
 
@@ -217,20 +222,21 @@ def _drains(change: Change) -> Iterator[Finding]:
         key, verdict = ("Node", "", name), verdicts[worst]
         count = sum(verdicts[obstacle] == verdict for obstacle in others)
         more = f" (and {count} more)" if count else ""
-        text, summary = drain_harm(worst._asdict()) + more, f"a drain of {name} does harm"
+        text, summary = drain_harm(worst._asdict()) + more, f"draining {name} disrupts {worst.pod}"
         if worst.blocks:
-            text = f"its drain does not end: {worst.pod}{more} is {brief_text(worst.why)}"
-            summary = f"a drain of {name} does not end"
+            text = f"the drain is blocked by {worst.pod}{more}: {brief_text(worst.why)}"
+            summary = f"the drain of {name} is blocked"
         elif worst.cause == OUT_OF_MEMORY:
             summary = f"pods run out of memory without {name}"
         elif verdict is Verdict.DATA_LOSS:
             summary = f"{worst.pod} loses its data"
         states = "", "blocked" if worst.blocks or worst.cause == OUT_OF_MEMORY else "harms"
         finding = _finding(key, "drain", WARNING, states, text, summary)
+        finding = replace(finding, fix=f"Run gxsim drain {name}, and resolve what it reports before removing the node")
         yield replace(finding, severity=ERROR, effect=verdict) if verdict.is_error else finding
     old = change.old.state
     for row, node in enumerate(old.nodes):
         if node.name not in change.new.state.node_index:
             pods = counted(int((old.pod_active & (old.pod_node == row)).sum()), "pod")
-            text = f"the node is removed; it has {pods}"
+            text = f"the node is removed, with {pods} on it"
             yield _finding(("Node", "", node.name), "removed", WARNING, (pods, "none"), text, f"{node.name} is removed")

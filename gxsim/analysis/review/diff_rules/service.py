@@ -55,17 +55,21 @@ def _unserved(
         return
     cause, severity = key, ERROR
     if new.type == EXTERNAL_NAME:
-        path, what = ("spec", "type"), f"now only another name for {new.external_name}"
+        path, what = ("spec", "type"), f"now an alias of {new.external_name}"
         staying = _selected(change.new, old)
         severity = ERROR if staying else WARNING
-        text = f"{what} ({EXTERNAL_NAME})" + (f", so that {name_of(staying[0])} gets no request" if staying else "")
+        text = f"{what} ({EXTERNAL_NAME})" + (f", so {name_of(staying[0])} gets no traffic" if staying else "")
     elif key in written[1]:
         return
     elif old.selector is not None:
-        path, what = ("spec", "selector"), "without a selector"
-        text = "its selector is gone, so that Kubernetes no longer maintains its endpoints, and no manifest has any"
+        path, what = ("spec", "selector"), "left without a selector"
+        text = "the selector is removed, and no manifest defines endpoints"
     elif key in written[0]:
-        cause, what, text = written[0][key], "without an endpoint", "it has no selector, and its endpoints are gone"
+        cause, what, text = (
+            written[0][key],
+            "left without endpoints",
+            "its endpoints are removed, and it has no selector",
+        )
     else:
         return
     yield Finding(
@@ -101,14 +105,14 @@ def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Itera
         if _declares(change.old, _selected(change.old, old), alike[0]):
             before, after = (port_text(one.target_port, one.protocol) for one in (alike[0], port))
             is_edited = before != after
-            what = f"targetPort {after} is no containerPort of {name_of(workloads[0])}"
+            what = f"targetPort {after} is not a containerPort of {name_of(workloads[0])}"
             yield Finding(
                 object=name_of(key),
                 rule="no-endpoint",
                 severity=WARNING,
                 before=f"containerPort {before}",
                 after=f"no containerPort {after}",
-                message=f"requests to its port {port.port} likely fail ({what})",
+                message=f"requests to port {port.port} likely fail ({what})",
                 summary=f"Service {name_of(key)}: {what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", index) if is_edited else (),
@@ -128,7 +132,7 @@ def _new_target_ports(change: Change, key: Key, old: Service | None, new: Servic
                 severity=WARNING,
                 before="",
                 after=f"no containerPort {port_text(one.port.target_port, one.port.protocol)}",
-                message=f"requests to its port {one.port.port} likely fail (it {one.what})",
+                message=f"requests to port {one.port.port} likely fail (it {one.what})",
                 summary=f"Service {name_of(key)} {one.what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", one.position) if is_edited else (),
@@ -161,7 +165,7 @@ def _routes(change: Change, old: Services, new: Services) -> Iterator[Finding]:
             severity=WARNING,
             before=f"a route to {name_of(unrouted[route])}",
             after="none",
-            message=f"the {route[0]} is removed, and no other route leads to Service {name_of(unrouted[route])}",
+            message=f"the {route[0]} is removed, and no other route reaches Service {name_of(unrouted[route])}",
             summary=f"{route[0]} {name_of(route)} is removed",
             cause=route,
         )

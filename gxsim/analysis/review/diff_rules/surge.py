@@ -28,14 +28,15 @@ def surge_findings(change: Change) -> Iterator[Finding]:
     shared = set(crowded if crowded[MOST_NAMED:] else ())
     yield from (_finding(change, key) for key in stuck if key not in shared)
     if shared:
-        summary = f"the next rollouts of {listed([*map(name_of, crowded)], MOST_NAMED)} get stuck"
+        summary = f"the next rollouts of {listed([*map(name_of, crowded)], MOST_NAMED)} stall"
         yield Finding(
             object=CLUSTER,
             rule="strategy",
             severity=WARNING,
             before="goes on",
             after="stuck",
-            message=f"{summary} (no node takes one more pod, and none may be unavailable)",
+            message=f"{summary} (no node fits a surge pod, and maxUnavailable is 0)",
+            fix="Add capacity for surge pods, or set maxUnavailable: 1",
             summary=summary,
         )
 

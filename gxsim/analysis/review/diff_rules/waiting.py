@@ -21,7 +21,7 @@ def waiting_findings(change: Change, known: Sequence[Finding]) -> Iterator[Findi
         pair = Pair(change, key)
         old, new = pair.old.replicas, pair.new.replicas
         if key[0] in WITH_REPLICAS and new > old and key not in said:
-            text = f"{counted(new - old, 'more pod')} without a node"
+            text = f"{counted(new - old, 'more pod')} Pending"
             detail = f"{old} → {new} replicas"
             yield pair.finding("not-ready", ERROR, (str(old), str(new)), text, detail=detail, path=(), cause=cause)
         yield Finding(
@@ -30,9 +30,9 @@ def waiting_findings(change: Change, known: Sequence[Finding]) -> Iterator[Findi
             severity=WARNING,
             before="no pod runs",
             after="no pod runs",
-            message=f"not judged: {status}",
+            message=f"not checked: {status}",
             why=why,
-            summary=f"{name_of(key)} is not judged: {status}",
+            summary=f"{name_of(key)} is not checked: {status}",
             cause=cause,
             workloads=(key,),
         )

@@ -1,6 +1,7 @@
 """Findings in the fields of one workload: replicas, strategy, requests, priority, probes, tolerations, claims."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from math import inf
 
 from gxsim.analysis.review.base.change import Change, Side
@@ -98,20 +99,20 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
     )
     if new < old:
         cause = pair.change.edits.first((AUTOSCALER, pair.key[1], one.name) for one in scalers if one)
-        text = f"{old} → {new} replicas{' at least' if scalers[1] else ''}"
+        text = f"{old} → {new} {'minimum replicas' if scalers[1] else 'replicas'}"
         path = ("spec", "minReplicas" if cause else "replicas")
         yield pair.finding(
             "replicas", ERROR if new < 2 else WARNING, (str(old), str(new)), text, path=path, cause=cause
         )
     elif scalers[0] and scalers[1] and (most := scalers[1].most) < scalers[0].most:
         states, cause = (str(scalers[0].most), str(most)), (AUTOSCALER, pair.key[1], scalers[1].name)
-        text, path = f"{states[0]} → {most} replicas at most", ("spec", "maxReplicas")
+        text, path = f"{states[0]} → {most} maximum replicas", ("spec", "maxReplicas")
         yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
     elif scalers[0] and not scalers[1] and new < scalers[0].most:
         states, cause = (str(scalers[0].most), str(new)), (AUTOSCALER, pair.key[1], scalers[0].name)
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
-        text = f"{states[0]} → {new} replicas at most"
-        detail = f"{AUTOSCALER} {cause[2]} {how}"
+        text = f"{states[0]} → {new} maximum replicas"
+        detail = f"HPA {cause[2]} {how}"
         yield pair.finding("replicas", WARNING, states, text, detail=detail, path=(), cause=cause)
 
 
@@ -124,8 +125,9 @@ def _replicas_beside_autoscaler(pair: Pair) -> Iterator[Finding]:
     if scaler and edit and edit.old and edit.new:
         old, new, running = at_path(edit.old.value, path), at_path(edit.new.value, path), pair.new.replicas
         if isinstance(new, int) and 0 < new < min(running, old if isinstance(old, int) else inf):
-            text = f"each apply sets {running} → {new} replicas, until {AUTOSCALER} {scaler.name} acts; leave them out"
-            yield pair.finding("replicas", WARNING, (str(running), str(new)), text, path=path)
+            text = f"each apply scales {running} → {new} replicas until HPA {scaler.name} reacts"
+            finding = pair.finding("replicas", WARNING, (str(running), str(new)), text, path=path)
+            yield replace(finding, fix=f"Remove spec.replicas from {pair.name}, so that the HPA owns it")
 
 
 def _strategy(pair: Pair) -> Iterator[Finding]:
@@ -136,11 +138,12 @@ def _strategy(pair: Pair) -> Iterator[Finding]:
         why = "Recreate" if workload.update_strategy == "Recreate" else f"maxUnavailable {workload.max_unavailable}"
         pods = "its only pod" if replicas == 1 else f"all {replicas} pods" if is_all else f"{new} of {replicas} pods"
         text = f"a rollout may now take {pods} down at once"
-        detail = f"{why}; before: {old or 'none'}"
+        detail = f"{why}; was {old or 'none'}"
         path = ("spec", "strategy" if pair.key[0] == "Deployment" else "updateStrategy")
-        yield pair.finding(
+        finding = pair.finding(
             "strategy", ERROR if is_all else WARNING, (str(old), str(new)), text, detail=detail, path=path
         )
+        yield replace(finding, fix=f"Keep the previous update strategy of {pair.name}")
 
 
 def _requests(pair: Pair) -> Iterator[Finding]:
@@ -154,7 +157,7 @@ def _requests(pair: Pair) -> Iterator[Finding]:
 
     gone = [RESOURCES[name][0] for name in names if name in RESOURCES and not new.get(name)]
     text = f"each pod requests {amounts(new)}"
-    detail = f"before: {amounts(old)}"
+    detail = f"was {amounts(old)}"
     changed = (
         one.requests != other.requests for one, other in zip(*(t.containers for t in pair.templates), strict=False)
     )
@@ -188,7 +191,7 @@ def _priority(pair: Pair) -> Iterator[Finding]:
     own = ("PriorityClass", "", new.priority_class_name)
     if pair.change.edits.removes(own):
         # Source: admitPod in plugin/pkg/admission/priority/admission.go.
-        text = "its new pods are refused"
+        text = "new pods are rejected"
         detail = f"PriorityClass {own[2]} is removed"
         yield pair.finding("priority", ERROR, (own[2], "none"), text, detail=detail, path=(), cause=own)
     elif new.priority < old.priority and not (_is_renamed(pair) and _has_unknown_priority(pair)):
@@ -197,7 +200,7 @@ def _priority(pair: Pair) -> Iterator[Finding]:
         cause = None if is_own else pair.change.edits.first(classes)
         path = () if cause else pair.in_pod("priorityClassName")
         text = f"priority {old.priority} → {new.priority}"
-        detail = "its pods are preempted and evicted sooner"
+        detail = "pods are preempted and evicted sooner"
         yield pair.finding(
             "priority", ERROR, (str(old.priority), str(new.priority)), text, detail=detail, path=path, cause=cause
         )
@@ -222,7 +225,7 @@ def _probes(pair: Pair) -> Iterator[Finding]:
     containers = [*_same_containers(pair)]
     was_idle, is_idle = (idle_liveness_probes(one.manifest.get("spec") or {}) for one in pair.templates)
     for why in (why for why in is_idle if why not in was_idle):
-        text = "a container that hangs is no longer restarted"
+        text = "the livenessProbe no longer has any effect"
         detail = why
         yield pair.finding(
             "probe", ERROR, ("livenessProbe", "without effect"), text, detail=detail, path=pair.in_pod("containers")
@@ -235,15 +238,15 @@ def _probes(pair: Pair) -> Iterator[Finding]:
                 yield pair.finding("probe", ERROR, (name, "none"), f"the {name}{of} is removed", path=path)
             elif old and field != "startup_probe" and _notices_s(new) > _notices_s(old):
                 times = human_duration(_notices_s(old)), human_duration(_notices_s(new))
-                text = f"the {name}{of} notices a failure after {times[1]}"
-                detail = f"before: {times[0]}"
+                text = f"the {name}{of} detects a failure after {times[1]}"
+                detail = f"was {times[0]}"
                 yield pair.finding("probe", WARNING, times, text, detail=detail, path=path)
 
 
 def _toleration(pair: Pair) -> Iterator[Finding]:
     old, new = (toleration_s(template.tolerations, [UNREACHABLE]) for template in pair.templates)
     if new > old and pair.key[0] != "DaemonSet":
-        times = human_duration(old), "ever" if new == inf else human_duration(new)
-        text = f"its pods stay on a lost node for {times[1]}"
-        detail = f"before: {times[0]}"
+        times = human_duration(old), "forever" if new == inf else human_duration(new)
+        text = f"pods stay on a failed node {times[1] if new == inf else f'for {times[1]}'}"
+        detail = f"was {times[0]}"
         yield pair.finding("toleration", WARNING, times, text, detail=detail, path=pair.in_pod("tolerations"))

@@ -47,9 +47,9 @@ def check_releases(given: Sequence[ChartRelease], sources: Sources) -> None:
         if not any(counts):
             names = ", ".join(sorted({one.chart for side in charts for one in side}))
             problem = f"expected one release for each of the charts {names}"
-            raise ScenarioError(where, problem if names else "is for charts, and no folder here has a Chart.yaml")
+            raise ScenarioError(where, problem if names else "applies to Helm charts, but no folder has a Chart.yaml")
         if release.name and max(counts) > 1:
-            raise ScenarioError(where, f"fits {max(counts)} charts; name the folder of one: FOLDER=NAMESPACE/NAME")
+            raise ScenarioError(where, f"matches {max(counts)} charts; name the folder of one: FOLDER=NAMESPACE/NAME")
 
 
 def settle_releases(sources: Sources, live: Sequence[Document], namespace: str) -> list[Note]:
@@ -75,7 +75,7 @@ def settle_releases(sources: Sources, live: Sequence[Document], namespace: str) 
         elif shown:
             reason += f", though the snapshot has {' and '.join(sorted('/'.join(filter(None, one)) for one in shown))}"
         is_doubtful = len(shown) > 1 or bool(live and not shown and not named.namespace and _movable(chart))
-        notes.append(_note(f"chart {chart.chart}", f"{reason}; --release names another", first=is_doubtful))
+        notes.append(_note(f"chart {chart.chart}", f"{reason}; override with --release", first=is_doubtful))
     return notes
 
 

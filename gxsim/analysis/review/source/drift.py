@@ -165,5 +165,5 @@ def _as_applied(live: dict[str, Any], manifest: dict[str, Any]) -> dict[str, Any
 
 
 def _notes_on_deleted(keys: Iterable[Key]) -> Iterator[Note]:
-    reason = "its manifest is gone, so that it is deleted, as by Helm or a tool that prunes"
+    reason = "deleted with its manifest, as Helm or pruning would do"
     return (Note(category=ASSUMED, subject=_subject(key), reason=reason) for key in sorted(keys))

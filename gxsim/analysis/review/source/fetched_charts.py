@@ -49,20 +49,16 @@ def _settle(tree: BaseTree, old: Path, new: Path, ignored: Sequence[Path]) -> It
         if now and _origin(now) == _origin(one):
             kept.append(entry)
         elif not content and one not in local:
-            yield doubt(
-                subject, f"not judged: this clone lacks the old version {one.locked or one.version}, which is left out"
-            )
+            yield doubt(subject, f"not checked: this clone lacks the old version {one.locked or one.version}")
         elif is_shared and not now and one not in local:
             kept.append(entry)
-            yield doubt(subject, "its removal is not judged: its archive is still there; run helm dependency build")
+            yield doubt(subject, "removal not checked: the archive is still there; run helm dependency build")
         elif is_shared and now and one not in local and now not in local_dependencies(new):
             kept.append(entry | {"version": now.version})  # Helm drops the alias and condition of another version
             change = next(
                 f"{a or 'none'} to {b or 'none'}" for a, b in zip(_origin(one), _origin(now), strict=True) if a != b
             )
-            yield doubt(
-                subject, f"the change from {change} is not judged: both sides have the archive that is there now"
-            )
+            yield doubt(subject, f"the change from {change} is not checked: both sides use the current archive")
         else:
             kept.append(entry)
     if kept != entries:

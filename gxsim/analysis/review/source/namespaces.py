@@ -28,7 +28,7 @@ def namespace_of_manifests(documents: Sequence[Document], asked: str) -> tuple[s
             reason = f"applied in {namespace}, where the snapshot has their workloads"
             return namespace, Note(category=ASSUMED, subject=_SUBJECT, reason=reason)
     elif unnamed and asked and not any(metadata_of(one, "namespace") == asked for one in documents if not one.is_live):
-        return asked, Note(category=ASSUMED, subject=_SUBJECT, reason=f"applied in {asked}, which is asked for")
+        return asked, Note(category=ASSUMED, subject=_SUBJECT, reason=f"applied in {asked}, as requested")
     return None
 
 
@@ -37,7 +37,7 @@ def notes_on_namespaces(documents: Sequence[Document]) -> Iterator[Note]:
     for workload, others in _without_namespace(documents):
         if others and DEFAULT_NAMESPACE not in others:
             reason = f"no namespace, so counted in default and again in {' and '.join(sorted(others))} of the snapshot"
-            yield doubt(f"{workload.kind} {metadata_of(workload, 'name')}", f"{reason}; write its namespace")
+            yield doubt(f"{workload.kind} {metadata_of(workload, 'name')}", f"{reason}; set metadata.namespace")
 
 
 def _without_namespace(documents: Sequence[Document]) -> Iterator[tuple[Document, set[str]]]:

@@ -90,7 +90,7 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
     where = Argument("base", base)
     found = _git("rev-parse", "--show-toplevel")
     if found.returncode:
-        raise ScenarioError(where, f"needs a git repository around the working directory: {found.stderr.strip()}")
+        raise ScenarioError(where, f"must run inside a git repository: {found.stderr.strip()}")
     top, commit = Path(found.stdout.removesuffix("\n")).resolve(), _merge_base(base)
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
@@ -119,7 +119,7 @@ def _check_out(top: Path, commit: str, folder: Path, *, index: Path, inputs: Seq
             _check_out(own, old, folder / name, index=index, inputs=inputs, where=where)
         elif now.get(name, old) != old and any(own.is_relative_to(one) or one.is_relative_to(own) for one in inputs):
             command = ["-C", str(own), "fetch", "origin", old] if is_cloned else ["submodule", "update", "--init"]
-            bring = f"bring it with: {shlex.join(['git', *command])}"
+            bring = f"fetch it with: {shlex.join(['git', *command])}"
             raise ScenarioError(where, f"this clone lacks the old commit of the submodule {name}; {bring}")
 
 
@@ -219,10 +219,10 @@ def _merge_base(base: str) -> str:
     fetch = shlex.join(["git", "fetch", *["--unshallow"] * is_shallow, *source])
     commit = _git("rev-parse", "--verify", "--quiet", "--end-of-options", f"{base}^{{commit}}")
     if commit.returncode:
-        raise ScenarioError(where, f"this clone does not have that commit; bring it with: {fetch}")
+        raise ScenarioError(where, f"this clone does not have that commit; fetch it with: {fetch}")
     common = _git("merge-base", commit.stdout.strip(), "HEAD")
     if common.returncode and is_shallow:
-        raise ScenarioError(where, f"this clone lacks the commit at which HEAD left it; bring it with: {fetch}")
+        raise ScenarioError(where, f"this clone lacks the merge base with HEAD; fetch it with: {fetch}")
     if common.returncode:
         raise ScenarioError(where, "it has no commit in common with HEAD")
     return common.stdout.strip()

@@ -174,7 +174,9 @@ def _read_beside_charts(paths: Sequence[str | Path], variables: Variables) -> li
 
 def _check_values(values: Sequence[Path], sources: Sources) -> None:
     if values and not any(one.release for side in sources for one in side):
-        raise ScenarioError(Argument("values", str(values[0])), "is for charts, and no folder here has a Chart.yaml")
+        raise ScenarioError(
+            Argument("values", str(values[0])), "applies to Helm charts, but no folder has a Chart.yaml"
+        )
 
 
 def _loaded(
@@ -314,7 +316,7 @@ def sides_in_git(
         before, after, drift = beside_snapshot(before, after)
         names = {file: tree.name_of(file) or name for case in (before, after) for file, name in case.file_names.items()}
         names |= {file: tree.name_of(file) or file for file in _files(sources)}
-        reason = "git does not know it, so that it counts before and after the change"
+        reason = "not tracked by git, so used on both sides"
         notes = (
             Note(
                 category=ASSUMED,
@@ -332,18 +334,16 @@ def sides_in_git(
 def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:
     """Which inputs and files of *values* have moved, and which of the latter are new."""
     for old, new in (tree.moved | values.moved).items():
-        yield doubt(new.as_posix(), f"taken as moved from {old.as_posix()}, and compared with that")
+        yield doubt(new.as_posix(), f"moved from {old.as_posix()}")
     for file in values.added:
-        yield doubt(tree.name_of(str(file)) or file.name, "new, so that the old side is rendered without these values")
+        yield doubt(tree.name_of(str(file)) or file.name, "new file, so the old side is rendered without it")
 
 
 def _notes_on_scheduler(tree: BaseTree, file: Path) -> Iterator[Note]:
     """That the change edits or adds the configuration of the scheduler in *file*, which both sides are read with."""
     own = on_each_side(tree, [file])
     if file.is_file() and not own.shared and [old.read_bytes() for old in own.old] != [file.read_bytes()]:
-        yield doubt(
-            tree.name_of(str(file)) or file.name, "its change is not judged: it counts as it is now on both sides"
-        )
+        yield doubt(tree.name_of(str(file)) or file.name, "changes are not checked; both sides use the current file")
 
 
 def _old_and_new_files(tree: BaseTree, values: BaseTree, to_render: Sequence[Path]) -> dict[Path, Path]:

@@ -55,7 +55,7 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
         len(taken) > MOST_NAMED
     )
     cause = shorten(re.split(r" Use --debug|; if it lacks", first)[0], 200, placeholder=" …")  # without remedies
-    return [doubt(names, f"not judged, and taken as it is now on both sides: the old side cannot be read ({cause})")]
+    return [doubt(names, f"not checked, because the old version cannot be read ({cause})")]
 
 
 def _suspicion(name: str, problem: str) -> tuple[bool, bool, bool]:

@@ -34,7 +34,7 @@ def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] =
             own = _keys(file)
             if not {"apiVersion", "kind"} & own and ("values" in name.as_posix() or (own and own <= keys)):
                 shown = os.path.relpath(file)
-                reason = "changed, and no chart is rendered with it; name it with --values if it is for this cluster"
+                reason = "changed but unused; pass it with --values"
                 yield Note(
                     category=NO_EFFECT, subject=shown, reason=reason, about=ABOUT_STAND_INS, files=(shown,), first=True
                 )

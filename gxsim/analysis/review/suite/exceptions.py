@@ -16,12 +16,12 @@ from gxsim.model.base.table import Column, Table, TableSchema
 USED, UNUSED, EXPIRED = "used", "unused", "expired"
 EXCEPTIONS = TableSchema(
     "exceptions",
-    "The exceptions of the suite",
+    "Exceptions in the suite",
     (
-        Column("object", str, "The object, or a pattern", "Object"),
-        Column("rule", str, "The rule, or a pattern", "Rule"),
+        Column("object", str, "Object name or pattern", "Object"),
+        Column("rule", str, "Rule ID or pattern", "Rule"),
         Column("reason", str, "Why the finding is accepted", "Reason"),
-        Column("last_day", str, "The last day on which it is", "Last day"),
+        Column("last_day", str, "Last day on which the exception applies", "Last day"),
         Column("state", str, "used, unused or expired", "State"),
     ),
     given_by=("gxsim diff", "gxsim bench", "gxsim check"),
@@ -32,10 +32,10 @@ EXCEPTIONS = TableSchema(
 class Accepted:
     """An exception: a finding that does not fail the gate."""
 
-    object: str = spec(doc="The object as the finding names it, such as shop/api; may have *")
-    rule: str = spec(doc="The rule of the finding, such as replicas; may have *")
+    object: str = spec(doc="Object of the finding, such as shop/api; * is a wildcard")
+    rule: str = spec(doc="Rule ID, such as replicas; * is a wildcard")
     reason: str = spec(doc="Why it is accepted")
-    last_day: str = spec(doc="The last day on which it is accepted, such as 2027-01-31")
+    last_day: str = spec(doc="Last day on which the exception applies, such as 2027-01-31")
 
     def __post_init__(self) -> None:
         if not any(fnmatchcase(rule, self.rule) for rule in RULES):
@@ -45,7 +45,7 @@ class Accepted:
         try:
             date.fromisoformat(self.last_day)
         except ValueError:
-            raise ValueError(f"lastDay: expected a day such as 2027-01-31, got {self.last_day!r}") from None
+            raise ValueError(f"lastDay: expected a date such as 2027-01-31, got {self.last_day!r}") from None
 
     def covers(self, name: str, rule: str) -> bool:
         """Whether it means the object *name*, which it may write ``api`` or ``shop/deploy/api``, and *rule*."""
@@ -61,8 +61,8 @@ class Exceptions:
         commit = commit_of(folder) if accepted else None
         self.accepted, self.day = accepted, commit.made.date() if commit else date.today()
         self._used = set[Accepted]()
-        reason = "judged by today's date, as git knows no commit there"
-        self.notes = [Note(category=ASSUMED, subject="Exceptions", reason=reason)] if accepted and not commit else []
+        reason = "expiry uses today's date, because there is no git commit"
+        self.notes = [Note(category=ASSUMED, subject="exceptions", reason=reason)] if accepted and not commit else []
 
     def accepting(self, name: str, rule: str) -> Accepted | None:
         """The first exception for the finding of *rule* about the object *name* that has not expired."""

@@ -18,17 +18,17 @@ HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
 NO_OBJECT = "no object"
 EXPECTED = TableSchema(
     "expected",
-    "What the suite expects, judged after the change; empty for a change without effect",
+    "Expectations of the suite after the change; empty if the change has no effect",
     (
-        Column("expectation", str, "As the suite states it", "Expectation"),
+        Column("expectation", str, "Expectation as written in the suite", "Expectation"),
         Column(
             "verdict",
             str,
-            "holds; broken, by the change; as before: it does not hold, and is no worse; no object: none matches now",
+            "holds, broken (by the change), as before (fails, but no worse) or no object (nothing matches)",
             "Verdict",
         ),
-        Column("object", str, "The Service or consensus group that is worst, or cluster", "Object"),
-        Column("observed", str, "Its value after the change", "Observed"),
+        Column("object", str, "Worst Service or consensus group, or cluster", "Object"),
+        Column("observed", str, "Value after the change", "Observed"),
     ),
     given_by=("gxsim diff",),
 )
@@ -62,9 +62,9 @@ def judge_change(
         verdict = BROKEN if findings else AS_BEFORE if failing else HOLDS if new.objects(expectation) else NO_OBJECT
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
         judged.findings.extend(findings)
-    reason = "only gxsim bench judges what a case expects"
+    reason = "only gxsim bench checks them"
     of_cases = (
-        Note(category=NO_EFFECT, subject=f"expect of the case {case.name}", reason=reason, first=True)
+        Note(category=NO_EFFECT, subject=f"expectations of case {case.name}", reason=reason, first=True)
         for case in policy.suite.cases
         if case.expect
     )
@@ -84,8 +84,8 @@ def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict
             severity=ERROR,
             before=old.text if old else "",
             after=now.text,
-            message=f"{expectation.text} does not hold: {now.text}, {f'before: {old.text}' if old else 'it is new'}",
-            summary=f"{expectation.text} does not hold" + (f" for {name}" if expectation.argument else ""),
+            message=f"{expectation.text} fails: {now.text} ({f'was {old.text}' if old else 'new'})",
+            summary=f"expectation {expectation.text} fails" + (f" for {name}" if expectation.argument else ""),
             cause=key_of(f"Service {name}") if expectation.measure in OF_SERVICES else None,
             workloads=now.workloads,
         )

@@ -29,10 +29,10 @@ UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
 SCORE, SERVICE_SCORE = "score", "service_score"
 OF_SERVICES = (UNAVAILABLE, SERVICE_SCORE)
 MEASURES = {
-    UNAVAILABLE: (True, "duration", "how long a matching Service fails after the worst loss of one node"),
-    TOLERATES: (True, "count", "nodes that a matching consensus group may lose, whichever they are"),
+    UNAVAILABLE: (True, "duration", "longest downtime of a matching Service after one node fails"),
+    TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
     SCORE: (False, "percent", "the score of gxsim survive"),
-    SERVICE_SCORE: (True, "percent", "that of a matching Service"),
+    SERVICE_SCORE: (True, "percent", "the score of a matching Service"),
     **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in FIGURES.items()},
 }
 
@@ -153,11 +153,11 @@ class Observer:
                 progress.advance(done, len(areas[: self.most]))
                 self.losses.play(area)
         if areas[self.most :]:
-            reason = f"judged by {self.most} of the {len(areas)} nodes whose loss may stop such a Service"
+            reason = f"only {self.most} of {len(areas)} relevant node failures are simulated"
             self.notes.append(Note(category=ASSUMED, subject=expectation.text, reason=reason, first=True))
         for name in services:
             if name in down:
-                yield name, Observed(inf, "no ready endpoint even with all nodes", self._workloads(name))
+                yield name, Observed(inf, "down even without a failure", self._workloads(name))
             elif stop := self.losses.worst.get((Subject(OutageKind.SERVICE, name), NODE)):
                 lasting = "until repaired" if stop.lasts_s == inf else human_duration(stop.lasts_s)
                 yield name, Observed(stop.lasts_s, f"{lasting} without {stop.area.name}", stop.workloads)

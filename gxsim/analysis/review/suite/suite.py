@@ -60,20 +60,20 @@ class BenchCase:
     """One placement of a suite. Files are relative to the suite's own."""
 
     name: str = spec(doc="Name of the case")
-    files: tuple[str, ...] = spec((), doc="Manifests, or one scenario, which starts as it says")
+    files: tuple[str, ...] = spec((), doc="Manifests, or one scenario with its starting placement")
     node_shapes: tuple[str, ...] = spec((), doc="Nodes to add, in shorthand")
-    remove_nodes: tuple[str, ...] = spec((), doc="Nodes to leave out from the start")
-    grow: int = spec(1, doc="Nodes and replicas so many times; quotas are left out then", ge=1)
-    trace_nodes: str = spec("", doc="CSV with the nodes of a trace, in place of files")
-    trace_pods: str = spec("", doc="CSV with its pods, in the order they arrive")
-    clock: bool = spec(False, doc="Whether each single loss is played through on the clock as well")
-    score: bool = spec(False, doc="Whether the score of gxsim survive is a figure, which may not fall")
-    losses: int = spec(64, doc="Most losses of one and of two nodes to look at; the dearest", ge=0)
-    optional: bool = spec(False, doc="Whether the case is left out where its files are not there")
-    tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in its own unit", ge=0, factory=dict)
-    expect: tuple[str, ...] = spec((), doc="What must hold in this case, beside what the suite expects")
-    values: tuple[str, ...] = spec((), doc="Files with values for the charts among its files")
-    releases: tuple[str, ...] = spec((), doc="What these charts are installed as, as in gxsim diff --release")
+    remove_nodes: tuple[str, ...] = spec((), doc="Nodes to remove before placing pods")
+    grow: int = spec(1, doc="Multiplier for nodes and replicas; quotas are then ignored", ge=1)
+    trace_nodes: str = spec("", doc="CSV with the nodes of a trace, instead of files")
+    trace_pods: str = spec("", doc="CSV with the pods of the trace, in arrival order")
+    clock: bool = spec(False, doc="Also simulate each node failure over time")
+    score: bool = spec(False, doc="Track the gxsim survive score as a metric that must not drop")
+    losses: int = spec(64, doc="Maximum number of one-node and two-node failures to test, largest first", ge=0)
+    optional: bool = spec(False, doc="Skip the case if its files are missing")
+    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, in the metric's unit", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="Expectations for this case, in addition to those of the suite")
+    values: tuple[str, ...] = spec((), doc="Values files for the Helm charts in files")
+    releases: tuple[str, ...] = spec((), doc="Release names of those charts, as for gxsim diff --release")
 
     def absent(self, folder: Path) -> str:
         """The first of its files that is not there; empty if all are."""
@@ -86,10 +86,10 @@ class BenchSuite:
     """``kind: BenchSuite``: what is compared, and how far it may drift."""
 
     name: str = spec("suite", doc="Name of the suite")
-    cases: tuple[BenchCase, ...] = spec((), doc="The placements; gxsim diff needs none")
-    speed_percent: float = spec(100.0, doc="How much slower a case may be against the calibration loop", ge=0)
-    tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in every case", ge=0, factory=dict)
-    expect: tuple[str, ...] = spec((), doc="What must never get worse, such as headroom_n1 >= 3")
+    cases: tuple[BenchCase, ...] = spec((), doc="Cases to measure; not needed for gxsim diff")
+    speed_percent: float = spec(100.0, doc="Allowed slowdown of a case, relative to the calibration loop", ge=0)
+    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, for all cases", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="Expectations for all cases and changes, such as headroom_n1 >= 3")
     exceptions: tuple[Accepted, ...] = spec((), doc="Findings that do not fail the gate")
 
     @property
@@ -189,7 +189,7 @@ def with_present_names(figures: Mapping[str, float]) -> dict[str, float]:
 def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
     for figure in with_present_names(tolerance):
         if figure not in TOLERATED:
-            raise document.error((*path, figure), f"unknown figure; {unknown_name(figure, TOLERATED)}")
+            raise document.error((*path, figure), f"unknown metric; {unknown_name(figure, TOLERATED)}")
 
 
 def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
@@ -247,7 +247,7 @@ def _with_note_on_classes(case: Case) -> Case:
         assumed = with_storage_classes(case.cluster)[0].storage_classes
     if not (names := sorted({one.name for one in assumed} - {one.name for one in case.cluster.storage_classes})):
         return case
-    reason = "not in the input, so that pods with such claims are measured as Pending; add it to the files of the case"
+    reason = "not in the case's files, so its pods count as Pending"
     note = Note(category=UNKNOWN, subject=f"StorageClass {listed(names)}", reason=reason, first=True)
     return replace(case, notes=(*(one for one in case.notes if one != NO_CLASS), note))
 

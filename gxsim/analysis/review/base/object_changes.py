@@ -1,0 +1,109 @@
+"""List the objects that a change adds, updates and removes, with the fields that differ."""
+
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from gxsim.analysis.review.base.edits import Edits, at_path, pod_spec_path
+from gxsim.analysis.review.findings import FieldPath, Key
+from gxsim.loader.files.documents import Document
+
+MAX_LOCATED = 100  # finding a line can mean parsing the file again
+# Reports end up in pull requests, so values are kept only where credentials do not belong.
+PUBLIC_KINDS = (
+    *("Service", "PodDisruptionBudget", "HorizontalPodAutoscaler", "ResourceQuota", "LimitRange", "PriorityClass"),
+    *("Node", "Namespace", "NetworkPolicy", "PersistentVolumeClaim"),
+)
+SENSITIVE_FIELDS = frozenset({"env", "args", "command", "annotations", "httpGet", "volumes"})
+IGNORED_PATHS = frozenset({("status",), ("spec", "template", "metadata", "creationTimestamp")})
+COMPARED_METADATA = ("labels", "annotations")
+
+
+class Action(StrEnum):
+    """What a change does to an object or a field."""
+
+    ADD = "add"
+    UPDATE = "update"
+    REMOVE = "remove"
+
+
+class FieldChange(NamedTuple):
+    """A field that differs. *old* and *new* are empty if the value is absent, not a scalar or possibly secret."""
+
+    path: FieldPath
+    action: Action
+    old: str = ""
+    new: str = ""
+
+
+class ObjectChange(NamedTuple):
+    """An object that differs, at the line of its first changed field."""
+
+    key: Key
+    action: Action
+    fields: tuple[FieldChange, ...] = ()
+    file: str = ""
+    line: int | None = None
+
+
+def list_object_changes(edits: Edits) -> list[ObjectChange]:
+    """Describe *edits*, leaving out objects that a controller owns and fields that the API server maintains."""
+    changes: list[ObjectChange] = []
+    for key, (old, new) in edits.items():
+        document = new or old
+        if document is None or at_path(document.value, ("metadata", "ownerReferences")):
+            continue
+        fields = tuple(_changed_fields(key[0], old, new)) if old and new else ()
+        if old and new and not fields:
+            continue
+        change = ObjectChange(key, _action(old, new), fields)
+        if len(changes) < MAX_LOCATED:
+            file, line = edits.sides.locate(document, fields[0].path if fields else ())
+            change = change._replace(file=file, line=line)
+        changes.append(change)
+    return changes
+
+
+def _action(old: object, new: object) -> Action:
+    if old is None:
+        return Action.ADD
+    return Action.REMOVE if new is None else Action.UPDATE
+
+
+def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldChange]:
+    is_public_kind = kind in PUBLIC_KINDS or bool(pod_spec_path(kind))
+    for path, before, after in _differences(old.value, new.value, (), compares_status=kind == "Node"):
+        action = _action(before, after)
+        # A live object has defaults that its manifest does not repeat.
+        if old.is_live != new.is_live and (after if old.is_live else before) is None:
+            continue
+        if is_public_kind and SENSITIVE_FIELDS.isdisjoint(path):
+            yield FieldChange(path, action, _scalar_text(before), _scalar_text(after))
+        else:
+            yield FieldChange(path, action)
+
+
+def _differences(old: Any, new: Any, path: FieldPath, *, compares_status: bool) -> Iterator[tuple[FieldPath, Any, Any]]:
+    if old == new or (len(path) == 2 and path[0] == "metadata" and path[1] not in COMPARED_METADATA):
+        return
+    if path in IGNORED_PATHS:
+        if not compares_status:
+            return
+        old, new = ({"allocatable": at_path(status, ("allocatable",))} for status in (old, new))
+    steps: list[Any]
+    if isinstance(old, dict) and isinstance(new, dict):
+        steps = list(new | old)
+    elif isinstance(old, list) and isinstance(new, list):
+        steps = list(range(max(len(old), len(new))))
+    else:
+        yield path, old, new
+        return
+    for step in steps:
+        values = at_path(old, (step,)), at_path(new, (step,))
+        yield from _differences(*values, (*path, step), compares_status=compares_status)
+
+
+def _scalar_text(value: Any) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
+    return str(value) if isinstance(value, str | int | float) else ""

@@ -1,0 +1,129 @@
+"""The report of ``gxsim bench``: regressions against the baseline, and the metrics of each case."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.bench import WORST_FIRST, BenchAnswer, Finding, Measured, failed
+from gxsim.analysis.review.suite.expectations import SCORE
+from gxsim.report.ci.bench import describe_failure, format_number, metric_title
+from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
+from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
+from gxsim.report.common.document import plain, tables_document
+from gxsim.report.common.footer import footer_document
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.util.units import counted
+
+TONES: dict[str, Tone] = {
+    **dict.fromkeys(("worse", "gone", "broken"), "bad"),
+    **dict.fromkeys(("changed", "accepted"), "warn"),
+    **dict.fromkeys(("better", "holds"), "good"),
+    "new": "quiet",
+}
+METRIC_HEADINGS = {
+    "pods": Heading("Pods", True),
+    "pending": Heading("Pending", True),
+    "headroom": Heading("Headroom", True),
+    "headroom_n1": Heading("Headroom N-1", True),
+    "pending_n1": Heading("Pending N-1", True, 120),
+    "pending_n2": Heading("Pending N-2", True, 120),
+    "imbalance_percent": Heading("Imbalance", True, 120),
+}
+
+
+def bench_answer(result: BenchAnswer) -> Answer:
+    """Report what differs from the baseline. If nothing does, show the metrics."""
+    findings = result.findings or ()
+    failures = [finding for finding in findings if failed([finding])]
+    changes = [finding for finding in findings if finding.verdict != "same"]
+    counts = Counter(finding.verdict for finding in findings)
+    summary = ", ".join(f"{counts[verdict]} {verdict}" for verdict in WORST_FIRST if counts[verdict])
+    verdict = Verdict.BLOCKED if failures else Verdict.OK
+    return Answer(
+        verdict=None if result.findings is None else verdict,
+        status="FAILED" if failures else "",
+        headline=_headline(result, failures),
+        table=_changes_grid(changes) if changes else _metrics_grid(result.measured),
+        facts=[*([f"Checks: {summary}."] if summary else []), *idle_exceptions(result.exceptions)],
+        fixes=list(_fixes(failures)),
+        caveats=list(_caveats(result)),
+        details=lambda: _detail_grids(result, changes),
+        document=lambda: _document(result),
+    )
+
+
+def _headline(result: BenchAnswer, failures: Sequence[Finding]) -> str:
+    cases = counted(len(result.measured), "case")
+    if result.findings is None:
+        return f"Measured {cases} without a baseline."
+    if not failures:
+        return f"No regression in {cases}."
+    headline = f"Case {failures[0].case}: {describe_failure(failures[0])}."
+    if len(headline) <= MAX_HEADLINE_LENGTH:
+        return headline
+    return f"{counted(len(failures), 'check')} failed, the first in case {failures[0].case}."
+
+
+def _fixes(failures: Sequence[Finding]) -> Iterator[Fix]:
+    if any(finding.verdict == "broken" for finding in failures):
+        yield Fix("Meet the broken expectations, or add an exception to the suite.")
+    if any(finding.verdict != "broken" for finding in failures):
+        yield Fix("Revert the regression, or accept it as the new baseline with --update.")
+
+
+def _caveats(result: BenchAnswer) -> Iterator[str]:
+    for name, file in result.left_out.items():
+        yield f"Skipped case {name}: {file} is missing."
+    for case in result.measured:
+        if case.beginning is not None:
+            for caveat in (*input_gaps(case.beginning), *note_caveats(case.beginning.notes)):
+                yield f"Case {case.name}: {caveat}"
+
+
+def _document(result: BenchAnswer) -> dict[str, Any]:
+    cases = {case.name: footer_document(case.beginning) for case in result.measured if case.beginning is not None}
+    document = tables_document("BenchResult", result.tables.values(), suite=result.suite.name)
+    return document | {"cases": plain(cases), "skipped": dict(result.left_out)}
+
+
+def _changes_grid(changes: Sequence[Finding]) -> Grid:
+    rows = tuple(
+        row(
+            Cell(finding.verdict, TONES[finding.verdict]),
+            finding.case,
+            metric_title(finding.figure),
+            format_number(finding.before),
+            format_number(finding.now),
+        )
+        for finding in changes
+    )
+    columns = (Heading("Result"), Heading("Case"), Heading("Metric"), Heading("Baseline", True), Heading("Now", True))
+    return Grid(name="gate", title="Changes", columns=columns, rows=rows)
+
+
+def _metrics_grid(measured: Sequence[Measured]) -> Grid:
+    headings = dict(METRIC_HEADINGS)
+    if any(SCORE in case.figures for case in measured):
+        headings[SCORE] = Heading("Score", True)
+    if any(case.speed is not None for case in measured):
+        headings["speed"] = Heading("Time (loops)", True)
+    rows = (row(case.name, *(format_number(case.all_figures.get(name)) for name in headings)) for case in measured)
+    return Grid(name="figures", title="Metrics", columns=(Heading("Case"), *headings.values()), rows=tuple(rows))
+
+
+def _detail_grids(result: BenchAnswer, changes: Sequence[Finding]) -> Iterator[Grid]:
+    yield Grid(
+        name="gate",
+        title="Details of the changes",
+        columns=(Heading("Case"), Heading("Metric"), Heading("Detail", stays=True)),
+        rows=tuple(row(change.case, metric_title(change.figure), change.detail) for change in changes if change.detail),
+    )
+    if changes:
+        yield _metrics_grid(result.measured)
+    yield table_grid(result.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
+    for case in result.measured:
+        if case.beginning is not None:
+            yield replace(input_grid(case.beginning), title=f"Input of case {case.name}")
