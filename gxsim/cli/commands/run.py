@@ -1,7 +1,8 @@
-"""``gxsim run``: one scenario from its start to its horizon."""
+"""``gxsim run``: simulate one scenario from start to end."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
     from gxsim.analysis.scenario.result import Result
     from gxsim.loader.case import Case
 
+OUT_HELP = (
+    "Write report.html, result.json, tables and patches here (default: out/NAME, or out/NAME-changed with --with)."
+)
+
 
 @with_view()
 def run(
@@ -28,42 +33,36 @@ def run(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
-    out: Annotated[
-        Path | None,
-        typer.Option(
-            "--out",
-            help="Folder for report.html, result.json, tables/, patches/; else out/NAME (NAME-changed after --with).",
-        ),
-    ] = None,
-    report: Annotated[bool, typer.Option("--report/--no-report", help="Whether to draw the page report.html.")] = True,
+    out: Annotated[Path | None, typer.Option("--out", metavar="FOLDER", help=OUT_HELP)] = None,
+    report: Annotated[bool, typer.Option("--report/--no-report", help="Write the page report.html.")] = True,
     openmetrics: Annotated[
-        Path | None,
-        typer.Option(metavar="FILE", help="Write the series that Prometheus would have, for promtool and Grafana."),
+        Path | None, typer.Option(metavar="FILE", help="Write the simulated Prometheus series, for use in Grafana.")
     ] = None,
     match: Annotated[
         list[str] | None,
-        typer.Option(metavar="SELECTOR", help="Only these series in --openmetrics, such as '{job=\"kubelet\"}'."),
+        typer.Option(metavar="SELECTOR", help="Limit --openmetrics to these series, such as '{job=\"kubelet\"}'."),
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed (default: the scenario's).")] = None,
     runs: Runs = 1,
     changes: Changes = None,
     advise: Advise = None,
     *,
     view: View,
 ) -> None:
-    """What happens in this scenario, and when?
+    """Simulate a scenario and check its expectations.
 
-    Exits with 1 if an expectation of the scenario fails, in any run; with -n only objects of that namespace and those
-    in none count.
+    The status word rates the impact on the cluster, whether or not the scenario expects it.
+
+    Exits with 1 if an expectation fails in any run. With -n, only that namespace and cluster-wide objects count.
     """
-    from gxsim.analysis.run.run import run as play_scenario
+    from gxsim.analysis.run.run import run as run_scenario
     from gxsim.cli.common.output import case_from
     from gxsim.report.page import files
     from gxsim.util.atomic_write import check_folder
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     if case.document is None:
-        raise ScenarioError(*_no_scenario(case, scenario, filename))
+        raise _missing_scenario(case, [*filter(None, [scenario]), *map(str, filename or ())])
     name = f"{case.scenario.name}-changed" if changes else case.scenario.name
     folder = out if out is not None or view.is_data else files.folder_of(name)
     if folder is not None:
@@ -77,7 +76,7 @@ def run(
         raise ScenarioError("--match", "selects the series of --openmetrics; add --openmetrics FILE")
     with step(SIMULATE, "runs" if runs > 1 else "") as all_runs:
         progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
-        result = play_scenario(
+        result = run_scenario(
             case,
             seed=seed,
             runs=runs,
@@ -86,56 +85,33 @@ def run(
             advise=advise,
             namespace=view.namespace,
         )
-    options = {"-f": filename, "--seed": [seed], "--node-shape": node_shape, "--set-var": set_var, "--with": changes}
-    options["-n"] = [view.namespace]
-    result = replace(result, command=command_words(["run", scenario], options))
+    question = command_words(["run", scenario], {"--seed": [seed], "--with": changes, "-n": [view.namespace]})
+    has_scenario_as_file = view.input_options[:2] == ("-f", scenario)
+    result = replace(result, command=(*question, *view.input_options[2 if has_scenario_as_file else 0 :]))
     export = write_openmetrics(result, openmetrics, match=match or ()) if openmetrics is not None else None
-    written = files.write(result, folder, page=report) if folder is not None else []
-    print_result(result, view)
-    if folder is not None and view.is_terminal and not view.quiet:
-        echo(f"Written: {files.summary(written, folder)}")
+    written = files.summary(files.write(result, folder, page=report), folder) if folder is not None else ""
+    print_result(result, view, written=written)
     if export is not None and not view.quiet:
-        for line in export_lines(export):
-            echo(line, err=not view.is_terminal)
+        echo(*export_lines(export), err=not view.is_terminal)
     raise typer.Exit(0 if result.passed else 1)
 
 
-def _no_scenario(case: Case, scenario: str, filename: list[Path] | None) -> tuple[str, str]:
-    """Where a scenario is missing, and the command that needs none."""
-    files = [scenario] * bool(scenario) + [str(path) for path in filename or ()]
+def _missing_scenario(case: Case, inputs: Sequence[str]) -> ScenarioError:
     node = next((node.name for node in case.cluster.nodes), "NODE")
-    command = f"gxsim lose {node} {' '.join(f'-f {file}' for file in files)} --for 1h"
-    return " ".join(files), f"there is no Scenario in this input, so nothing fails; try: {command}"
+    command = f"gxsim lose {node} {' '.join(f'-f {name}' for name in inputs)} --for 1h"
+    return ScenarioError(" ".join(inputs), f"the input has no Scenario; to simulate a failure without one: {command}")
 
 
-def print_result(result: Result, view: View) -> None:
-    """Print the *result* of a run."""
+def print_result(result: Result, view: View, *, written: str = "") -> None:
+    """Print the *result* of a run. *written* says where its files are."""
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.common.view import Answer
-    from gxsim.simulation.results.scope import scope_of
+    from gxsim.report.commands.run import quiet_answer, run_answer
+    from gxsim.report.common.advice import in_documents
 
-    others = scope_of(result.case, view.namespace).others
-    if view.is_data:
-        from gxsim.report.run.result_json import document
-
-        answer = Answer(document=lambda: document(result), main_table="services", beginning=result.beginning)
-        show_answer(replace(answer, other_names=others), view)
-    elif view.quiet:
-        from gxsim.report.common.footer import input_lines
-        from gxsim.report.run.summary import answer_sentences
-        from gxsim.report.run.verdict import verdict
-        from gxsim.report.sections.beyond_horizon import outside
-
-        first = (sentence for sentence in answer_sentences(result) if sentence not in outside(result.case))
-        echo(*[verdict(result)] if result.verdicts or result.not_judged else first)
-        for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
-            echo(line, err=True)
-    else:
-        from gxsim.report.common.advice import advice_lists, in_documents
-        from gxsim.report.run.terminal import run_answer
-
-        is_cut = view.output == Format.table and not view.namespace
-        command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
-        advice = advice_lists(result.tables, command, full=view.verbose)
-        answer = run_answer(result, full=view.verbose, is_cut=is_cut, namespace=view.namespace)
-        show_answer(replace(answer, advice=advice, other_names=others), view)
+    command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
+    answer = run_answer(result, namespace=view.namespace, command=command, with_fixes=not (view.quiet or view.is_data))
+    if view.quiet and not view.is_data:
+        answer = quiet_answer(result, answer)
+    elif written and view.is_terminal:
+        answer = replace(answer, facts=[*answer.facts, f"Written: {written}"])
+    show_answer(answer, view)

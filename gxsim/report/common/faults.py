@@ -1,25 +1,24 @@
-"""A fault of a scenario in one line: its action, its targets and its time."""
+"""Describe a fault of a scenario in one line."""
 
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.text.formatting import counted, duration, time_of_day
 from gxsim.simulation.faults.kinds import WORKFLOW, kind_of
 
 
-def what_goes_wrong(fault: Fault, start_s: float) -> str:
-    """One fault in one line: its action, its targets, its time."""
+def describe_fault(fault: Fault, start_s: float) -> str:
+    """Return the action, targets and time of *fault*. *start_s* is the time of day at which the run starts."""
     if fault.steps:
         return f"{_steps(fault)} {_when(fault, start_s)}"
     return " ".join(filter(None, [fault.action, _targets(fault), _when(fault, start_s)]))
 
 
 def _steps(fault: Fault) -> str:
-    """A workflow as its steps, one after another or at once."""
     steps = [_steps(step) if step.steps else f"{step.action} {_targets(step)}".rstrip() for step in fault.steps]
     return f"({(' then ' if fault.action == 'serial' else ' with ').join(steps)})"
 
 
 def _targets(fault: Fault) -> str:
-    """What a fault is done to, in short; nothing where its action says so itself."""
+    """Name the targets of *fault*, unless its action implies them."""
     if fault.kind == WORKFLOW:
         return ""
     match kind_of(fault, fault.name).targets:
@@ -29,14 +28,14 @@ def _targets(fault: Fault) -> str:
             )
         case "components":
             return str(fault.parameters.get("component", ""))
-    targets = selected(fault.selector)
+    targets = _describe_selector(fault.selector)
     if fault.mode != "all":
-        targets = f"{fault.mode}{f' {fault.value}' if fault.value else ''} of {targets}"
+        amount = f"{fault.mode} {fault.value}" if fault.value else fault.mode
+        return f"{amount} of {targets}"
     return targets
 
 
-def selected(selector: FaultSelector) -> str:
-    """The targets of a fault, as its selector names them."""
+def _describe_selector(selector: FaultSelector) -> str:
     parts = [
         *selector.failure_domains,
         *selector.nodes,
@@ -44,7 +43,7 @@ def selected(selector: FaultSelector) -> str:
         *(f"{namespace}/{pod}" for namespace, pods in selector.pods.items() for pod in pods),
         *selector.workloads,
         *(f"{key}={value}" for key, value in selector.label_selectors.items()),
-        *(f"{e.key} {e.operator} {','.join(e.values)}".rstrip() for e in selector.expression_selectors),
+        *(f"{rule.key} {rule.operator} {','.join(rule.values)}".rstrip() for rule in selector.expression_selectors),
         *(f"{key}={value}" for key, value in selector.field_selectors.items()),
         *(f"namespace {namespace}" for namespace in selector.namespaces),
     ]
@@ -57,7 +56,9 @@ def _when(fault: Fault, start_s: float) -> str:
         lasting = f", for {duration(lasting_s)}" if lasting_s is not None else ""
         return f"at random, every {duration(fault.mtbf_s)} on average{lasting}"
     if fault.trace or fault.trace_file:
-        return f"as traced ({counted(len(fault.trace), 'occurrence')})" if fault.trace else f"from {fault.trace_file}"
+        return (
+            f"from a trace ({counted(len(fault.trace), 'occurrence')})" if fault.trace else f"from {fault.trace_file}"
+        )
     lasting = f" for {duration(fault.duration_s)}" if fault.duration_s is not None else ""
     again = f", every {duration(fault.schedule_s)}" if fault.schedule_s is not None else ""
     return f"at {time_of_day(fault.at_s, start_s)}{lasting}{again}"

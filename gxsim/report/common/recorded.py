@@ -1,15 +1,22 @@
-"""What the record of a scenario's incident says, in the words that stand beside the answer of a run."""
+"""What really happened in the incident that a scenario replays."""
 
 from gxsim.model.spec.scenario import Scenario
+from gxsim.report.text.grid import Grid, Heading, row
 
 
 def recorded_lines(scenario: Scenario) -> list[str]:
-    """What really happened, with its source, and where reality differs; none without an incident."""
+    """Return what happened with its source, and how reality differs from the simulation."""
     incident = scenario.incident
     if incident is None:
         return []
-    happened = incident.happened.strip().removesuffix(".")
-    lines = [f"Recorded: {happened} ({incident.source.strip()})." if incident.source else f"Recorded: {happened}."]
+    source = f" ({incident.source.strip()})" if incident.source else ""
+    lines = [f"Recorded: {incident.happened.strip().removesuffix('.')}{source}."]
     if incident.differs:
         lines.append(f"Reality differs: {incident.differs.strip().removesuffix('.')}.")
     return lines
+
+
+def recorded_grid(scenario: Scenario) -> Grid:
+    """Tabulate ``recorded_lines``."""
+    rows = tuple(map(row, recorded_lines(scenario)))
+    return Grid(name="recorded", title="Recorded incident", columns=(Heading("Record"),), rows=rows)

@@ -1,161 +1,108 @@
-"""Sections of the page only: every pod, the starting placement, documented load, and a list of all tables."""
+"""The detail tables that only the page of a run shows, because they are long or rarely needed."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
-from typing import Any
 
 from gxsim.analysis.scenario.result import Result
+from gxsim.report.common.ranges import of_first_run
 from gxsim.report.common.unknown import UNKNOWN_CELL
-from gxsim.report.run.sections import OUTCOME_TONES
+from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
+from gxsim.report.run.workload_grids import POD_TONES
 from gxsim.report.sections import quorum
-from gxsim.report.text.formatting import counted, duration, percent, time_of_day
-from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
-from gxsim.simulation.reasons.causes import text_of_cause
-from gxsim.simulation.results.events import EVENTS
-from gxsim.simulation.results.placement import PLACEMENT
-from gxsim.simulation.results.pods import PODS
-from gxsim.simulation.results.services import SERVICES
+from gxsim.report.text.formatting import percent
+from gxsim.report.text.grid import Cell, Grid, Heading, row
 
 
-def details(result: Result) -> list[Grid]:
-    """The details that have rows; their names end in ``-detail`` where a section has the table's name."""
-    grids = [build(result) for build in (*FIRST_DETAILS, *_request_details(result), *LAST_DETAILS)]
+def page_details(result: Result) -> list[Grid]:
+    """Return the tables that have rows."""
+    grids = [
+        *(of_first_run(build(result), result.runs) for build in (_each_pod, _timeline_objects, _events)),
+        quorum.round_trip_grid(result.tables),
+        quorum.subsets_grid(result.tables, "nodes"),
+        quorum.subsets_grid(result.tables, "members"),
+        _placement(result),
+        _documented_load(result),
+        _catalogue(result),
+    ]
     return [grid for grid in grids if grid.rows]
 
 
-def _request_details(result: Result) -> Iterator[Callable[[Result], Grid]]:
-    if "paths" in result.tables:
-        from gxsim.report.traffic import paths  # start-up time: most runs follow no request
-
-        yield from paths.DETAILS
-
-
-def _pod_details(result: Result) -> Grid:
-    start_s = result.case.scenario.clock_s
-    rows = [
-        row(
-            fate["pod"],
-            fate["node"],
-            *(time_of_day(fate[moment], start_s) for moment in ("lost_s", "noticed_s")),
-            Cell(duration(fate["undetected_s"]), "warn" if fate["undetected_s"] else ""),
-            time_of_day(fate["evicted_s"], start_s),
-            fate["successor"] if fate["successor"] != fate["pod"] else "itself",
-            fate["successor_node"] or "–",
-            *(time_of_day(fate[moment], start_s) for moment in ("created_s", "bound_s", "serving_s")),
-            duration(fate["without_s"]),
-            Cell(fate["outcome"], OUTCOME_TONES.get(fate["outcome"], "")),
-            text_of_cause(fate["cause"]) or "–",
-        )
-        for fate in result.tables["pods"].rows()
-    ]
-    columns = tuple(heading(column) for column in PODS.columns if column.name not in ("workload", "kind", "why"))
-    note = "Lost: the pod is dead, or its deletion begins. Undetected: it is dead and still marked Ready."
-    return Grid(name="pods-detail", title="Each pod", note=note, columns=columns, rows=tuple(rows))
+def _each_pod(result: Result) -> Grid:
+    columns = {
+        "Pod": "pod",
+        "Node": "node",
+        "Failed": "@lost_s",
+        "Not Ready": "@noticed_s",
+        "Deleted": "@evicted_s",
+        "Replacement": lambda fate: fate["successor"] if fate["successor"] != fate["pod"] else "same name",
+        "New node": lambda fate: fate["successor_node"] or NO_VALUE,
+        "Scheduled": "@bound_s",
+        "Serving": "@serving_s",
+        "Downtime": "without_s",
+        "Outcome": lambda fate: Cell(fate["outcome"], POD_TONES.get(fate["outcome"], "")),
+    }
+    return table_grid(result, "pods", "Each failed pod", columns)
 
 
-def _service_details(result: Result) -> Grid:
-    """Each Service that lacked endpoints: in the actual state, and in its EndpointSlices."""
-    start_s = result.case.scenario.clock_s
-    moments = ("none_from_s", "none_to_s", "believed_none_from_s", "believed_none_to_s")
-    lengths = ("none_s", "believed_none_s", "undetected_s", "degraded_s")
-    rows = [
-        row(
-            service["service"],
-            *(time_of_day(service[moment], start_s) for moment in moments),
-            *(duration(service[name]) for name in lengths),
-            percent(service["misdirected_percent"]),
-        )
-        for service in result.tables["services"].rows()
-        if service["none_s"] or service["degraded_s"] or service["undetected_s"]
-    ]
-    columns = tuple(heading(SERVICES[name]) for name in ("service", *moments, *lengths, "misdirected_percent"))
-    note = (
-        "None: without a ready endpoint, from the first to the last time. In slices: the same by the EndpointSlices. "
-        "–: never, or it lasts. Undetected: dead endpoints still get traffic, at most the misdirected share of it."
-    )
-    return Grid(name="services-detail", title="Each Service", note=note, columns=columns, rows=tuple(rows))
+def _timeline_objects(result: Result) -> Grid:
+    entries = {entry["entry"]: entry for entry in table_rows(result, "incident")}
+    rows = ({**entries[item["entry"]], **item} for item in table_rows(result, "incident_objects"))
+    columns = {"Time": "@time_s", "Event": "event", "Kind": "kind", "Object": "object", "Node": "node"}
+    return table_grid(result, "incident_objects", "Timeline by object", columns | {"Detail": "detail"}, rows=rows)
 
 
 def _events(result: Result) -> Grid:
-    """Events by reason, most often first; each with one message."""
-    start_s = result.case.scenario.clock_s
-    groups: dict[tuple[str, str], list[dict[str, Any]]] = defaultdict(list)
-    for event in result.tables["events"].rows() if "events" in result.tables else ():
+    groups = defaultdict[tuple[str, str], list[Row]](list)
+    for event in table_rows(result, "events"):
         groups[event["reason"], event["kind"]].append(event)
-    rows = []
-    for (reason, kind), events in groups.items():
-        most = max(events, key=lambda event: event["count"])
-        times = (min(event["first_s"] for event in events), max(event["last_s"] for event in events))
-        counts = (str(sum(event["count"] for event in events)), str(len({event["object"] for event in events})))
-        first_and_last = (time_of_day(time_s, start_s) for time_s in times)
-        rows.append(row(reason, kind, *counts, *first_and_last, f"{most['object']}: {most['message']}"))
-    columns = (
-        heading(EVENTS["reason"]),
-        heading(EVENTS["kind"]),
-        heading(EVENTS["count"]),
-        Heading("Objects", True),
-        heading(EVENTS["first_s"]),
-        heading(EVENTS["last_s"]),
-        Heading("Example"),
+    rows = (
+        {
+            **max(events, key=lambda event: event["count"]),
+            "count": sum(event["count"] for event in events),
+            "first_s": min(event["first_s"] for event in events),
+            "last_s": max(event["last_s"] for event in events),
+        }
+        for events in groups.values()
     )
-    note = "Events by reason. The table events has each object and message."
-    return Grid(name="events", title="Events", note=note, columns=columns, rows=tuple(rows))
+    columns = {
+        "Reason": "reason",
+        "Kind": "kind",
+        "Count": "count",
+        "First": "@first_s",
+        "Last": "@last_s",
+        "Example": lambda event: f"{event['object']}: {event['message']}",
+    }
+    return table_grid(result, "events", "Kubernetes events", columns, rows=rows)
 
 
 def _placement(result: Result) -> Grid:
-    placed = list(result.tables["placement"].rows()) if "placement" in result.tables else []
-    rows = [
-        row(
-            workload["workload"],
-            workload["given"],
-            Cell(workload["scheduled"], "" if workload["same"] else "warn"),
-            workload["would_guarantee"],
-        )
-        for workload in sorted(placed, key=lambda workload: workload["same"])
-    ]
-    differ = sum(not workload["same"] for workload in placed)
-    columns = tuple(heading(PLACEMENT[name]) for name in ("workload", "given", "scheduled", "would_guarantee"))
-    note = (
-        f"The scheduler alone would place {differ} of {counted(len(placed), 'workload')} elsewhere. The rule would "
-        "force the starting nodes and is no advice: a preferred affinity guarantees nothing, but forbids no failover."
-    )
-    return Grid(name="placement", title="Starting placement", note=note, columns=columns, rows=tuple(rows))
+    columns = {
+        "Workload": "workload",
+        "Given": "given",
+        "Scheduler's choice": lambda item: Cell(item["scheduled"], "" if item["same"] else "warn"),
+        "Rule that would force it": "would_guarantee",
+    }
+    rows = sorted(table_rows(result, "placement"), key=lambda item: item["same"])
+    legend = "The rules are not advice, because forcing a placement prevents failover."
+    return table_grid(result, "placement", "Initial placement", columns, rows=rows, legend=legend)
 
 
-def _documented(result: Result) -> Grid:
+def _documented_load(result: Result) -> Grid:
+    def share(amount: int | None, allocatable: int) -> str | Cell:
+        return UNKNOWN_CELL if amount is None or not allocatable else percent(100.0 * amount / allocatable)
+
     rows = []
-    for load in result.tables["documented_load"].rows() if "documented_load" in result.tables else ():
-        for resource, unit in (("cpu", "milli"), ("memory", "bytes")):
-            offered = load[f"allocatable_{resource}_{unit}"]
-            amounts = [load[f"{kind}_{resource}_{unit}"] for kind in ("documented", "modelled", "requests")]
-            shares = [
-                UNKNOWN_CELL if amount is None else percent(100.0 * amount / offered) if offered else "–"
-                for amount in amounts
-            ]
-            rows.append(row(load["node"] if resource == "cpu" else "", resource, *shares, load["source"]))
-    titles = ("Node", "Resource", "Documented", "Sum of usage", "Sum of requests", "Source")
-    columns = tuple(Heading(title, 1 < i < 5) for i, title in enumerate(titles))
-    note = "The documented load of whole nodes beside the sums of their pods, in shares of what the node offers."
-    return Grid(name="documented_load", title="Documented load", note=note, columns=columns, rows=tuple(rows))
+    for load in table_rows(result, "documented_load"):
+        for label, resource, column in ((load["node"], "cpu", "cpu_milli"), ("", "memory", "memory_bytes")):
+            amounts = (load[f"{kind}_{column}"] for kind in ("documented", "modelled", "requests"))
+            shares = [share(amount, load[f"allocatable_{column}"]) for amount in amounts]
+            rows.append(row(label, resource, *shares, load["source"]))
+    totals = (Heading(title, numeric=True) for title in ("Documented", "Pod usage", "Pod requests"))
+    columns = (Heading("Node"), Heading("Resource"), *totals, Heading("Source"))
+    legend = "Percent of allocatable."
+    return Grid(name="documented_load", title="Documented load", legend=legend, columns=columns, rows=tuple(rows))
 
 
 def _catalogue(result: Result) -> Grid:
-    rows = [row(name, str(len(table)), table.about) for name, table in sorted(result.tables.items())]
-    columns = (Heading("Table"), Heading("Rows", True), Heading("Rows are"))
-    note = "Each is a file tables/NAME.csv, a table of result.json and, from Python, result.table(NAME)."
-    return Grid(name="tables", title="All tables", note=note, columns=columns, rows=tuple(rows))
-
-
-FIRST_DETAILS: tuple[Callable[[Result], Grid], ...] = (
-    _pod_details,
-    _service_details,
-    _events,
-    lambda result: quorum.round_trip_grid(result.tables),
-    lambda result: quorum.subsets_grid(result.tables, "nodes"),
-    lambda result: quorum.subsets_grid(result.tables, "members"),
-)
-LAST_DETAILS: tuple[Callable[[Result], Grid], ...] = (
-    _placement,
-    _documented,
-    _catalogue,
-)
+    rows = tuple(row(name, str(len(table)), table.about) for name, table in sorted(result.tables.items()))
+    columns = (Heading("Table"), Heading("Rows", numeric=True), Heading("Content"))
+    return Grid(name="tables", title="Files in tables/", columns=columns, rows=rows)

@@ -1,4 +1,4 @@
-"""A result as files: the page, the document, and a tidy CSV file per table."""
+"""Write a result to a folder: the page, the JSON document, and a CSV file per table."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
 from gxsim.report.common.patch_files import PATCHES, earlier_patches, patch_files
-from gxsim.report.run import result_json
 from gxsim.util.atomic_write import check_not_input, write_files
 
 if TYPE_CHECKING:
@@ -26,19 +25,41 @@ PAGE, DOCUMENT, TABLES = "report.html", "result.json", "tables"
 
 
 def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True) -> list[Path]:
-    """Write *result* into *folder* and return the files: ``result.json``, ``tables/*.csv``, with *page* the report.
+    """Write the files of a run or a failure to a folder.
 
-    Advised fixes that change a manifest go to ``patches/*.yaml``.
-    An answer of ``lose`` is written as the run of its loss.
-    Every file is complete before the first one is put in place. The page and tables of an earlier run are removed, so
-    that the folder tells of one run. Raises ScenarioError where the folder cannot be written, or a file of the input
-    would be lost.
+    No file is replaced until all are complete. The page and tables of an earlier run are removed.
+
+    Parameters
+    ----------
+    result
+        The result of ``run`` or ``lose``.
+    folder
+        Receives ``result.json``, ``tables/*.csv`` and, for fixes that change a manifest, ``patches/*.yaml``.
+    page
+        Also write ``report.html``.
+
+    Returns
+    -------
+    list of Path
+        The files that were written.
+
+    Raises
+    ------
+    ScenarioError
+        If the folder cannot be written, or an input file would be overwritten.
+
+    Examples
+    --------
+    >>> gxsim.write(gxsim.run("gx/node-loss"), "out/node-loss")  # doctest: +SKIP
     """
+    from gxsim.report.commands.run import run_answer  # start-up time: other commands only need the helpers below
+
     if not isinstance(result, Result):
-        from gxsim.analysis.lose.lose import loss_run  # start-up time: a run needs nothing of lose
+        from gxsim.analysis.lose.lose import loss_run
 
         result = loss_run(result)
-    texts = {DOCUMENT: result_json.text(result), **table_files(result.tables)}
+    content = run_answer(result, with_fixes=False).document()
+    texts = {DOCUMENT: document.lines(content) + "\n", **table_files(result.tables)}
     if page:
         from gxsim.report.page.html import render
 
@@ -47,20 +68,20 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
 
 
 def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
-    """The CSV of each of *tables*, by the name of its file."""
+    """Return the CSV text of each table by file name."""
     return {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in tables.items()}
 
 
 def write_texts(texts: Mapping[str, str], folder: Path, case: Case, *, replaces_run: bool = True) -> list[Path]:
-    """Write the files of an answer on *case*, by their names in *folder*, as ``write`` says."""
+    """Write *texts* by file name into *folder*, with the guarantees of ``write``."""
     contents = {folder / name: (text.encode(),) for name, text in texts.items()}
     if link := next((path for path in (folder / TABLES, folder / PATCHES, *contents) if path.is_symlink()), None):
-        raise ScenarioError(str(link), "is a symbolic link, and a run writes nothing outside its folder; remove it")
+        raise ScenarioError(str(link), "is a symbolic link, which gxsim does not follow; remove it")
     check_input_is_kept(case, folder, contents)
     try:
         for parent in sorted({folder, *(path.parent for path in contents)}, reverse=True):
             parent.mkdir(parents=True, exist_ok=True)
-        stale = earlier_patches(folder) | (_of_earlier_run(folder) if replaces_run else set())
+        stale = earlier_patches(folder) | (_earlier_files(folder) if replaces_run else set())
         write_files(contents, stale - contents.keys())
     except OSError as error:
         raise ScenarioError(str(folder), f"cannot be written: {error.strerror}") from None
@@ -68,42 +89,42 @@ def write_texts(texts: Mapping[str, str], folder: Path, case: Case, *, replaces_
 
 
 def check_input_is_kept(case: Case, folder: Path, written: Iterable[Path] = ()) -> None:
-    """Raise ScenarioError where a run into *folder* would replace or remove a file that *case* was read from.
+    """Raise ScenarioError if writing the files *written* to *folder* would replace or remove an input of *case*.
 
-    *written* are its files, as far as they are known. An earlier result is no input, though a folder around it is read.
+    An earlier result does not count as input, even inside a folder that was read.
     """
-    changed = _of_earlier_run(folder)
+    changed = _earlier_files(folder)
     changed = {*changed, *written} - {folder / DOCUMENT} if changed else {folder / DOCUMENT, *written}
     inputs = (file for file, name in case.file_names.items() if name in case.digests)
-    check_not_input(sorted(changed | earlier_patches(folder)), inputs, "name another folder for the result")
+    check_not_input(sorted(changed | earlier_patches(folder)), inputs, "choose another output folder")
 
 
-def _of_earlier_run(folder: Path) -> set[Path]:
-    """The files of the run whose result is in *folder*; other files there are the user's."""
+def _earlier_files(folder: Path) -> set[Path]:
+    """Return the files of an earlier run in *folder*. Any others belong to the user."""
     try:
-        tables = msgspec.json.decode((folder / DOCUMENT).read_bytes(), type=_Earlier).tables
+        tables = msgspec.json.decode((folder / DOCUMENT).read_bytes(), type=_EarlierResult).tables
     except (OSError, msgspec.DecodeError):
         return set()
     return {folder / PAGE, *(path for path in (folder / TABLES).glob("*.csv") if path.stem in tables)}
 
 
-class _Earlier(msgspec.Struct):
-    """What is read again of a result."""
+class _EarlierResult(msgspec.Struct):
+    """The part of result.json that names its tables."""
 
     tables: dict[str, msgspec.Raw]
 
 
 def folder_of(name: str) -> Path:
-    """The folder for the files of the scenario *name*; whatever the name is, it is inside ``out/``."""
+    """Return the default output folder of the scenario *name*. No name leads outside ``out/``."""
     parts = [part.strip(" .") for part in re.split(r"[/\\]", name)]
     safe = [re.sub(r'[\x00-\x1f\x7f<>:"|?*]', "-", part) for part in parts if part]
     return Path("out", *(safe or ["scenario"]))
 
 
 def summary(written: list[Path], folder: Path) -> str:
-    """Where the files of a run are, in one line."""
+    """Say in one line where the files are."""
     inside = [path.relative_to(folder).as_posix() for path in written]
     tables = [name for name in inside if name.startswith(f"{TABLES}/")]
     patches = [name for name in inside if name.startswith(f"{PATCHES}/")]
     named = [name for name in inside if name not in tables + patches] + ([f"{PATCHES}/"] if patches else [])
-    return f"{folder}/ ({', '.join(named)}, {TABLES}/ with {len(tables)} CSV files)"
+    return f"{folder}/ ({', '.join([*named, f'{TABLES}/'])})"

@@ -1,27 +1,27 @@
-"""The five figures with which the report page begins."""
+"""The five headline metrics at the top of the page of a run."""
 
 from itertools import accumulate
 from typing import NamedTuple
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.base.table import SOONEST_S
-from gxsim.report.run.facts import unknown_data
-from gxsim.report.run.summary import is_away, never_serving
-from gxsim.report.text.formatting import counted, duration, listed
+from gxsim.report.run.data_loss import why_data_loss_is_unknown
+from gxsim.report.run.effect import Effect, Topic
+from gxsim.report.run.impact import Impact
+from gxsim.report.run.node_grids import is_down_from_start
+from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Tone
-from gxsim.simulation.dependencies.build import graph_of
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE, service_vertex
-from gxsim.simulation.dependencies.states import FAILS, STATES
-from gxsim.simulation.results.uptime import without_pods
+from gxsim.report.text.short_names import fit_names
 from gxsim.util.kernels.intervals import combine
 
-MOST_NAMED = 2
+NOTE_WIDTH = 48  # characters in the two lines of a tile
+MIN_PENDING_S = 60.0  # every new pod is Pending for a moment
 
 
 class Tile(NamedTuple):
-    """A figure, what it is about, and whether it is good news."""
+    """A metric with a short note on what it counts."""
 
     title: str
     value: str
@@ -29,115 +29,89 @@ class Tile(NamedTuple):
     tone: Tone = ""
 
 
-def tiles(result: Result) -> list[Tile]:
-    """The figures of the first run."""
-    return [build(result) for build in (_without_endpoints, _longest_outage, _detected, _pending, _data_lost)]
+def tiles(impact: Impact) -> list[Tile]:
+    """Return the tiles of the first run."""
+    return [build(impact) for build in (_services_down, _longest_outage, _detection, _pending, _data_loss)]
 
 
-def _switched_off(result: Result) -> set[str]:
-    """The Services without any pod whose workloads are all scaled to 0: that is no outage."""
-    if not (empty := without_pods(result.tables)):
-        return set()
-    state, graph, names = result.state, graph_of(result.state, result.case.model), set[str]()
-    for name in empty:
-        backends = graph.backends.get(service_vertex(name), ())
-        owners = [state.owners[row] for workload in backends for row in graph.workloads[workload]]
-        if owners and not any(owner.replicas or owner.kind == "DaemonSet" for owner in owners):
-            names.add(name)
-    return names
+def _names(impact: Impact, effects: list[Effect]) -> str:
+    return fit_names(list(dict.fromkeys(map(impact.title, effects))), NOTE_WIDTH)
 
 
-def _without_endpoints(result: Result) -> Tile:
-    title, services = "Services without endpoints", list(result.tables["services"].rows())
-    off = _switched_off(result)
-    empty = [name for name in without_pods(result.tables) if name not in off]
-    if not (services or empty):
-        return Tile(title, "–", "no Service has pods in the input")
-    hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
-    names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
-    if names and empty:  # as the sentences count
-        note = f"{listed(names, MOST_NAMED)}; {len(empty)} more without any pod"
-        return Tile(title, f"{len(names)} of {len(services)}", note, "bad")
-    names += empty
-    note = listed(names, MOST_NAMED) if names else "none loses its last one"
-    note += f"; {len(off)} more scaled to 0" * bool(off)
-    return Tile(title, f"{len(names)} of {len(services) + len(empty)}", note, "bad" if names else "good")
-
-
-def _longest_outage(result: Result) -> Tile:
-    title, off = "Longest outage", _switched_off(result)
-    uptime = [row for row in result.tables["uptime"].rows() if row["kind"] != SERVICE or row["object"] not in off]
-    never = []  # what never works, though no fault is there from the start, has no outage to measure
-    if all(event.time_s > SOONEST_S for event in result.timeline.fault_events):
-        never = [row["object"] for row in uptime if row["failing_s"] >= result.timeline.horizon_s]
-        uptime = [row for row in uptime if row["failing_s"] < result.timeline.horizon_s]
-    worst = max(uptime, key=lambda row: (row["longest_s"], row["kind"] == SERVICE), default=None)
-    if worst is None or not worst["longest_s"]:
-        if never:
-            return Tile(title, "the whole run", listed(never, MOST_NAMED), "bad")
-        if doubtful := [row["object"] for row in uptime if row["may_fail_s"]]:
-            return Tile(title, UNKNOWN, f"{listed(doubtful, MOST_NAMED)} may fail", "warn")
-        return Tile(title, "none", "no Service fails as a whole", "good")
-    name = "the control plane" if worst["kind"] == CONTROL_PLANE.kind else worst["object"]
-    lasts = any(
-        (row["object"], row["kind"], row["state"]) == (worst["object"], worst["kind"], STATES[FAILS])
-        and row["to_s"] >= result.timeline.horizon_s
-        for row in result.tables["health"].rows()
+def _services_down(impact: Impact) -> Tile:
+    title, down = "Services down", impact.services_down
+    value = f"{len(down)} of {impact.service_count}"
+    if down:
+        return Tile(title, value, _names(impact, down), "bad")
+    if others := [item for item in impact.caused if item.topic is Topic.SERVICE and item.verdict is not Verdict.OK]:
+        return Tile(title, value, f"{others[0].impact}: {_names(impact, others[:1])}", "warn")
+    already = sum(
+        item.is_baseline and item.verdict is not Verdict.OK for item in impact.effects if item.topic is Topic.SERVICE
     )
-    note = (
-        name
-        + (", still failing at the end" if lasts else "")
-        + (f"; {len(never)} down for the whole run" if never else "")
-    )
-    return Tile(title, duration(worst["longest_s"]), note, "bad")
+    note = f"{already} more {plural(already, 'was', 'were')} already down" if already else "at any time"
+    return Tile(title, value, note, "good" if impact.service_count else "")
 
 
-def _detected(result: Result) -> Tile:
-    title, losses = "Detected after", [row for row in result.tables["node_losses"].rows() if not is_away(result, row)]
-    noticed = [(row["noticed_s"] - row["lost_s"], row["node"]) for row in losses if row["noticed_s"] is not None]
-    if noticed:
-        after_s, node = max(noticed)
-        which = f", the slowest of {len(noticed)}" if len(noticed) > 1 else ""
-        missed = f"; {len(losses) - len(noticed)} not detected" if len(losses) > len(noticed) else ""
-        return Tile(title, duration(after_s), f"the loss of {node}{which}{missed}", "warn")
-    if losses:
-        return Tile(title, "not detected", f"the loss of {listed([row['node'] for row in losses], MOST_NAMED)}", "warn")
-    dead = [(row["undetected_s"], row["pod"]) for row in result.tables["pods"].rows() if row["undetected_s"]]
-    if not dead:
-        return Tile(title, "–", "no dead pod is marked Ready")
-    after_s, pod = max(dead)
-    return Tile(title, duration(after_s), f"{pod} is dead and still marked Ready", "warn")
+def _longest_outage(impact: Impact) -> Tile:
+    title = "Longest outage"
+    if not impact.outages:
+        if impact.verdict >= Verdict.OUTAGE or impact.verdict is Verdict.UNKNOWN:
+            return Tile(title, "–", "see the table below")
+        return Tile(title, "none", "nothing goes down", "good")
+    worst = max(impact.outages, key=lambda item: (item.verdict, round(item.downtime_s), not item.needs))
+    downtime = approximate_duration(worst.downtime_s)
+    if worst.verdict is Verdict.PERMANENT_OUTAGE:
+        return Tile(title, "ongoing", f"{impact.title(worst)}, {downtime} so far", "bad")
+    return Tile(title, downtime, impact.title(worst), "bad")
 
 
-def _pending(result: Result) -> Tile:
-    waiting = {row["workload"]: row["pending"] for row in result.tables["workloads"].rows() if row["pending"]}
-    note = f"at the end: {listed(list(waiting), MOST_NAMED)}" if waiting else "at the end of the run"
-    if not waiting and (most := _most_pending(result)):
-        return Tile("Pods Pending", "0", f"{note}; up to {most} at once for over a minute", "warn")
-    return Tile("Pods Pending", str(sum(waiting.values())), note, "bad" if waiting else "good")
+def _detection(impact: Impact) -> Tile:
+    title, result = "Detected after", impact.result
+    failures = [item for item in result.tables["node_losses"].rows() if not is_down_from_start(result, item)]
+    if undetected := [item["node"] for item in failures if item["noticed_s"] is None]:
+        return Tile(title, "not detected", f"failure of {fit_names(undetected, NOTE_WIDTH)}", "warn")
+    if failures:
+        delay_s, node = max((item["noticed_s"] - item["lost_s"], item["node"]) for item in failures)
+        return Tile(title, approximate_duration(delay_s), f"{node} is marked NotReady")
+    delays = [(pod["undetected_s"], pod["workload"]) for pod in result.tables["pods"].rows() if pod["undetected_s"]]
+    if not delays:
+        return Tile(title, "–", "no failure goes undetected")
+    delay_s, workload = max(delays)
+    return Tile(title, approximate_duration(delay_s), f"a dead pod of {impact.short_name(workload)} stays Ready")
 
 
-def _most_pending(result: Result) -> int:
-    """The most pods at once that are without a node for over a minute, and get one or are deleted."""
-    timeline = result.timeline
-    changes = [timeline.changes(name) for name in ("pod_exists", "pod_node")]
-    times_s, rows, values = combine([(one.times_s, one.rows, one.values) for one in changes], [0, PENDING])
-    waits = (values[:, 0] > 0) & (values[:, 1] == PENDING)
-    since_s, periods = dict[int, float](), list[tuple[float, int]]()
-    for time_s, pod, is_waiting in zip(times_s.tolist(), rows.tolist(), waits.tolist(), strict=True):
-        if is_waiting:
+def _pending(impact: Impact) -> Tile:
+    title, workloads = "Pods Pending at the end", impact.result.tables["workloads"].rows()
+    if pending := {impact.short_name(item["workload"]): item["pending"] for item in workloads if item["pending"]}:
+        return Tile(title, str(sum(pending.values())), fit_names(list(pending), NOTE_WIDTH), "bad")
+    if peak := _peak_pending(impact.result):
+        return Tile(title, "0", f"up to {peak} earlier, for over a minute", "warn")
+    return Tile(title, "0", "every pod has a node", "good")
+
+
+def _peak_pending(result: Result) -> int:
+    """Return the most pods at once that are Pending for longer than ``MIN_PENDING_S``, but not at the end."""
+    changes = [result.timeline.changes(name) for name in ("pod_exists", "pod_node")]
+    times_s, pods, values = combine([(series.times_s, series.rows, series.values) for series in changes], [0, PENDING])
+    are_pending = (values[:, 0] > 0) & (values[:, 1] == PENDING)
+    since_s, steps = dict[int, float](), list[tuple[float, int]]()
+    for time_s, pod, is_pending in zip(times_s.tolist(), pods.tolist(), are_pending.tolist(), strict=True):
+        if is_pending:
             since_s.setdefault(pod, time_s)
-        elif time_s - (from_s := since_s.pop(pod, time_s)) > 60:
-            periods += [(from_s, 1), (time_s, -1)]
-    return max(accumulate(step for _, step in sorted(periods)), default=0)
+        elif time_s - (from_s := since_s.pop(pod, time_s)) > MIN_PENDING_S:
+            steps += [(from_s, 1), (time_s, -1)]
+    return max(accumulate(step for _, step in sorted(steps)), default=0)
 
 
-def _data_lost(result: Result) -> Tile:
-    title, volumes = "Data lost", list(result.tables["volumes"].rows())
-    if lost := [row["claim"] for row in volumes if row["lost"]]:
-        return Tile(title, counted(len(lost), "volume"), listed(lost, MOST_NAMED), "bad")
-    if unknown := unknown_data(result):
-        return Tile(title, UNKNOWN, unknown, "warn")
-    if away := sum(row["unreachable_s"] > 0 for row in volumes):
-        return Tile(title, "none", f"on volumes, if disks survive; {away} out of reach", "warn")
-    return Tile(title, "none", "on volumes; emptyDir and hostPath are not counted", "good")
+def _data_loss(impact: Impact) -> Tile:
+    title, effects = "Data loss", [effect for effect in impact.caused if effect.topic is Topic.DATA]
+    if lost := [effect for effect in effects if effect.verdict is Verdict.DATA_LOSS]:
+        return Tile(title, counted(len(lost), "volume"), _names(impact, lost), "bad")
+    if effects:
+        count = len({effect.name for effect in effects})
+        return Tile(title, counted(count, "workload"), f"emptyDir or hostPath: {_names(impact, effects)}", "warn")
+    if why := why_data_loss_is_unknown(impact.result):
+        return Tile(title, UNKNOWN, why, "warn")
+    if unreachable := sum(volume["unreachable_s"] > 0 for volume in impact.result.tables["volumes"].rows()):
+        return Tile(title, "none", f"if the disks survive; {counted(unreachable, 'volume')} unreachable", "warn")
+    return Tile(title, "none", "no volume is lost", "good")

@@ -1,1 +1,1 @@
-"""The terminal and JSON output of ``gxsim run``. Start with ``terminal``."""
+"""The parts of the report of ``gxsim run``. Start with ``impact``, which lists what a run does to the cluster."""

@@ -1,22 +1,22 @@
 """Build ``result.json``, the document of one scenario run."""
 
 import dataclasses
+from collections.abc import Sequence
 from typing import Any
 
 from gxsim.analysis.scenario.expectations import Verdict
 from gxsim.analysis.scenario.result import SCHEMA_VERSION, Result
 from gxsim.loader.case import Case
 from gxsim.loader.files.file_names import source_in_documents
-from gxsim.report.common.document import API_VERSION, lines, plain, table_document
+from gxsim.report.common.document import API_VERSION, plain, table_document
 from gxsim.report.common.footer import footer_document
 from gxsim.report.common.recorded import recorded_lines
-from gxsim.report.run.summary import answer_sentences, headline
 
 KIND = "Result"
 
 
-def document(result: Result) -> dict[str, Any]:
-    """The result as plain dicts, lists, strings and numbers that JSON can hold."""
+def result_document(result: Result, headline: str, facts: Sequence[str]) -> dict[str, Any]:
+    """Return *result* and the sentences of its answer as plain values for JSON."""
     case = result.case
     return plain(
         {
@@ -25,8 +25,8 @@ def document(result: Result) -> dict[str, Any]:
             "schemaVersion": SCHEMA_VERSION,
             "metadata": {"name": case.scenario.name},
             "provenance": {**result.provenance, "seed": result.seed, "digests": dict(sorted(case.digests.items()))},
-            "answer": answer_sentences(result),
-            "headline": headline(result),
+            "answer": [headline, *facts],
+            "headline": headline,
             **({"recorded": recorded_lines(case.scenario)} if case.scenario.incident else {}),
             "passed": result.passed,
             **({"runs": result.runs, "failedSeeds": result.failed_seeds} if result.runs > 1 else {}),
@@ -41,11 +41,6 @@ def document(result: Result) -> dict[str, Any]:
     )
 
 
-def text(result: Result) -> str:
-    """The document as JSON text, one table column per line."""
-    return lines(document(result)) + "\n"
-
-
 def _verdict(verdict: Verdict) -> dict[str, Any]:
     remarks = {"whyUnknown": verdict.why_unknown, "mayFailSeconds": dict(verdict.may_fail_s)}
     remarks["source"] = verdict.expectation.source
@@ -54,7 +49,7 @@ def _verdict(verdict: Verdict) -> dict[str, Any]:
 
 
 def _scenario(case: Case) -> dict[str, Any]:
-    """The scenario, in which other commands than ``run`` name the input as the user did."""
+    """Return the scenario. One that another command built names its input as the user did."""
     manifests = case.scenario.manifests
     if case.document is None:
         manifests = tuple(case.file_names.get(name, name) for name in manifests)
@@ -62,7 +57,6 @@ def _scenario(case: Case) -> dict[str, Any]:
 
 
 def _not_modelled(case: Case) -> list[dict[str, Any]]:
-    """What is not modelled, by kind, name and place."""
     objects = (
         dataclasses.replace(item, source=source_in_documents(item.source, case.file_names))
         for item in case.cluster.unmodelled

@@ -1,4 +1,4 @@
-"""Faults and requests that a run never comes to, as its times end before theirs; and how to write them."""
+"""Caveats on faults and traces whose times do not match the length of the run."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -9,89 +9,85 @@ from gxsim.model.base.notes import ABOUT_REQUESTS
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.users import Trace
-from gxsim.report.text.formatting import duration, listed
+from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.simulation.faults.kinds import lasts
 from gxsim.util.csv_table import unit_in
 
-_SINCE_1970_S = range(10**8, 10**10)  # larger than any time of a run, and a date up to the year 2286
-_AS_SECONDS = "; times are read as seconds"
+UNIX_TIMES_S = range(10**8, 10**10)  # longer than any run, and dates up to the year 2286
+UNIT_HINT = " Times are read as seconds."
+SHORT_TRACE_SHARE = 1 / 30  # of the run; a trace in minutes that is read as seconds is shorter still
 
 
-def outside(case: Case) -> Iterator[str]:
-    """What to say of the faults of *case*, and of the requests that it plays, that are no part of the run."""
+def horizon_caveats(case: Case) -> Iterator[str]:
+    """Yield a caveat for each fault and request trace that the run does not cover as intended."""
     for fault in case.scenario.faults:
-        yield from _fault_outside(fault, case.scenario)
+        yield from _fault_caveats(fault, case.scenario)
     if "traffic" in case.scenario.data_plane:
         yield from requests_outside(case)
 
 
 def requests_outside(case: Case) -> Iterator[str]:
-    """What to say of the requests in the Model of *case* that are no part of the run; once for each trace."""
+    """Yield a caveat for each request trace in the Model that the run does not cover as intended."""
     yield from (f"{note.reason}." for note in case.notes if note.about == ABOUT_REQUESTS)
     names = defaultdict[Trace, list[str]](list)
     for population in case.model.populations:
         if population.trace is not None:
             names[population.trace].append(population.name)
     for trace, populations in names.items():
-        yield from _requests_outside(listed(populations), trace, case.scenario)
+        yield from _trace_caveats(listed(populations), trace, case.scenario)
 
 
-def _fault_outside(fault: Fault, scenario: Scenario) -> Iterator[str]:
-    name, begins_s = fault.name or fault.action, [begin_s for begin_s, _ in fault.trace] or [fault.at_s]
-    first_s = min(begins_s)
+def starts_too_late(fault: Fault, scenario: Scenario) -> bool:
+    """Return True if the run ends before *fault* first begins."""
+    return min(_starts_s(fault)) >= scenario.horizon_s
+
+
+def _starts_s(fault: Fault) -> list[float]:
+    return [begin_s for begin_s, _ in fault.trace] or [fault.at_s]
+
+
+def _fault_caveats(fault: Fault, scenario: Scenario) -> Iterator[str]:
+    name, starts_s, horizon = fault.name or fault.action, _starts_s(fault), duration(scenario.horizon_s)
     if fault.schedule_s and (fault.duration_s or 0.0) >= fault.schedule_s and lasts(fault):
-        times = f"it comes every {duration(fault.schedule_s)} and lasts {duration(fault.duration_s or 0.0)}"
-        yield f"{name} is never over: {times}; schedule and duration may be swapped."
+        times = f"it starts every {duration(fault.schedule_s)} and lasts {duration(fault.duration_s or 0.0)}"
+        yield f"{name} is never over: {times}. Are schedule and duration swapped?"
     empty = sum(duration_s == 0 for _, duration_s in fault.trace)
     if empty and lasts(fault):
-        rows = f"{empty:,} of {len(begins_s):,} rows of the trace {'lasts' if empty == 1 else 'last'}"
-        yield f"{name}: {rows} 0s, which changes nothing."
-    if first_s < scenario.horizon_s:
-        late = sum(time_s >= scenario.horizon_s for time_s in begins_s)
-        yield from _late_rows(name, len(begins_s), late, scenario, _AS_SECONDS)
-        if fault.trace and (end_s := max(map(sum, fault.trace))) <= scenario.horizon_s / 30:
-            yield f"{name}: the trace ends after {duration(end_s)} of {duration(scenario.horizon_s)}{_AS_SECONDS}."
-    elif not fault.trace:
-        yield f"{name} never begins: it comes at {_time(first_s)}, and {_end(scenario)}"
-    else:
-        yield f"{name} never begins: its trace starts at {_time(first_s)}, and {_end(scenario)}"
-        shift = f"subtract {first_s:.15g} to begin with the first occurrence."
-        yield f"A trace counts from the start of the run: {shift}"
+        yield f"{name}: {empty:,} of {len(starts_s):,} trace rows {plural(empty, 'has', 'have')} a duration of 0s."
+    if starts_too_late(fault, scenario):
+        yield f"{name} never begins: it is due at {_format_time(min(starts_s))}, and the run ends after {horizon}."
+        if fault.trace:
+            yield f"Trace times count from the start of the run. Subtract {min(starts_s):.15g} from them."
+        return
+    late = sum(time_s >= scenario.horizon_s for time_s in starts_s)
+    yield from _late_rows(name, len(starts_s), late, scenario, UNIT_HINT)
+    if fault.trace and (end_s := max(map(sum, fault.trace))) <= SHORT_TRACE_SHARE * scenario.horizon_s:
+        yield f"{name}: the trace ends after {duration(end_s)} of {horizon}.{UNIT_HINT}"
 
 
-def _requests_outside(name: str, trace: Trace, scenario: Scenario) -> Iterator[str]:
+def _trace_caveats(name: str, trace: Trace, scenario: Scenario) -> Iterator[str]:
     times_s = [(time_s - trace.begin_s) / trace.speed for time_s in trace.times_s]
-    if min(times_s) < scenario.horizon_s:
-        is_known = (
-            not trace.column or unit_in(trace.column) not in (None, 1) or int(min(trace.times_s)) in _SINCE_1970_S
-        )
-        unit = "" if is_known else _AS_SECONDS
-        late = sum(time_s > scenario.horizon_s for time_s in times_s)
-        yield from _late_rows(name, len(times_s), late, scenario, unit)
-        is_short = min(times_s) < max(times_s) < scenario.horizon_s / 2
-        if trace.column and is_short and (not trace.rates or trace.rates[-1]):
-            then = "its last rate holds until then" if trace.rates else "no request is sent from then on"
-            end = f"{duration(max(times_s))} of {duration(scenario.horizon_s)}"
-            yield f"{name}: the trace ends after {end}; {then}{unit}."
-    else:
-        first_s = min(trace.times_s)
-        start = f"their trace starts at {_time(first_s)}, and {_end(scenario)}"
-        yield f"{name}: no request is sent, as {start} Write begin: {first_s:.12g}s in the trace."
+    first_s, horizon = min(trace.times_s), duration(scenario.horizon_s)
+    if min(times_s) >= scenario.horizon_s:
+        yield f"{name}: the trace starts at {_format_time(first_s)}, after the run. Set begin: {first_s:.12g}s."
+        return
+    is_unit_known = not trace.column or unit_in(trace.column) not in (None, 1) or int(first_s) in UNIX_TIMES_S
+    hint = "" if is_unit_known else UNIT_HINT
+    yield from _late_rows(name, len(times_s), sum(time_s > scenario.horizon_s for time_s in times_s), scenario, hint)
+    is_short = min(times_s) < max(times_s) < scenario.horizon_s / 2
+    if trace.column and is_short and (not trace.rates or trace.rates[-1]):
+        then = "its last rate holds until then" if trace.rates else "no request is sent from then on"
+        yield f"{name}: the trace ends after {duration(max(times_s))} of {horizon}; {then}.{hint}"
 
 
-def _late_rows(name: str, rows: int, late: int, scenario: Scenario, unit: str) -> Iterator[str]:
-    """How many of the *rows* of a trace a run never comes to, if there are such *late* ones; *unit* ends the line."""
+def _late_rows(name: str, rows: int, late: int, scenario: Scenario, hint: str) -> Iterator[str]:
     if late:
-        place = f"{'is' if late == 1 else 'are'} after the end of the run, {duration(scenario.horizon_s)}"
-        yield f"{name}: {late:,} of {rows:,} rows of the trace {place}{unit}."
+        after = f"after the end of the run ({duration(scenario.horizon_s)})"
+        yield f"{name}: {late:,} of {rows:,} trace rows {plural(late, 'is', 'are')} {after}.{hint}"
 
 
-def _end(scenario: Scenario) -> str:
-    return f"the run ends after {duration(scenario.horizon_s)}."
-
-
-def _time(time_s: float) -> str:
-    """A time of a run, or the date that it means where it counts from 1970."""
-    if int(time_s) in _SINCE_1970_S:
+def _format_time(time_s: float) -> str:
+    """Format a time of the run, with its date if it looks like a Unix timestamp."""
+    if int(time_s) in UNIX_TIMES_S:
         return f"{time_s:.12g} s ({datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M} UTC)"
     return duration(time_s)

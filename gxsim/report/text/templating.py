@@ -48,10 +48,3 @@ def _trusted(fragment: Callable[..., str]) -> Callable[..., Markup]:
 
 def _format_backticks(text: str) -> Markup:
     return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))
-
-
-def page_template(name: str) -> Any:
-    """Return the template *name*."""
-    environment = _environment()
-    environment.filters.update(breakable=lambda text, _=1: text, in_words=str, with_code=_format_backticks)
-    return environment.get_template(name)

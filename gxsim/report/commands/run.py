@@ -1,0 +1,153 @@
+"""The report of ``gxsim run``: the impact of a scenario, and whether its expectations hold."""
+
+import math
+import textwrap
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.scenario.result import Result
+from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.model.base.table import SOONEST_S
+from gxsim.model.k8s.names import split_key
+from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
+from gxsim.report.common.faults import describe_fault
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.run.effect import has_baseline
+from gxsim.report.run.expectations import describe_expectations, expectation_caveats
+from gxsim.report.run.impact import Impact
+from gxsim.report.run.outages import SYMPTOMS
+from gxsim.report.run.result_json import result_document
+from gxsim.report.sections.beyond_horizon import horizon_caveats
+from gxsim.report.terminal import DEFAULT_WIDTH
+from gxsim.report.text.formatting import counted, duration, listed, plural
+from gxsim.report.text.grid import Grid
+
+NAMES_WIDTH = 34
+MAX_CAUSE_LENGTH = 280  # three lines
+
+
+def run_answer(
+    result: Result, *, namespace: str = "", command: Sequence[str] | None = None, with_fixes: bool = True
+) -> Answer:
+    """Report the impact of a run. Failed expectations are a separate fact and do not change the verdict.
+
+    Parameters
+    ----------
+    namespace
+        Count only its objects and cluster-wide ones; by default the namespace of *result*.
+    command
+        The words of the command that simulates a fix again; by default the command of *result*.
+    with_fixes
+        False skips the search for fixes, which takes further simulations.
+    """
+    return impact_answer(Impact(result, namespace or result.namespace), command=command, with_fixes=with_fixes)
+
+
+def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_fixes: bool = True) -> Answer:
+    """Like ``run_answer``, for a caller that needs the *impact* too."""
+    result, table = impact.result, impact.grid(names_width=NAMES_WIDTH, width=DEFAULT_WIDTH)
+    headline = impact.headline()
+    facts = list(filter(None, [_full_cause(impact, table), describe_faults(result), describe_expectations(result)]))
+    fixes = _fixes(impact, result.command if command is None else command) if with_fixes else []
+    return Answer(
+        verdict=impact.verdict,
+        headline=headline,
+        table=table,
+        facts=facts,
+        fixes=fixes,
+        next_command=() if fixes else _explain_command(impact),
+        caveats=[*_caveats(result), *(advice_caveats(result.tables) if with_fixes else ())],
+        details=lambda: _details(impact, table),
+        document=lambda: result_document(result, headline, facts),
+        main_table="services",
+        beginning=result.beginning,
+        about=about_run(result),
+        reports_baseline=True,
+        of_all_namespaces="the timeline and the tables of nodes",
+        other_names=impact.scope.others,
+        whole_tables=("impact", "expectations"),
+    )
+
+
+def quiet_answer(result: Result, answer: Answer) -> Answer:
+    """Add the expectations to the headline. ``-q`` prints nothing else that would explain the exit code."""
+    sentences = [answer.headline, describe_expectations(result), *horizon_caveats(result.case)]
+    return replace(answer, headline=" ".join(filter(None, sentences)))
+
+
+def about_run(result: Result) -> tuple[str, ...]:
+    """Return the topics of the assumed values on which the answer depends."""
+    of_nodes = (ABOUT_NODE_LOSS, ABOUT_SERVERS) if len(result.tables["node_losses"]) else ()
+    return *ABOUT_OUTAGES, ABOUT_ETCD, *of_nodes
+
+
+def describe_faults(result: Result) -> str:
+    """Name the faults of the scenario in one line."""
+    scenario = result.case.scenario
+    faults = [describe_fault(fault, scenario.clock_s) for fault in scenario.faults]
+    if not faults:
+        return f"Simulated {duration(scenario.horizon_s)} without faults."
+    label = plural(len(faults), "Fault", "Faults")
+    actions = listed(list(dict.fromkeys(fault.action for fault in scenario.faults)), 3)
+    candidates = (f"{label}: {listed(faults, count)}." for count in (3, 2))
+    fallback = f"Simulated {counted(len(faults), 'fault')} ({actions}) in {duration(scenario.horizon_s)}."
+    return next((text for text in candidates if len(text) <= DEFAULT_WIDTH), fallback)
+
+
+def _full_cause(impact: Impact, table: Grid) -> str:
+    """Spell out the worst cause that the table had to cut. It is often a message of the scheduler or API server."""
+    for group, cells in zip(impact.groups(), table.rows, strict=True):
+        effect = group[0]
+        if (
+            cells[-1].text.endswith("…")
+            and not (effect.is_baseline or effect.needs)
+            and effect.verdict is impact.verdict
+        ):
+            return textwrap.shorten(
+                f"Cause ({impact.title(effect)}): {effect.cause}.", MAX_CAUSE_LENGTH, placeholder=" …"
+            )
+    return ""
+
+
+def _fixes(impact: Impact, command: Sequence[str]) -> list[Fix]:
+    if impact.verdict is Verdict.OK:
+        return []
+    simulated = advice_fixes(impact.result.tables, command)
+    by_rule = [*_pod_remedies(impact), *(effect.fix for effect in impact.caused if effect.fix)]
+    return [*simulated, *map(Fix, dict.fromkeys(by_rule))]
+
+
+def _pod_remedies(impact: Impact) -> Iterator[str]:
+    """Yield the usual fix for each reason why pods are not ready at the end."""
+    for pods in impact.result.tables["unrecovered"].rows():
+        is_baseline = has_baseline(impact.result) and pods["since_s"] <= SOONEST_S
+        is_symptom = pods["cause"] in SYMPTOMS
+        if pods["remedy"] and impact.scope.has(pods["workload"]) and not (is_baseline or is_symptom):
+            yield as_sentence(pods["remedy"])
+
+
+def _explain_command(impact: Impact) -> tuple[str, ...]:
+    """Suggest tracing the worst Service outage, if the run can be repeated from the input options alone."""
+    result = impact.result
+    if not impact.services_down or result.command[1:2] != ("run",) or {"--seed", "--with"} & set(result.command):
+        return ()
+    worst = impact.services_down[0]
+    namespace, name = split_key(worst.name)
+    return "explain", f"{namespace}/svc/{name}", "--at", f"{math.floor(worst.start_s) + 1}s"
+
+
+def _caveats(result: Result) -> Iterator[str]:
+    yield from horizon_caveats(result.case)
+    if result.case.scenario.incident and result.case.scenario.incident.differs:
+        yield "The recorded incident differs from this simulation."
+    yield from expectation_caveats(result)
+    if result.runs > 1:
+        yield f"Durations are from the first of {result.runs} runs."
+
+
+def _details(impact: Impact, table: Grid) -> list[Grid]:
+    from gxsim.report.run.details import run_details  # start-up time: only -v and the page need them
+
+    full = impact.grid()
+    return [*([replace(full, title="Impact in full")] if full != table else []), *run_details(impact.result)]

@@ -1,0 +1,206 @@
+"""The outages of a run, each with its downtime and a short root cause."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.scenario.result import Result
+from gxsim.kube.state.selection import workloads_without_service
+from gxsim.report.run.effect import NAMES, Effect, ShortNames, Topic, has_baseline
+from gxsim.report.run.table_grid import Row, table_rows
+from gxsim.report.text.formatting import approximate_duration, counted, percent
+from gxsim.simulation.dependencies import graph
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages
+from gxsim.simulation.dependencies.root_cause import CausalStep, FirstCauses, why
+from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.reasons.causes import Cause
+from gxsim.simulation.results.health import is_policy
+from gxsim.simulation.results.ready_pods import ready_pods
+from gxsim.simulation.results.uptime import without_pods
+
+TOPICS = {
+    OutageKind.PATH: Topic.REQUESTS,
+    OutageKind.ENTRY_POINT: Topic.REQUESTS,
+    OutageKind.CONTROL_PLANE: Topic.CONTROL_PLANE,
+    OutageKind.DNS: Topic.CONTROL_PLANE,
+    OutageKind.QUORUM: Topic.QUORUM,
+    OutageKind.CHANNEL: Topic.CHANNEL,
+    OutageKind.SERVICE: Topic.SERVICE,
+    OutageKind.WORKLOAD: Topic.WORKLOAD,
+}
+SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod or a node being down
+UNTIL_THE_END = "until the end"
+
+
+class RunOutages:
+    """Finds and explains the outages of a run."""
+
+    def __init__(self, result: Result, short_name: ShortNames):
+        self.result, self.short_name = result, short_name
+        self.health = Health(result.timeline, result.case.model, result.services)
+        self.causes = FirstCauses(self.health)
+        self.explained_workloads = set[str]()  # their unready pods are given as the cause of an outage
+        self._unready = defaultdict[str, list[Row]](list)
+        for pods in result.tables["unrecovered"].typed_rows():
+            self._unready[pods["workload"]].append(pods)
+        self._services = {service["service"]: service for service in result.tables["services"].rows()}
+        self._without_pods = set(without_pods(result.tables))
+        self._bridged = {path["path"]: path for path in table_rows(result, "bridged")}
+
+    def effects(self) -> Iterator[Effect]:
+        """Yield one effect per object that is down or at risk."""
+        outages = find_outages(self.health, include_at_risk=True, include_preexisting=True)
+        idle = {path.name for path in self.result.case.model.paths if not path.share}
+        switched_off = self._switched_off(outages)
+        for outage in outages:
+            if outage.kind is OutageKind.PATH and outage.name in idle:
+                continue
+            if outage.kind is OutageKind.WORKLOAD and outage.name in switched_off:
+                continue
+            if outage.kind is OutageKind.SERVICE and outage.name in self._without_pods:
+                yield from self._empty_service(outage)
+            else:
+                yield self._effect(outage)
+
+    def _switched_off(self, outages: Sequence[Outage]) -> set[str]:
+        """Return the workloads without a Service that lack pods only while they are scaled to 0."""
+        down = {outage.name for outage in outages if outage.kind is OutageKind.WORKLOAD and outage.is_direct}
+        if not down:
+            return down
+        members = {name: pods for name, pods in workloads_without_service(self.result.state).items() if name in down}
+        return {
+            pods.workload for pods in ready_pods(self.result.timeline, members) if pods.at_start and not pods.none_s
+        }
+
+    def _empty_service(self, outage: Outage) -> Iterator[Effect]:
+        """Describe a Service that never has a pod. One that is scaled to 0 on purpose has no effect."""
+        rows = (row for workload in self._backends(outage) for row in self.health.graph.workloads[workload])
+        owners = [self.result.state.owners[row] for row in rows]
+        if owners and not any(owner.replicas or owner.kind == "DaemonSet" for owner in owners):
+            return
+        if owners:  # its pods are rejected
+            yield self._effect(outage)
+            return
+        cause, clause = "the selector matches nothing", f"no pod matches the selector of {NAMES}"
+        is_baseline = has_baseline(self.result)
+        yield Effect(Verdict.WARNING, Topic.SERVICE, outage.name, "no pods", cause, clause, is_baseline=is_baseline)
+
+    def _effect(self, outage: Outage) -> Effect:
+        longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
+        # A dependant may lose several dependencies at once. The one that it still lacks halfway is the main cause.
+        time_s = longest.from_s if outage.is_direct else (longest.from_s + longest.to_s) / 2
+        chain = self.causes.chain(outage.vertex, time_s)
+        effect = Effect(
+            derive_verdict(downtimes_s=[outage.downtime_s]),
+            TOPICS[outage.kind],
+            outage.name,
+            f"down {_describe_downtime(outage)}",
+            kind=outage.vertex.kind,
+            downtime_s=outage.observed_s,
+            start_s=longest.from_s,
+        )
+        effect = self._explain(effect, outage, chain)
+        if outage.is_preexisting and self._is_baseline(outage):
+            impact = "already down" if outage.is_certain else "already at risk"
+            return replace(effect, impact=impact, downtime_s=0.0, is_baseline=True)
+        if not outage.is_certain:
+            impact, clause = f"at risk {_describe_downtime(outage)}", f"{NAMES} may go down"
+            return replace(effect, verdict=Verdict.UNKNOWN, impact=impact, clause=clause, downtime_s=0.0)
+        if outage.kind is OutageKind.PATH and chain and why(chain).code is ReasonCode.SERVED_ON_ONE_SIDE:
+            impact, clause = f"cut off {_describe_downtime(outage)}", "requests fail on one side of the partition"
+            return replace(
+                effect, impact=impact, cause="on one side of the partition", needs="", clause=clause, downtime_s=0.0
+            )
+        if outage.kind is OutageKind.PATH and outage.name in self._bridged:
+            return self._bridged_effect(effect, outage)
+        return effect
+
+    def _is_baseline(self, outage: Outage) -> bool:
+        is_start_up = not self.result.timeline.fault_events and not outage.is_permanent
+        return is_start_up or has_baseline(self.result)
+
+    def _bridged_effect(self, effect: Effect, outage: Outage) -> Effect:
+        """Soften the outage of a path on which retries or queues let simulated requests succeed."""
+        path, lasts = self._bridged[outage.name], _describe_downtime(outage)
+        if not path["sent"]:
+            return effect
+        impact, clause = f"delayed {lasts}", f"requests are delayed for {lasts}"
+        if path["failed"]:
+            impact, clause = f"{percent(100 * path['failed'] / path['sent'])} fail {lasts}", "some requests fail"
+        verdict = Verdict.DEGRADED if path["failed"] else Verdict.WARNING
+        return replace(effect, verdict=verdict, impact=impact, clause=clause, downtime_s=0.0)
+
+    def _backends(self, outage: Outage) -> Sequence[graph.Vertex]:
+        return list(self.health.graph.backends.get(outage.vertex, [outage.vertex]))
+
+    def _explain(self, effect: Effect, outage: Outage, chain: Sequence[CausalStep]) -> Effect:
+        """Add the cause: why the pods stay down, else the deepest dependency that is down, else the root cause."""
+        service = self._services.get(outage.name) if outage.kind is OutageKind.SERVICE else None
+        if service and service["scaled_to_zero_s"] > outage.observed_s / 2:
+            return replace(effect, cause="scaled to 0")
+        if outage.is_direct and outage.is_permanent:
+            unready = [pods for vertex in self._backends(outage) for pods in self._unready[vertex.key]]
+            self.explained_workloads.update(pods["workload"] for pods in unready)
+            if blocked := [pods for pods in unready if pods["cause"] not in SYMPTOMS]:
+                return replace(effect, cause=brief_text(blocked[0]["why"]))
+        if not chain:
+            return effect
+        root = chain[-1]
+        effect = replace(effect, fix=_fix_by_rule(root.vertex))
+        needed = (step.vertex for step in reversed(chain[1:]) if step.vertex.kind in (graph.SERVICE, graph.GROUP))
+        dependency = next(needed, None)
+        if dependency is None or not any(step.dependency for step in chain):
+            return replace(effect, cause=self._describe_root(outage, root))
+        needs = f"a quorum of {dependency.key}" if dependency.kind == graph.GROUP else self.short_name(dependency.key)
+        return replace(effect, cause=f"needs {needs}", needs=needs)
+
+    def _describe_root(self, outage: Outage, step: CausalStep) -> str:
+        root, fails = step.vertex, step.state == FAILS
+        if root.kind == graph.NODE:
+            return self._describe_node(outage, step)
+        if root.kind == graph.DISK:
+            return f"the disk of {root.name} is {'full' if fails else 'nearly full'}"
+        if root.kind == graph.LINK:
+            return f"network fault {root.name}"
+        if root.kind == graph.WRONG_ADDRESS:
+            return f"no such Service: {root.name}"
+        if is_policy(root.written):
+            return f"denied by NetworkPolicy {root.name}"
+        reason = brief_text(_specific_part(step.reason))
+        if root == outage.vertex or step.reason.code is ReasonCode.BECAUSE:
+            return reason
+        return f"{self.short_name(root.key)}: {reason}"
+
+    def _describe_node(self, outage: Outage, step: CausalStep) -> str:
+        node = step.vertex.name
+        if step.reason.code is ReasonCode.FAULT_UNDER_WAY and step.state != FAILS:
+            return f"{step.reason.object} on {node}"
+        if step.reason.code is ReasonCode.NODE_CORDONED:
+            return f"{node} is cordoned"
+        if step.reason.code is ReasonCode.NODE_PARTITIONED:
+            return f"{node} is cut off"
+        if outage.kind is OutageKind.QUORUM:  # no single node is the cause
+            votes = self.health.own.votes(outage.vertex)
+            return f"{votes.up.min()} of {votes.members} members up"
+        return f"{node} is down"
+
+
+def _fix_by_rule(root: graph.Vertex) -> str:
+    if root.kind == graph.WRONG_ADDRESS:
+        return f"Correct the address {root.name}."
+    return "Allow the denied connections in a NetworkPolicy (-v lists them)." if is_policy(root.written) else ""
+
+
+def _specific_part(reason: Reason) -> Reason:
+    """Drop the statement that an object is down, which the row makes already."""
+    return reason.details["other"] if reason.code is ReasonCode.BECAUSE else reason
+
+
+def _describe_downtime(outage: Outage) -> str:
+    if outage.is_permanent:
+        return UNTIL_THE_END
+    downtime = approximate_duration(outage.observed_s)
+    return f"{downtime} ({counted(len(outage.intervals), 'time')})" if len(outage.intervals) > 2 else downtime
