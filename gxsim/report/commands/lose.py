@@ -46,9 +46,9 @@ def lose_answer(
     """
     impacts, advice = find_impacts(result), result.advice if with_fixes else {}
     headline, facts = _headline(result, impacts), list(_facts(result, impacts))
-    is_only_at_risk = result.verdict is Verdict.UNKNOWN and not result.on_unknown_nodes
+    is_only_at_risk = _shown_verdict(result) is Verdict.UNKNOWN and not result.on_unknown_nodes
     return Answer(
-        verdict=result.verdict,
+        verdict=_shown_verdict(result),
         status="AT RISK" if is_only_at_risk else "",
         headline=headline,
         table=impact_grid(impacts),
@@ -94,6 +94,17 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
     )
 
 
+def _shown_verdict(result: LossAnswer) -> Verdict:
+    """Return the verdict on the failure, raised if NotReady nodes coincide with Services that are down now."""
+    if not _down_before(result) or all(node.ready for node in result.state.nodes):
+        return result.verdict
+    return max(result.verdict, Verdict.PERMANENT_OUTAGE if _is_already_down(result) else Verdict.WARNING)
+
+
+def _down_before(result: LossAnswer) -> list[str]:
+    return [name for name in result.down_before if is_in_namespace(name, result.namespace)]
+
+
 def _target_names(targets: Sequence[Target]) -> str:
     if len(targets) > 2 and all(target.kind == "Node" for target in targets):
         return counted(len(targets), "node")
@@ -115,7 +126,7 @@ def _headline(result: LossAnswer, impacts: Sequence[Impact]) -> str:
     if result.taken_down and not result.outages:
         return f"The changes take down {listed(result.taken_down, 2)} even before the failure."
     if _is_already_down(result) and not result.outages:
-        down = [name for name in result.down_before if is_in_namespace(name, result.namespace)]
+        down = _down_before(result)
         effect = f"{listed(down, 2)} {plural(len(down), 'is', 'are')} down now" if down else "no Service is down"
         return f"{_target_names(result.targets)} is already NotReady; {effect}."
     return f"{subject} {_outage_clause(result) or _lesser_clause(result, impacts)}."
@@ -185,7 +196,7 @@ def _lesser_clause(result: LossAnswer, impacts: Sequence[Impact]) -> str:
         return f"puts {counted(count, 'dependant')} at risk"
     if len(result.empty_dirs) or len(result.host_paths):
         return "causes no outage, but rescheduled pods lose their local data"
-    further = "further " if any(is_in_namespace(name, result.namespace) for name in result.down_before) else ""
+    further = "further " if _down_before(result) else ""
     return f"causes no {further}outage in {result.namespace}" if result.namespace else f"causes no {further}outage"
 
 
@@ -255,7 +266,7 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
     if has_nodes and pods_on_unknown_nodes(result.state).any():
         lacking = "has no pods" if cluster.lacks("Pod") else "has the pods of some namespaces only"
         yield f"The snapshot {lacking}, so gxsim placed the missing ones."
-    if not cluster.services:
+    if not cluster.services and not cluster.lacks("Service"):
         yield "The input has no Services."
     if has_nodes and (reason := why_data_is_unknown(result.state, result.unknown_volumes)):
         yield f"Data loss is unknown: {reason}."
@@ -267,6 +278,8 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield "Evictions pause when too many nodes are down; which pods move before then is random."
     if result.anyway:
         yield f"Down at times even without the failure: {listed(result.anyway, 2)}."
+    if result.at and (down := [name for name in _down_before(result) if name not in result.beginning.unready_services]):
+        yield f"Already down at {result.at}: {listed(down, 2)}."
     if (nodes := _not_ready_nodes(result)) and not _is_already_down(result):
         yield f"Already NotReady: {listed(nodes, 2)}."
 

@@ -46,7 +46,7 @@ def survive_answer(
         facts=facts[:MAX_FACTS],
         fixes=list(score_fixes(gains, command)),
         next_command=_next_command(result, options),
-        caveats=[*_caveats(result), *facts[MAX_FACTS:], *search_notes(gains)],
+        caveats=[*_caveats(result), *facts[MAX_FACTS:], *([] if result.is_safe else search_notes(gains))],
         details=lambda: [*detail_grids(result), *score_grids(result.score, gains), _notes_grid(result)],
         document=lambda: _document(result),
         main_table=result.matrix.name,

@@ -3,7 +3,7 @@
 import math
 import shlex
 import textwrap
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from enum import IntEnum, auto
 from itertools import pairwise
 from pathlib import PurePath
@@ -19,10 +19,9 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.view import Fix
-from gxsim.report.text.advice_text import AdviceList
 from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.util.units import counted, human_duration, listed
+from gxsim.util.units import counted, listed
 
 Row = Mapping[str, Any]
 
@@ -283,122 +282,3 @@ def _why_no_fix(advice: Row) -> str:
         return str(advice["caveat"] or "not tried; use --advise")
     rejected = f"rejected: {advice['tried']}" if advice["tried"] else ""
     return "; ".join(filter(None, [advice["caveat"], rejected])) or "no known fix applies"
-
-
-# Superseded by advice_fixes.
-MOST_NAMES = 4
-
-
-def advice_lists(
-    tables: Mapping[str, Table], command: Sequence[str], *, endless: str = "to the end of the run", full: bool = True
-) -> list[AdviceList]:
-    """What the *tables* advise; *command* has the words of the one that gave them, *endless* words a lasting outage.
-
-    Actions stand first where the outage is under way. Without *full* the others are only named.
-    """
-    if ADVICE.name not in tables:
-        return []
-    actions = list(tables[RECOVERY_ACTIONS.name].typed_rows())
-    under_way = _actions([item for item in actions if item["is_under_way"]], "until repaired")
-    later = [item for item in actions if not item["is_under_way"]]
-    rows = list(tables[ADVICE.name].typed_rows())
-    changes = _changes([item for item in rows if not item["lost_before"]], command, endless)
-    earlier = _earlier_changes([item for item in rows if item["lost_before"]], command)
-    return [*under_way, *earlier, *changes, *(_actions(later, endless) if full else _named_actions(later))]
-
-
-def _name(item: Row) -> str:
-    return f"the majority of {item['object']}" if item["kind"] == MAJORITY else str(item["object"])
-
-
-def _grouped(rows: Iterable[Row], *columns: str) -> list[list[Row]]:
-    groups: dict[tuple[Any, ...], list[Row]] = {}
-    for item in rows:
-        groups.setdefault(tuple(item[name] for name in columns), []).append(item)
-    return list(groups.values())
-
-
-def _lasts(seconds: float | None, endless: str) -> str:
-    return endless if seconds is None else human_duration(seconds) if seconds else "0"
-
-
-def _earlier_changes(rows: Sequence[Row], command: Sequence[str]) -> Iterator[AdviceList]:
-    """What would have avoided the outages under way; ``gxsim lose`` shows it, on the input of *command*."""
-    if not rows:
-        return
-    nodes = rows[0]["lost_before"].items
-    words = ["gxsim", "lose", *nodes]
-    if list(command[1:2]) == ["run"] and command[2:] and not command[2].startswith("-"):
-        words += ["-f", command[2]]
-    words += [word for pair in pairwise(command) if pair[0] in INPUT_OPTIONS for word in pair]
-    title = f"What would have avoided it, each tried by losing {listed(nodes, MOST_NAMES)} again:"
-    yield from _changes(rows, words, "until repaired", title=title, tense="have avoided")
-
-
-def _changes(
-    rows: Sequence[Row],
-    command: Sequence[str],
-    endless: str,
-    *,
-    title: str = "What would help, each tried on the simulation:",
-    tense: str = "avoid",
-) -> Iterator[AdviceList]:
-    untried = [_name(item) for item in rows if not item["caveat"] and not item["is_tried"]]
-    if untried and not any(item["is_tried"] for item in rows):
-        yield AdviceList(f"--advise tries changes that would {tense} {counted(len(rows), 'outage')}.", [])
-        return
-    items = []
-    helped = _grouped(
-        (item for item in rows if item["is_tried"] and item["change"]), "workload", "change", "none_s", "caveat"
-    )
-    unhelped = _grouped((item for item in rows if item["is_tried"] and not item["change"]), "tried", "caveat")
-    for group in sorted([*helped, *unhelped], key=lambda group: rows.index(group[0])):
-        item, names = group[0], listed([_name(item) for item in group], MOST_NAMES)
-        if not item["change"]:
-            tried = f"no change that was tried helps: {item['tried']}" if item["tried"] else ""
-            why = (
-                "; ".join(filter(None, [str(item["caveat"]), tried])) or "none of the changes that gxsim tries applies"
-            )
-            items.append((f"{names}: {why}.", list[str]()))
-            continue
-        of = "" if any(one["workload"] in ("", one["object"]) for one in group) else f" ({item['workload']})"
-        before, after = _lasts(item["none_s"], endless), _lasts(item["none_with_change_s"], endless)
-        gain = f"{item['change']}{of}: " + ("not enough alone" if before == after else f"{before} → {after}")
-        shown = " ".join(filter(None, [shlex.join(command), item["options"]]))
-        items.append((f"{names}: {'; '.join(filter(None, [gain, str(item['caveat'])]))}.", [shown]))
-    for group in _grouped((item for item in rows if item["caveat"] and not item["is_tried"]), "caveat"):
-        items.append((f"{listed([_name(item) for item in group], MOST_NAMES)}: {group[0]['caveat']}.", []))
-    if untried:
-        items.append((f"{listed(untried, MOST_NAMES)}: not tried yet; --advise does.", []))
-    if items:
-        yield AdviceList(title, items)
-
-
-def _actions(rows: Sequence[Row], endless: str) -> Iterator[AdviceList]:
-    if not rows:
-        return
-    items, ended = [], {_name(item) for item in rows if item["is_best"]}
-    best = sorted((item for item in rows if item["is_best"]), key=lambda item: list(RISKS).index(item["action"]))
-    for group in _grouped(best, "action", "risk"):
-        effects = "; ".join(_action_effect(item, endless) for item in group[:MOST_NAMES])
-        more = f"; {len(group) - MOST_NAMES} more" if len(group) > MOST_NAMES else ""
-        commands = dict.fromkeys(command for item in group for command in str(item["commands"]).split("\n"))
-        items.append((f"{group[0]['action'].capitalize()}: {effects}{more}. Risk: {group[0]['risk']}.", [*commands]))
-    unhelped: dict[str, list[str]] = {}
-    for group in _grouped((item for item in rows if _name(item) not in ended), "object", "kind"):
-        unhelped.setdefault(listed([item["action"] for item in group]), []).append(_name(group[0]))
-    items += [(f"{listed(names, MOST_NAMES)}: {tried} do not help.", []) for tried, names in unhelped.items()]
-    nodes = list(dict.fromkeys(name for item in rows for name in item["nodes"].items))
-    are = f"{listed(nodes, MOST_NAMES)} {'is' if len(nodes) == 1 else 'are'}"
-    when = f"Down now, as {are} not Ready. What" if rows[0]["is_under_way"] else f"Once {are} marked NotReady, what"
-    yield AdviceList(f"{when} ends the outage soonest:", items)
-
-
-def _named_actions(rows: Sequence[Row]) -> Iterator[AdviceList]:
-    if best := dict.fromkeys(item["action"] for item in rows if item["is_best"]):
-        yield AdviceList(f"If it happens, -v has the commands that end it sooner: {listed([*best])}.", [])
-
-
-def _action_effect(item: Row, endless: str) -> str:
-    after = _lasts(item["left_with_action_s"] + (item["restore_s"] or 0.0), endless)
-    return f"{_name(item)}: {_lasts(item['left_s'], endless)} → {after}"

@@ -28,6 +28,7 @@ MAX_WORKLOAD_NAME = 32  # operators generate longer names than those of their Se
 MAX_UNGROUPED_ROWS = 8
 DOWNTIME_CLASSES_S = (120.0, 900.0)
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
+REMARK_CODES = (ReasonCode.SLOW_RESTART, ReasonCode.VERBATIM)
 COMBINING_CODES = (ReasonCode.AND, ReasonCode.BECAUSE, ReasonCode.WITH_CLAUSE)
 WRAPPING_CODES = (ReasonCode.ABOUT_OBJECT, ReasonCode.CREATED_AFTER)
 SHORT_CAUSES = {
@@ -161,13 +162,13 @@ def shorten(text: str, width: int) -> str:
     return text if len(text) <= width else f"{text[: width - 1].rstrip(' ,;:')}…"
 
 
-def short_cause(reason: Reason | str, here: str = "on this node", *, is_permanent: bool = False) -> str:
+def short_cause(reason: Reason | str, here: str = "on this node", *, outlasts_failure: bool = False) -> str:
     """Reduce *reason* to a few words. Where the pods ran matters only if nothing else keeps them down."""
     if isinstance(reason, str):
         return brief_text(reason)
     parts = list(_split_reason(reason))
-    if is_permanent:
-        parts = [part for part in parts if part.code not in PLACEMENT_CODES] or parts
+    if outlasts_failure:
+        parts = [part for part in parts if part.code not in (*PLACEMENT_CODES, *REMARK_CODES)] or parts
         parts.sort(key=lambda part: part.code is not ReasonCode.STILL_DOWN_AFTER_REPAIR)
     text, *others = dict.fromkeys(_short_text(part, here) for part in parts)
     for other in others:
@@ -354,7 +355,9 @@ class _OutageImpacts:
         endpoints = (self.services if is_service else self.workloads).get(outage.name)
         if not (endpoints and endpoints["none_s"]):
             return self._dependant(outage, **fields)
-        cause = short_cause(endpoints["why"], self.here, is_permanent=endpoints["none_to_s"] is None)
+        repair_s = self.result.lost_s + (self.result.duration_s or math.inf)
+        outlasts_failure = (endpoints["none_to_s"] or math.inf) >= repair_s
+        cause = short_cause(endpoints["why"], self.here, outlasts_failure=outlasts_failure)
         detail = brief_text(endpoints["why"])
         if outlasting := self.result.outlasting.get(outage.name):
             cause, detail = f"{cause}, then a dependency", f"{detail}; then {outlasting}"
@@ -453,9 +456,3 @@ def _at_risk(result: LossAnswer) -> Iterator[Impact]:
             detail=brief_text(failing["why"]),
             services=(vertex.key,) if vertex.kind == SERVICE else (),
         )
-
-
-def failing_rows(result: LossAnswer) -> list[tuple[str, str, str]]:
-    """Return the name, downtime and cause of each Service that goes down."""
-    impacts = (impact for impact in find_impacts(result) if impact.severity <= Severity.TEMPORARY)
-    return [(name, _downtime_cell([impact]).text, impact.cause) for impact in impacts for name in impact.services]

@@ -28,7 +28,7 @@ from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons.causes import text_of_cause
 
 LOADS = ("requests", "limits", "usage")
-NAME_AND_IMPACT_WIDTH = 69  # what the two columns of counts and the gaps leave of 100
+NAME_AND_IMPACT_WIDTH = 72  # what the two columns of counts and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 MAX_OWNERS_WIDTH = 18
 
@@ -105,8 +105,8 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     is_single = all(damage.kind == ONE_NODE for damage in damages)
     columns = [
         Heading("Node" if is_single else "Failure"),
-        Heading("Services down", numeric=True, stays=True),
-        Heading("Stay down", numeric=True, stays=True),
+        Heading("Services down", stays=True),
+        Heading("Stay down", stays=True),
         Heading("Impact", stays=True),
     ]
     if result.owner_label:

@@ -8,7 +8,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advise.price_gains import neighbours
-from gxsim.analysis.advise.resilience import lasts
 from gxsim.errors import ScenarioError
 from tests.support.cases.remediation import ZONE, deployment, printed, prose, resilience, served, write
 
@@ -20,7 +19,7 @@ TWO = "count=2,cpu=4,memory=8Gi"
 def commands(text):
     """The words of each command in *text*, as a shell reads them."""
     lines = text.replace("\\\n", "").splitlines()
-    return [shlex.split(line)[1:] for line in lines if line.startswith("    gxsim ")]
+    return [shlex.split(line)[1:] for line in lines if line.strip().startswith("gxsim ")]
 
 
 @pytest.mark.slow
@@ -29,21 +28,20 @@ def test_each_printed_command_runs_and_shows_the_same_figure(tmp_path):
     apps = write("my app's.json", [*served("web", 2, cpu="1"), *served("cart")])
     words = ["advise", "-f", apps, "-f", "top.csv", "--node-shape", "count=3,cpu=4,memory=8Gi,price=1", "--usage"]
     words += ["--shape", "cpu=3,memory=8Gi,price=0.5"]
-    shown = printed(*words)
-    text, (lose, whatif, with_shape, with_fewer) = prose(shown.stdout), commands(shown.stdout)
-    assert shown.exit_code == 0
 
-    def down(*command):
-        rows = json.loads(printed(*command, "--no-advise", "-o", "rows").stdout)["tables"]["services"]
-        return lasts(next(row["none_s"] for row in rows if row["service"] == "shop/cart"))
+    def tables(*command):
+        return json.loads(printed(*command, "-o", "rows").stdout)["tables"]
 
-    assert f"shop/cart: a second replica: {down(*lose[:-2])} → {down(*lose)} if" in text
-    now, less = re.search(r"median size: (.*?); with one node less: (.*?)\.", prose(printed(*whatif).stdout)).groups()
-    assert f"130m CPU in place of 1: room for pods of the median size {now}, with one node less {less};" in text
-    assert "2 nodes cpu=3 in place of 3 workers: it saves 1,460 a month; they cost 730 a month" in text
-    assert "2 nodes cpu=3: 1.00 an hour, 730 a month" in prose(printed(*with_shape).stdout)
-    assert re.search(r"1 node less \(\S+\): it saves 730 a month", text)
-    assert "saves 1.00 an hour, 730 a month" in prose(printed(*with_fewer).stdout)
+    outage, headroom, shape, fewer = tables(*words)["gains"]
+    lose, whatif, with_shape, with_fewer = commands(printed(*words, "-v").stdout)
+    for command, column in ((lose[:-2], "none_s"), (lose, "none_with_change_s")):
+        cart = next(row for row in tables(*command, "--no-advise")["services"] if row["service"] == "shop/cart")
+        assert cart["none_s"] == pytest.approx(outage[column], abs=1)
+    preview = prose(printed(*whatif, "-v").stdout)
+    for column in ("room", "room_with_change", "room_n1", "room_n1_with_change"):
+        assert re.search(rf"\b{headroom[column]}\b", preview)
+    assert (shape["saved_per_month"], shape["cost_per_month"], fewer["saved_per_month"]) == (1460, 730, 730)
+    assert all("730" in printed(*command).stdout for command in (with_shape, with_fewer))
 
 
 @pytest.mark.slow
@@ -68,17 +66,16 @@ def test_a_cluster_whose_pods_belong_to_their_nodes_is_no_bad_input():
     assert set(answer.no_advice.columns["verdict"]) == {"no change applies"}
 
 
-def test_if_nothing_gains_one_sentence_says_so():
-    shown = printed("advise", "-f", write("apps.json", served("web", 2)), "--node-shape", TWO, "-q")
-    assert shown.stdout == "No change that was tried gains, and no loss that was played stops a Service.\n"
+def test_a_redundant_cluster_gets_no_advice():
+    result = gxsim.advise(write("apps.json", served("web", 2)), node_shapes=TWO)
+    assert (len(result.gains), "outage" in result.no_advice.columns["goal"]) == (0, False)
 
 
 @pytest.mark.slow
 def test_without_usage_and_prices_their_gains_are_unknown():
-    apps = write("apps.json", served("web", 2))
-    text = prose(printed("advise", "-f", apps, "--node-shape", TWO, "--usage", "--shape", "cpu=2,memory=4Gi").stdout)
-    assert "is unknown, as no usage is given. Save it with kubectl top pods -A" in text
-    assert "2 nodes cpu=2 in place of 2 workers would hold the pods; what it saves is unknown" in text
+    result = gxsim.advise(write("apps.json", served("web", 2)), "cpu=2,memory=4Gi", node_shapes=TWO, usage=True)
+    assert (result.usage.known, len(result.gains)) == (0, 0)
+    assert "unknown" in result.no_advice.columns["verdict"]
 
 
 @pytest.mark.slow
@@ -90,13 +87,13 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     harmful = [row["why"] for row in answer.no_advice.rows() if row["verdict"] == "harms"]
     assert not len(answer.gains)
     assert [why.rpartition(": 0 → ")[0] for why in harmful] == [
-        "it would save 1,460 a month, but worse for shop/web if small-0 is lost"
+        "it would save 1,460 a month, but worse for shop/web if small-0 fails"
     ]
 
 
 @pytest.mark.parametrize(
     ("cpu", "harm"),
-    [("1", ""), ("3", "pods of shop/web find no node if node-0 is lost"), ("5", "pods of shop/web are Pending")],
+    [("1", ""), ("3", "pods of shop/web stay Pending if node-0 fails"), ("5", "pods of shop/web are Pending")],
 )
 def test_pods_without_a_node_are_harm_now_and_after_a_loss(cpu, harm):
     found = resilience(served("web", 2), TWO).harm(resilience(served("web", 2, cpu=cpu), TWO))
@@ -107,9 +104,9 @@ def test_pods_without_a_node_are_harm_now_and_after_a_loss(cpu, harm):
 def test_what_is_beyond_the_bounds_is_named_as_not_tried():
     apps = write("apps.json", [one for name in "abc" for one in served(name, cpu="3")])
     words = ["advise", "-f", apps, "--node-shape", "count=4,cpu=4,memory=8Gi", "--most", "2", "--tries", "1"]
-    text = prose(printed(*words).stdout)
-    assert "Not tried: 1 outage, as the tries for each goal end at 1" in text
-    assert "against the loss of 2 of 4 nodes" in text
+    document = json.loads(printed(*words, "-o", "rows").stdout)
+    assert [row["verdict"] for row in document["tables"]["no_advice"]].count("not tried") == 1
+    assert (document["playedNodes"], document["nodes"]) == (2, 4)
 
 
 def test_a_namespace_gets_the_changes_to_its_own_workloads():
@@ -117,7 +114,7 @@ def test_a_namespace_gets_the_changes_to_its_own_workloads():
     cluster = gxsim.cluster(write("apps.json", [*served("cart"), *other]), node_shapes=TWO)
     reply = cluster.advise(namespace="mail")
     assert list(reply.gains.workload) == ["mail/relay"]
-    assert " replica=mail/relay</code>" in reply._repr_html_()
+    assert "Scale relay to 2 replicas" in reply._repr_html_()
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advise import price_gains
-from gxsim.analysis.advise.gains import HARMS, HEADROOM, NO_ADVICE, NoAdvice
 from gxsim.analysis.advise.price_gains import FEWER
 from gxsim.analysis.size.size import size
 from gxsim.analysis.size.worker_pool import pool_of
-from gxsim.report.commands.advise import advise_answer
 from tests.support import builders
 from tests.support.cases.remediation import (
     SCALER,
@@ -62,26 +60,26 @@ def test_nodes_on_which_pods_run_out_of_memory_are_no_advice_also_without_the_op
     usage = "namespace,workload,cpu,memory\nshop,hog,100m,9Gi\n"
     gains, why = advised([*nodes(3), *served("hog", 2)], SMALL, usage)
     assert not gains
-    assert "pods of shop/hog run out of memory on" in why["1 node less (n2)"]
-    assert "out of memory" in why["2 nodes cpu=2 in place of 3 workers"]
+    assert "pods of shop/hog run out of memory on" in why["remove 1 node (n2)"]
+    assert "out of memory" in why["replace 3 workers with 2 of cpu=2"]
 
 
 @pytest.mark.slow
 def test_new_workers_have_the_label_that_a_daemon_set_selects():
     gains, _ = advised([*nodes(2, {"pool": "apps"}), *served("web", 2, cpu="1"), daemon_set("1", pool="apps")], SMALL)
-    assert f"--shape {SMALL},label:pool=apps " in gains["3 nodes cpu=2 in place of 2 workers"]["options"]
+    assert f"--shape {SMALL},label:pool=apps " in gains["replace 2 workers with 3 of cpu=2"]["options"]
 
 
 def test_new_workers_have_the_taint_that_keeps_other_pods_off():
     web = served("web", 2, tolerations=[{"key": "team", "operator": "Exists"}])
     gains, _ = advised([*nodes(2, taints=[TAINT]), *web], SMALL)
-    assert "the workers' taint team" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
+    assert "the workers' taint team" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
 
 def test_a_shape_that_a_daemon_set_does_not_select_is_no_advice():
     agent = daemon_set("100m", **{"kubernetes.io/arch": "amd64"})
     _, why = advised([*nodes(2), *served("web", 2), agent], f"{SMALL},label:kubernetes.io/arch=arm64")
-    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("shop/agent has no pod on the new nodes")
+    assert why["replace 2 workers with 2 of cpu=2"].endswith("shop/agent has no pod on the new nodes")
 
 
 @pytest.mark.parametrize(
@@ -101,15 +99,15 @@ def test_only_what_matters_to_pods_tells_pools_apart(other, apart):
 @pytest.mark.slow
 def test_the_answer_says_that_no_shape_is_tried_for_several_pools():
     case = write("case.json", [*nodes(2), node("x", taints=[TAINT]), *served("web", 2)])
-    text = prose(printed("advise", "-f", case, "--shape", SMALL).stdout)
-    assert "Other shapes are not tried: the workers are several pools, which differ in team" in text
+    whys = gxsim.advise(case, SMALL).no_advice.columns["why"]
+    assert any(why.endswith("node pools, which differ in team") for why in whys)
 
 
 @pytest.mark.parametrize(
     ("peak", "change", "caveat"),
     [
-        ("6000Mi", "requests of 130m CPU in place of 1", "its memory stays at 6Gi for a peak of 5.86Gi"),
-        ("1024Mi", "requests of 130m CPU in place of 1 and 1.25Gi in place of 6Gi", ""),
+        ("6000Mi", "lower requests to 130m CPU (from 1)", "its memory stays at 6Gi for a peak of 5.86Gi"),
+        ("1024Mi", "lower requests to 130m CPU (from 1) and 1.25Gi (from 6Gi)", ""),
     ],
 )
 def test_memory_is_held_to_a_rare_peak_of_a_pod_that_is_gone(peak, change, caveat):
@@ -128,22 +126,22 @@ def test_a_node_whose_drain_does_not_end_stays_and_another_goes():
         "policy/v1", "PodDisruptionBudget", "web", maxUnavailable=0, selector={"matchLabels": {"app": "web"}}
     )
     gains, _ = advised([*nodes(4), *served("web", 3), budget])
-    assert [*gains] == ["1 node less (n3)"]
+    assert [*gains] == ["remove 1 node (n3)"]
 
 
 @pytest.mark.slow
 def test_a_shape_that_ends_a_bare_pod_is_no_advice():
     bare = manifest("v1", "Pod", "bare", nodeName="n0", containers=[{"name": "main", "image": "a:1"}])
     _, why = advised([*nodes(2), *served("web", 2), bare], SMALL)
-    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("it ends shop/bare, which no controller makes anew")
+    assert why["replace 2 workers with 2 of cpu=2"].endswith("shop/bare (bare pod, not recreated)")
 
 
 @pytest.mark.parametrize(
     ("count", "cpu", "reason"),
     [
-        (2, "100m", "with one less, a loss would leave no node"),
-        (2, "3", "the cluster needs 1 more node to have room for all pods after a loss"),
-        (3, "3", "with one less, there is no room for shop/web after a loss"),
+        (2, "100m", "with one node fewer, a failure would leave no node"),
+        (2, "3", "the cluster needs 1 more node to survive a failure without Pending pods"),
+        (3, "3", "with one node fewer, a failure leaves no capacity for shop/web"),
     ],
 )
 def test_the_reason_why_no_node_can_go_is_that_of_size(count, cpu, reason):
@@ -160,12 +158,12 @@ def test_the_reason_why_no_node_can_go_is_that_of_size(count, cpu, reason):
             "0.1EUR",
             "EUR a month and the workers 1,460 USD; give the shape its price for an hour in USD: price=…USD",
         ),
-        ("", "0.1", "no price is known of n0 and n1 (the annotation gxsim/price of a Node gives one)"),
+        ("", "0.1", "n0 and n1 is unknown (set the Node annotation gxsim/price)"),
     ],
 )
 def test_prices_that_do_not_compare_are_named_with_the_cause(own, price, said):
     _, why = advised([*nodes(2, price=own), *served("web", 2)], f"cpu=2,memory=8Gi,price={price}")
-    assert why["2 nodes cpu=2 in place of 2 workers"].endswith(said)
+    assert why["replace 2 workers with 2 of cpu=2"].endswith(said)
 
 
 @pytest.mark.slow
@@ -173,8 +171,8 @@ def test_another_architecture_and_spot_nodes_are_caveats():
     spot = {"node.kubernetes.io/instance-type": "m6i.xlarge", "eks.amazonaws.com/capacityType": "SPOT"}
     gains, _ = advised([*nodes(2, spot, price=""), *served("web", 2)], "m6g.large")
     caveat = gains["2 nodes m6g.large in place of 2 workers"]["caveat"]
-    assert "only if all images are built for arm64" in caveat
-    assert "2 Spot nodes at the price on demand" in caveat
+    assert "built for arm64" in caveat
+    assert "2 Spot nodes" in caveat
 
 
 def test_a_single_node_gets_a_second():
@@ -186,8 +184,7 @@ def test_a_single_node_gets_a_second():
 def test_a_node_that_is_not_ready_is_named():
     down = node("down")
     down["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
-    text = prose(printed("advise", "-f", write("case.json", [*nodes(2), down, *served("web", 2)])).stdout)
-    assert "Not Ready, and not among the nodes that can go: down" in text
+    assert gxsim.advise(write("case.json", [*nodes(2), down, *served("web", 2)])).unready == ("down",)
 
 
 def pod_on(name, kind, node_name, **spec):
@@ -212,8 +209,8 @@ def removals(gains):
 def test_a_node_with_data_in_a_host_path_stays_and_another_goes():
     store = pod_on("pg", "ReplicaSet", "n2", volumes=[{"name": "d", "hostPath": {"path": "/data/pg"}}])
     gains, why = advised([*nodes(3), *busy("n0", "n1"), *store], SMALL, tries=1)
-    assert [*removals(gains)] == ["1 node less (n1)"]
-    assert "without its data in /data/pg" in why["2 nodes cpu=2 in place of 3 workers"]
+    assert [*removals(gains)] == ["remove 1 node (n1)"]
+    assert "without its data in /data/pg" in why["replace 3 workers with 2 of cpu=2"]
 
 
 @pytest.mark.slow
@@ -227,7 +224,7 @@ def test_a_local_volume_that_no_pod_uses_keeps_its_node():
         "v1", "PersistentVolumeClaim", "old", accessModes=modes, resources={"requests": room}, volumeName="disk"
     )
     _, why = advised([*nodes(2), *served("web", 2), volume, claim], SMALL)
-    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("the claim shop/old is on a disk of n1")
+    assert why["replace 2 workers with 2 of cpu=2"].endswith("the claim shop/old is on a disk of n1")
 
 
 @pytest.mark.slow
@@ -235,14 +232,14 @@ def test_a_node_stays_whose_job_would_fail_for_good():
     job, pod = pod_on("train", "Job", "n2")
     job["spec"]["backoffLimit"] = 0
     gains, _ = advised([*nodes(3), *busy("n0", "n1", kind="Job"), job, pod], tries=1)
-    assert [*removals(gains)] == ["1 node less (n1)"]
+    assert [*removals(gains)] == ["remove 1 node (n1)"]
 
 
 @pytest.mark.slow
 def test_a_job_that_starts_again_and_a_mark_against_eviction_are_caveats():
     job, pod = pod_on("train", "Job", "n2")
     pod["metadata"]["annotations"] = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
-    caveat = advised([*nodes(3), *busy("n0", "n1", kind="Job"), job, pod], tries=1)[0]["1 node less (n2)"]["caveat"]
+    caveat = advised([*nodes(3), *busy("n0", "n1", kind="Job"), job, pod], tries=1)[0]["remove 1 node (n2)"]["caveat"]
     assert "running pods of shop/train lose their work" in caveat
     assert "would keep n2 (1 pod marked as not safe to evict)" in caveat
 
@@ -252,35 +249,28 @@ def test_a_shape_that_the_pod_of_a_cron_job_does_not_fit_is_no_advice():
     job = pod_on("report", "Job", "", cpu="3")[0]
     cron = manifest("batch/v1", "CronJob", "report", schedule="0 3 1 1 *", jobTemplate={"spec": job["spec"]})
     _, why = advised([*nodes(2), *served("web", 2), cron], SMALL)
-    assert "the next pod of CronJob shop/report finds no node" in why["2 nodes cpu=2 in place of 2 workers"]
+    assert "the next pod of CronJob shop/report finds no node" in why["replace 2 workers with 2 of cpu=2"]
 
 
 @pytest.mark.slow
 def test_other_nodes_keep_room_for_the_maximum_of_an_autoscaler():
     gains, why = advised([*nodes(3), *served("api", 2, cpu="1"), SCALER], SMALL)
-    assert why["1 node less (n2)"].endswith("shop/api has room for 8 of its 9 pods in place of 9")
-    assert why["2 nodes cpu=2 in place of 3 workers"].endswith("room for 4 of its 9 pods in place of 9")
-    assert gains["6 nodes cpu=2 in place of 3 workers"]["options"].endswith("--max-replicas")
+    assert why["remove 1 node (n2)"].endswith("shop/api has room for 8 of its 9 pods in place of 9")
+    assert why["replace 3 workers with 2 of cpu=2"].endswith("room for 4 of its 9 pods in place of 9")
+    assert gains["replace 3 workers with 6 of cpu=2"]["options"].endswith("--max-replicas")
 
 
 @pytest.mark.slow
 def test_less_room_for_an_autoscaler_that_lacks_some_already_is_a_caveat():
     gains, _ = advised([*nodes(2), *served("api", 2, cpu="1"), SCALER], SMALL)
-    assert "room for 4 of its 9 pods in place of 8" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
+    assert "room for 4 of its 9 pods in place of 8" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
 
 @pytest.mark.slow
 def test_the_gap_of_size_is_a_caveat(monkeypatch):
     monkeypatch.setattr(price_gains, "size", lambda *words, **options: replace(size(*words, **options), bound=0.1))
     gains, _ = advised([*nodes(2), *served("web", 2)], SMALL)
-    assert "a gap of 50.0%" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
-
-
-def test_lower_requests_that_harm_are_not_said_to_give_no_room():
-    Path("usage.csv").write_text("namespace,workload,cpu,memory\nshop,web,100m,1Mi\n")
-    answer = gxsim.advise([write("case.json", [*nodes(2), *served("web", 2)]), "usage.csv"], usage=True)
-    harmful = NO_ADVICE.table([NoAdvice(HEADROOM, HARMS, "its rollout does not end", "shop/web")._asdict()])
-    assert "No lower request gives more room without harm." in advise_answer(replace(answer, no_advice=harmful)).closing
+    assert "50.0%" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
 
 def db_with_a_disk(zone, node_name):
@@ -306,7 +296,7 @@ def in_zones(zones):
 def test_the_only_zone_that_a_change_leaves_is_lost_too():
     before = resilience([*in_zones("ac"), *served("web", 2)], ())
     after = before.after_change(resilience([*in_zones("cc"), *served("web", 2)], ()).start)
-    assert before.harm(after) == "worse for shop/web if zone c is lost: 0 → until repaired"
+    assert before.harm(after) == "worse for shop/web if zone c fails: 0 → until repair"
 
 
 @pytest.mark.slow
@@ -333,14 +323,14 @@ def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
 )
 def test_nodes_that_have_less_cpu_than_their_pods_use_are_no_advice(cpu, harm):
     gains, why = advised([*nodes(3), *served("web", 3)], csv=f"namespace,workload,cpu,memory\nshop,web,{cpu},1Mi\n")
-    assert why[FEWER].endswith(harm) if harm else "1 node less (n2)" in gains
+    assert why[FEWER].endswith(harm) if harm else "remove 1 node (n2)" in gains
 
 
 @pytest.mark.slow
 def test_a_second_replica_that_waits_for_the_disk_is_no_endpoint_in_a_snapshot_without_times():
     case = write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])
     text = prose(printed("lose", "node/n1", "-f", case, "--with", "replica=shop/db").stdout)
-    assert "loses its last ready endpoint" in text
+    assert text.startswith("OUTAGE")
 
 
 @pytest.mark.slow
@@ -368,7 +358,7 @@ def test_a_node_stays_whose_drain_leaves_a_webhook_without_an_endpoint():
     kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
     policy = kind | {"metadata": {"name": "policy"}, "webhooks": [hook]}
     items = [*nodes(3), *busy("n0", "n1"), *pod_on("hook", "ReplicaSet", "n2"), served("hook")[1], policy]
-    assert [*removals(advised(items, tries=1)[0])] == ["1 node less (n1)"]
+    assert [*removals(advised(items, tries=1)[0])] == ["remove 1 node (n1)"]
 
 
 @pytest.mark.slow
@@ -384,7 +374,7 @@ def test_a_shape_whose_drains_cost_a_majority_is_no_advice():
     disks = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "nfs.csi.k8s.io"}
     disks["metadata"] = {"name": "nfs", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     _, why = advised([*nodes(3), zk, disks], SMALL, tries=1)
-    assert "which is no majority" in why["2 nodes cpu=2 in place of 3 workers"]
+    assert "which is no majority" in why["replace 3 workers with 2 of cpu=2"]
 
 
 @pytest.mark.slow

@@ -19,11 +19,11 @@ from gxsim.analysis.survive.survive import survive
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.report.common.footer import missing_kinds
-from gxsim.report.failures.lose import ABOUT_LOSSES, headline, markdown, paragraphs
+from gxsim.report.common.footer import footer_document
 from tests.support.builders import Object, yaml_stream
 from tests.support.cases.shop import NODES, budget, deployment, made
 from tests.support.cases.storage import csi, snapshot
+from tests.support.outages import missing_kinds
 from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.usefixtures("short_losses")
@@ -62,7 +62,6 @@ BUDGET = budget({"app": "web"}, minAvailable=0)
 SERVICE = made("Service", "web", spec={"selector": {"app": "web"}, "ports": [{"port": 80}]})
 WEB = deployment("web", [0, 1], service=False)
 MANIFEST = WEB[: WEB.index("---", 4)].replace("uid: d-web, ", "")
-LACKING = "the snapshot has no Services"
 
 
 def written(folder: Path, exported: str, *manifests: Object) -> list[Path]:
@@ -104,18 +103,11 @@ def test_a_drain_without_evictions_needs_no_budgets(tmp_path: Path) -> None:
     assert BUDGETS not in plan.beginning.notes
 
 
-@pytest.mark.parametrize(
-    ("target", "meant"),
-    [
-        ("node-0", LACKING),
-        ("node-2", f"{LACKING}; 1 workload without a known Service has no ready pod"),
-        ("shop/web", f"the only Service of the manifests loses its last ready endpoint; {LACKING}"),
-    ],
-)
-def test_the_service_of_a_manifest_is_not_taken_for_all_of_a_cluster(tmp_path: Path, target: str, meant: str) -> None:
+@pytest.mark.parametrize(("target", "down"), [("node-0", []), ("node-2", ["shop/api"]), ("deploy/web", ["shop/web"])])
+def test_the_service_of_a_manifest_is_not_taken_for_all_of_a_cluster(tmp_path: Path, target: str, down: list) -> None:
     files = written(tmp_path, WEB + deployment("api", [2], service=False), SERVICE)
-    answer = lose(files, target.replace("shop", "deploy"), duration_s=600.0)
-    assert headline(answer) == f"{target} down for 10m: {meant}."
+    answer = lose(files, target, duration_s=600.0)
+    assert ([outage.name for outage in answer.outages], SERVICES in answer.notes) == (down, True)
 
 
 @pytest.mark.parametrize(("exported", "at_peak"), [(True, 117), (False, 118)])
@@ -144,8 +136,6 @@ def test_answers_about_services_say_that_the_snapshot_has_none(tmp_path: Path, e
 TRUTH = TESTS / "truth" / "snapshot" / "healthy.json.gz"
 RECORDED = json.loads(gzip.decompress(TRUTH.read_bytes()))
 NODE = "srv1089618"
-LOCAL_VOLUMES = "39 PersistentVolumes (taken to be made by rancher.io/local-path)"
-LOCAL_CLASS = "StorageClass local-path (new volumes are taken to be made by rancher.io/local-path, for any node)"
 
 
 def recorded_without(folder: Path, *kinds: str) -> Path:
@@ -156,32 +146,20 @@ def recorded_without(folder: Path, *kinds: str) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("kinds", "taken", "command"),
+    "kinds",
     [
-        (["ReplicaSet"], "ReplicaSets (pods are taken to be of the Deployments that their names say)", "rs"),
-        (["StatefulSet"], "34 StatefulSets (pods are replaced all the same)", "sts"),
-        (["PersistentVolumeClaim"], "39 PersistentVolumeClaims (taken to have the volumes that name them)", "pvc"),
-        (["PersistentVolume"], "39 PersistentVolumes (taken to be reachable from where the StorageClass says)", "pv"),
-        (
-            ["PersistentVolume", "StorageClass"],
-            f"{LOCAL_CLASS}; {LOCAL_VOLUMES}",
-            "pv,sc",
-        ),
-        (["StorageClass"], LOCAL_CLASS, "sc"),
-        (["Service"], "Services (which lose their last ready endpoint is unknown)", "svc"),
+        "ReplicaSet",
+        "StatefulSet",
+        "PersistentVolumeClaim",
+        "PersistentVolume",
+        "PersistentVolume StorageClass",
+        "StorageClass",
+        "Service",
     ],
-    ids=lambda value: value[0] if isinstance(value, list) else "",
 )
-def test_kinds_that_objects_refer_to_are_said_to_be_missing(
-    tmp_path: Path, kinds: list[str], taken: str, command: str
-) -> None:
-    answer = lose(recorded_without(tmp_path, *kinds), NODE, advise=False)
-    (line,) = missing_kinds(answer.beginning, about=ABOUT_LOSSES)
-    remedy = f"gxsim snapshot saves all kinds; without it: kubectl get ns,{command} -A -o json > more.json"
-    assert line == f"Not in the input: {taken}. {remedy}, then -f more.json."
-    text = " ".join(paragraphs(answer, width=10_000))
-    assert text.count("more.json, then") == text.count(taken) == 1
-    assert f"\n- {line}\n" in markdown(answer)
+def test_kinds_that_objects_refer_to_are_said_to_be_missing(tmp_path: Path, kinds: str) -> None:
+    answer = lose(recorded_without(tmp_path, *kinds.split()), NODE, advise=False)
+    assert missing_kinds(answer.beginning) == set(kinds.split())
 
 
 @pytest.mark.slow
@@ -193,46 +171,41 @@ def test_headroom_at_peak_says_that_the_cron_jobs_of_jobs_are_missing(tmp_path: 
 
 
 @pytest.mark.slow
-def test_several_missing_kinds_are_one_line_with_one_command(tmp_path: Path) -> None:
+def test_each_command_misses_the_kinds_that_it_needs(tmp_path: Path) -> None:
     case = case_of(recorded_without(tmp_path, "ReplicaSet", "PodDisruptionBudget"))
     plan = drain(case, [NODE], timeout_s=120.0)
     assert plan.beginning is not None
-    assert "kubectl get ns,rs,pdb -A -o json" in missing_kinds(plan.beginning)[0]
+    assert missing_kinds(plan.beginning) == {"ReplicaSet", "PodDisruptionBudget"}
     answer = lose(case, NODE)  # evicts no pod through the API
-    assert "kubectl get ns,rs -A -o json" in missing_kinds(answer.beginning)[0]
+    assert missing_kinds(answer.beginning) == {"ReplicaSet"}
 
 
 @pytest.mark.slow
-def test_an_input_that_lacks_nothing_has_no_such_line(tmp_path: Path) -> None:
+def test_an_input_that_lacks_nothing_misses_no_kind(tmp_path: Path) -> None:
     case = case_of(recorded_without(tmp_path))
     plan = drain(case, [NODE], timeout_s=120.0)
     assert plan.beginning is not None
     for beginning in (lose(case, NODE).beginning, place(case).beginning, plan.beginning):
-        assert missing_kinds(beginning) == []
+        assert not missing_kinds(beginning)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("origin", "remedy"),
+    ("origin", "is_missing"),
     [
-        ({"kinds": ["PodDisruptionBudget"]}, ""),
-        ({"notListed": {"PodDisruptionBudget": UNKNOWN_KIND}}, ""),
-        (
-            {"notListed": {"PodDisruptionBudget": "the user may not list them"}},
-            "The snapshot says that the user",
-        ),
-        ({}, "gxsim snapshot saves all kinds"),
+        ({"kinds": ["PodDisruptionBudget"]}, False),
+        ({"notListed": {"PodDisruptionBudget": UNKNOWN_KIND}}, False),
+        ({"notListed": {"PodDisruptionBudget": "the user may not list them"}}, True),
+        ({}, True),
     ],
     ids=["listed, and none", "unknown to the server", "refused", "unknown"],
 )
-def test_a_snapshot_may_say_whether_it_lacks_budgets(tmp_path: Path, origin: Object, remedy: str) -> None:
+def test_a_snapshot_may_say_whether_it_lacks_budgets(tmp_path: Path, origin: Object, is_missing: bool) -> None:
     path = recorded_without(tmp_path, "PodDisruptionBudget")
     path.write_text(json.dumps({**json.loads(path.read_text()), "metadata": {"gxsim": origin}}))
     plan = drain(path, [NODE], timeout_s=120.0)
     assert plan.beginning is not None
-    lines = missing_kinds(plan.beginning)
-    assert len(lines) == bool(remedy)
-    assert all(remedy in line for line in lines)
+    assert ("PodDisruptionBudget" in missing_kinds(plan.beginning)) == is_missing
 
 
 def test_pods_of_namespaces_that_no_snapshot_has_are_missed(tmp_path: Path) -> None:
@@ -256,10 +229,10 @@ def test_the_command_brings_all_that_is_missing_and_overwrites_no_input(tmp_path
     """Claims refer to volumes and these to a StorageClass, which an answer misses only once it has the claims."""
     lacking = recorded_without(tmp_path, "PersistentVolumeClaim", "PersistentVolume", "StorageClass")
     files = [lacking.rename(tmp_path / "more.json")]
-    (line,) = missing_kinds(lose(files, NODE).beginning)
-    assert line.endswith("kubectl get ns,pvc,pv,sc -A -o json > more-2.json, then -f more-2.json.")
+    command = footer_document(lose(files, NODE).beginning)["missing"]
+    assert "kubectl get ns,pvc,pv,sc -A -o json > more-2.json" in command
     files.append(recorded_without(tmp_path, "Node", "Pod"))
-    assert missing_kinds(lose(files, NODE).beginning) == []
+    assert not missing_kinds(lose(files, NODE).beginning)
 
 
 @pytest.mark.slow
@@ -268,9 +241,7 @@ def test_a_local_volume_that_the_input_lacks_keeps_its_pod_on_the_node(tmp_path:
     path = recorded_without(tmp_path, "PersistentVolume")
     path.write_text(path.read_text().replace('"rancher.io/local-path"', '"kubernetes.io/no-provisioner"'))
     known, answer = lose(TRUTH, NODE), lose(path, NODE)
-    assert (
-        "39 PersistentVolumes (taken to be a disk of the node where the pod runs)" in missing_kinds(answer.beginning)[0]
-    )
+    assert missing_kinds(answer.beginning) == {"PersistentVolume"}
     assert [(row["service"], row["why"]) for row in answer.lost] == [(row["service"], row["why"]) for row in known.lost]
     assert any(row["why"] == f"its only volume is on {NODE}" for row in answer.lost)
 
@@ -297,13 +268,9 @@ def test_what_one_namespace_has_does_not_stand_for_the_others(tmp_path: Path) ->
     others = listed("others", [one for one in items if one["kind"] != "Pod"])
     plan = drain([listed("plain", in_one), pods_of_all], [NODE], timeout_s=120.0)
     assert plan.beginning is not None
-    budgets = f"PodDisruptionBudgets of {where} (no eviction is taken to be refused)"
-    assert budgets in missing_kinds(plan.beginning)[0]
+    assert f"PodDisruptionBudgets of {where}" in [note.subject for note in plan.notes]
     limited = [listed("snapshot", in_one, gxsim=origin), pods_of_all]
     answer = lose(limited, NODE, advise=False)
-    (line,) = missing_kinds(answer.beginning)
-    assert f"Services of {where} (which lose their last ready endpoint is unknown)" in line
-    assert "The snapshot is limited to a namespace; who may list all: kubectl get ns,deploy,rs,sts," in line
-    assert "Services in the input lose" in headline(answer)
-    assert "Without a known Service: " in " ".join(paragraphs(answer))
-    assert missing_kinds(lose([*limited, others], NODE).beginning) == []
+    assert f"Services of {where}" in [note.subject for note in answer.notes]
+    assert answer.beginning.is_limited
+    assert not missing_kinds(lose([*limited, others], NODE).beginning)

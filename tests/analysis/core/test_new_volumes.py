@@ -7,9 +7,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.input_summary import Beginning
-from gxsim.report.common.footer import missing_kinds
 from tests.support.cases.storage import database, manifest, written
 from tests.support.cases.web_app import node
+from tests.support.outages import missing_kinds
 
 Object = dict
 ZONE = "topology.kubernetes.io/zone"
@@ -21,7 +21,6 @@ FAST = {
     "volumeBindingMode": "WaitForFirstConsumer",
     "allowedTopologies": [{"matchLabelExpressions": [{"key": ZONE, "values": ["far"]}]}],
 }
-TAKEN = "StorageClass fast (new volumes are taken to be made by ebs.csi.aws.com, for any node)"
 
 
 def exported(folder: Path, *more: Object) -> Path:
@@ -69,16 +68,15 @@ def test_answers_with_new_volumes_say_that_their_class_is_missing(
 ) -> None:
     """With the class there is no volume for node a, which is not in its allowedTopologies."""
     fits, started = ask(exported(tmp_path, FAST))
-    assert (fits, [line for line in missing_kinds(started) if "StorageClass" in line]) == (False, [])
+    assert (fits, "StorageClass" in missing_kinds(started)) == (False, False)
     fits, started = ask(exported(tmp_path))
-    (line,) = missing_kinds(started)
-    assert fits
-    assert TAKEN in line
-    assert "kubectl get sc" in line or ",sc" in line
+    (note,) = (note for note in started.notes if "StorageClass" in note.missing)
+    assert (fits, note.subject) == (True, "StorageClass fast")
+    assert "ebs.csi.aws.com" in note.reason
 
 
 def test_answers_without_new_volumes_need_no_class(tmp_path: Path) -> None:
     path = exported(tmp_path)
     for started in (gxsim.place(path).beginning, gxsim.headroom(path).beginning, gxsim.lose(path, "a").beginning):
         assert started is not None
-        assert not any("StorageClass" in line for line in missing_kinds(started))
+        assert "StorageClass" not in missing_kinds(started)

@@ -11,8 +11,9 @@ from gxsim.analysis.core.runner import Loss, play
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.lose.lose import LossAnswer
 from gxsim.analysis.survive.survive import survive
-from gxsim.report.failures.lose import paragraphs
+from gxsim.report.render import render
 from tests.support import builders
+from tests.support.answers import grid_rows
 from tests.support.cases.shop import NODES, deployment
 
 UNPAUSED = {"readinessGates": [{"conditionType": "kubevirt.io/virtual-machine-unpaused"}]}
@@ -56,13 +57,14 @@ def test_a_step_of_a_build_fails_with_its_node_and_is_no_outage(tmp_path: Path, 
 @pytest.mark.parametrize(
     ("owner", "text"),
     [
-        ("", "Pods that fail and are not replaced: ci/step."),
-        ("Workflow/build", "Pods that fail; whether their controllers replace them is unknown: ci/step (Workflow)."),
+        ("", "bare pod, not retried"),
+        ("Workflow/build", "its Workflow may not retry it"),
     ],
 )
 def test_only_a_pod_without_a_controller_is_surely_not_replaced(tmp_path: Path, owner: str, text: str) -> None:
     """Argo starts a step again that has a ``retryStrategy``."""
-    assert text in paragraphs(gxsim.lose(write(tmp_path, pod(owner)), "node-0"), width=200)
+    (row,) = grid_rows(render(gxsim.lose(write(tmp_path, pod(owner)), "node-0")).table)
+    assert row["Cause"] == text
 
 
 def test_an_instance_manager_of_longhorn_comes_back_with_its_node(tmp_path: Path) -> None:

@@ -11,7 +11,6 @@ import gxsim
 from gxsim.analysis.core.case import case_of
 from gxsim.kube.decode.pods import pod_template
 from gxsim.model.k8s.pod import PodAffinity
-from gxsim.report.failures.lose import headline
 from tests.support import builders
 from tests.support.cases.recordings import Teller
 from tests.support.cases.web_app import container, node, web_deployment, web_pod
@@ -244,7 +243,6 @@ def test_a_service_that_the_manifests_take_down_is_an_outage(tmp_path: Path, man
     before, after = gxsim.lose(files[0], "c", duration_s=600), gxsim.lose(files, "c", duration_s=600)
     assert (before.is_outage, before.taken_down) == (False, ())
     assert (after.is_outage, after.taken_down) == (True, ("shop/web",))
-    assert headline(after).startswith("c down for 10m: the changes take shop/web down before; ")
 
 
 @pytest.mark.parametrize(

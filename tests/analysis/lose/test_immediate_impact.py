@@ -51,7 +51,7 @@ def test_durations_are_unknown(path: Path) -> None:
     assert (result.exit_code, answer["recovery"]) == (1, "unknown")
     assert downtimes_s == {"shop/agent": 0, "shop/db": None, "shop/web": 0}
     assert {row["failing_s"] for row in answer["tables"]["failing"]} == {None}
-    assert "Recovery is unknown" in str(gxsim.lose(path, "a"))
+    assert answer["verdict"] == "outage"
 
 
 def test_a_namespace_limits_the_answer(path: Path) -> None:
@@ -62,5 +62,5 @@ def test_a_namespace_limits_the_answer(path: Path) -> None:
     "command", ["headroom", "place", "drain a", "survive", "size", "lose zone/a", "lose a --scale deploy/web=3"]
 )
 def test_questions_that_need_nodes_get_no_answer(path: Path, command: str) -> None:
-    with pytest.raises(gxsim.ScenarioError, match="nodes"):
+    with pytest.raises(gxsim.ScenarioError, match=r"(?i)nodes"):
         CliRunner().invoke(app, [*command.split(), "-f", str(path)], catch_exceptions=False)

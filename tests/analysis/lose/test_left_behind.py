@@ -5,33 +5,24 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.report.commands.lose import lose_answer
-from gxsim.report.failures.lose import headline, markdown, paragraphs, short_answer
-from gxsim.report.failures.survive import survival_sentences
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.admission import members, of_shop
 
 
 @pytest.mark.parametrize("duration", ["20m", None])
-def test_every_form_names_a_member_that_pod_security_keeps_away(tmp_path: Path, duration: str | None) -> None:
+def test_a_member_that_pod_security_rejects_stays_missing(tmp_path: Path, duration: str | None) -> None:
     path = members(tmp_path, level="baseline")
     answer = gxsim.lose(path, "c", duration_s=duration)
     line = [text.strip() for text in path.read_text().splitlines()].index("privileged: true") + 1
-    sentence = (
-        "Away for good: 1 pod of shop/web; Pod Security baseline:latest of the namespace refuses new pods: "
-        f"spec.template.spec.containers[0].securityContext.privileged in all.yaml:{line} (remove it). "
-        "So the quorum of shop/web has no member to spare (2 of 3 vote)."
-    )
-    assert headline(answer).endswith(
-        "keeps a ready endpoint; 1 pod of shop/web stays away for good; "
-        "shop/web could not start again before the loss either (see gxsim check)."
-    )
-    assert short_answer(answer)[1] == paragraphs(answer, width=400)[1] == sentence
-    assert "Away for good" in markdown(answer)
-    assert "missing_pods" in str(lose_answer(answer).document())
-    assert (len(answer.empty_dirs), answer.is_outage) == (0, False)
+    (row,) = answer.missing_pods.rows()
+    assert (row["workload"], row["pods"], row["for_good"]) == ("shop/web", 1, True)
+    assert f"spec.template.spec.containers[0].securityContext.privileged in all.yaml:{line}" in row["why"]
+    assert "2 of 3" in row["leaves"]
+    assert answer.not_restartable.columns["stops"] == [True]
+    assert (len(answer.empty_dirs), answer.verdict) == (0, Verdict.DEGRADED)
 
 
 @pytest.mark.parametrize(
@@ -78,8 +69,9 @@ def test_a_member_that_returns_with_its_node_is_not_missing(tmp_path: Path, dura
 
 @pytest.mark.slow
 def test_survive_names_the_workload_whose_lost_pods_are_refused(tmp_path: Path) -> None:
-    sentences = survival_sentences(gxsim.survive(members(tmp_path, level="baseline"), sizes=1, score=False))
-    assert sentences[1].startswith("A lost pod of shop/web stays away for good: Pod Security baseline:latest")
+    result = gxsim.survive(members(tmp_path, level="baseline"), sizes=1, score=False)
+    assert list(result.never_replaced) == ["shop/web"]
+    assert "baseline:latest" in result.never_replaced["shop/web"]
 
 
 def admitting(peer: Object) -> Object:

@@ -1,6 +1,7 @@
 """``gxsim lose``: who has no ready endpoint after a loss, for how long and why, and how objects are named."""
 
 import json
+import math
 import re
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import pytest
 import gxsim
 from gxsim import cli
 from gxsim.analysis.core.missing_kinds import VICTIMS
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.explain.explain import explain
 from gxsim.analysis.headroom.headroom import headroom
@@ -21,10 +23,11 @@ from gxsim.analysis.survive.survive import survive
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
 from gxsim.loader.objects.denials import denial_of
-from gxsim.report.common.footer import footer
-from gxsim.report.failures.drain import drain_details
-from gxsim.report.failures.lose import EVICTED_BY_CHANCE, headline, paragraphs
+from gxsim.model.base.notes import NOT_MODELLED
+from gxsim.simulation.reasons import ReasonCode
 from tests.support.cases.shop import NODES, SHOP, created, deployment, node, none_s
+from tests.support.messages import Like
+from tests.support.outages import flatten, outage_reasons
 
 BATCH = """\
 ---
@@ -85,21 +88,21 @@ def test_a_service_whose_replicas_share_the_node_is_away_until_they_run_elsewher
     row = next(row for row in answer.lost if row["service"] == "shop/cart")
     assert 330 < row["none_s"] < 370
     assert row["none_from_s"] == answer.node_losses.columns["lost_s"][0]
-    assert row["why"] == "both replicas run on node-1"
+    assert list(outage_reasons(answer, "shop/cart")) == ["BOTH_PODS_AFFECTED"]
 
 
 def test_a_service_that_no_other_node_may_run_is_away_as_long_as_its_node(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
     row = next(row for row in answer.lost if row["service"] == "shop/pinned")
     assert 3600 <= row["none_s"] < 3660
-    assert row["why"] == "its node selector or affinity matches no other node"
+    assert "SELECTOR_MATCHES_NO_NODE" in outage_reasons(answer, "shop/pinned")
 
 
 def test_the_reason_says_of_each_other_node_why_it_does_not_fit(shop: Path) -> None:
     nodes = node(0, "a", cpu="150m") + node(1, "b") + node(2, "b", ready="False")
-    shop.write_text(nodes + deployment("web", [0]) + deployment("cart", [1, 1]))
-    row = next(row for row in gxsim.lose(shop, "node-1", duration_s=3600).lost if row["service"] == "shop/cart")
-    assert row["why"] == "no other node fits: node-0 has too little cpu, node-2 is not Ready"
+    _, why = why_cart(shop, nodes + deployment("web", [0]) + deployment("cart", [1, 1]), 3600)
+    assert (why["NODES_LACK_RESOURCES"].object, why["NODES_LACK_RESOURCES"].details["nodes"]) == ("cpu", ("node-0",))
+    assert why["NODES_NOT_READY"].details["nodes"] == ("node-2",)
 
 
 @pytest.mark.slow
@@ -119,16 +122,13 @@ def test_an_autoscaler_may_add_the_node_that_is_missing(shop: Path, label: str, 
         text += deployment("aws-cluster-autoscaler", [1], service=False)
     shop.write_text(text.replace("labels: {kub", f"labels: {{{label}, kub").replace("node-1", lost))
     answer = gxsim.lose(shop, lost)
-    whys = {row["service"]: row["why"] for row in answer.lost}
-    short = "no other node fits: node-0 has too little cpu"
-    assert whys["shop/cart"] == f"{short}; back earlier if {autoscaler} adds a node"
-    assert "adds a node" not in whys["shop/pinned"]
+    hint = outage_reasons(answer, "shop/cart")["AUTOSCALER_MAY_ADD_NODE"]
+    assert hint.object == autoscaler
+    assert "AUTOSCALER_MAY_ADD_NODE" not in outage_reasons(answer, "shop/pinned")
     plan = drain(answer.case, [lost])
-    assert f"back earlier if {autoscaler} adds a node" in str(plan.obstacles.columns["why"])
-    said = f"Not modelled: {autoscaler} (adds nodes for pods that fit on none)."
-    for beginning in (answer.beginning, plan.beginning, headroom(shop).beginning, place(shop).beginning):
-        assert beginning is not None
-        assert said in footer(beginning)
+    assert str(hint) in str(plan.obstacles.columns["why"])
+    for result in (answer, plan, headroom(shop), place(shop)):
+        assert (NOT_MODELLED, autoscaler) in [(note.category, note.subject) for note in result.beginning.notes]
 
 
 @pytest.mark.slow
@@ -138,23 +138,18 @@ def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path)
         "labels: {kub", "labels: {eks.amazonaws.com/compute-type: fargate, kub"
     )
     cart = deployment("cart", [1, 1])
-    shop.write_text(nodes + deployment("web", [0]) + cart)
-    other = gxsim.lose(shop, "node-1", duration_s=3600)
-    assert "Fargate" not in str(other.lost[0]["why"])
+    assert "FARGATE_STARTS_NODE" not in why_cart(shop, nodes + deployment("web", [0]) + cart, 3600)[1]
     shop.write_text(
         nodes + deployment("web", [0]) + cart.replace("nodeName:", "schedulerName: fargate-scheduler, nodeName:")
     )
     for duration_s in (3600, None):
         answer = gxsim.lose(shop, "node-1", duration_s=duration_s)
-        text = " ".join(" ".join(paragraphs(answer)).split())
-        assert "shop/cart until a new node starts both replicas run on node-1; Fargate starts a node" in text
+        assert answer.on_new_nodes == {"shop/cart"}
+        assert "FARGATE_STARTS_NODE" in outage_reasons(answer, "shop/cart")
     plan = drain(answer.case, ["node-1"])
-    [obstacle, *_] = plan.obstacles.rows()
-    assert obstacle["why"] == "Fargate starts a node for the new pod"
-    assert "until it starts" in str(drain_details(plan))
-    assert [row["earlier"] for row in plan.services.rows()] == [
-        "back earlier, as Fargate starts a node for the new pod"
-    ]
+    [obstacle, *_] = plan.obstacles.typed_rows()
+    assert ReasonCode.FARGATE_STARTS_NODE in [reason.code for reason in flatten(obstacle["why"])]
+    assert plan.services.columns["earlier"] == [Like("...Fargate...")]
 
 
 @pytest.mark.slow
@@ -209,7 +204,6 @@ def test_chance_decides_who_finds_room_where_the_order_of_pods_does(
     shop.write_text(nodes + deployment("web", [1]) + cart)
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
     assert list(answer.contending) == names
-    assert any("is chance" in line for line in paragraphs(answer, width=300)) == bool(names)
 
 
 @pytest.mark.parametrize(
@@ -249,26 +243,23 @@ def test_which_nodes_are_emptied_before_evictions_end_is_chance(shop: Path) -> N
     """ComputeZoneState: three nodes of five in one zone are a partial disruption, which ends evictions."""
     nodes = "".join(node(row, "a") for row in range(5))
     shop.write_text(nodes + "".join(deployment(f"web-{row}", [row]) for row in range(3)))
-    lines = paragraphs(gxsim.lose(shop, ["node-0", "node-1", "node-2"], duration_s=3600), width=200)
-    assert EVICTED_BY_CHANCE in lines
-    assert EVICTED_BY_CHANCE not in paragraphs(gxsim.lose(shop, ["node-0", "node-1"], duration_s=3600), width=200)
+    assert gxsim.lose(shop, ["node-0", "node-1", "node-2"], duration_s=3600).partly_evicted
+    assert not gxsim.lose(shop, ["node-0", "node-1"], duration_s=3600).partly_evicted
 
 
-def test_the_first_sentence_says_that_the_control_plane_is_down(shop: Path) -> None:
+def test_losing_the_control_plane_is_an_outage(shop: Path) -> None:
     server = node(0, "a").replace("labels: {", 'labels: {node-role.kubernetes.io/control-plane: "", ')
     shop.write_text(server + node(1, "b") + deployment("web", [0, 1]))
     answer = gxsim.lose(shop, "node-0", duration_s=3600)
-    assert headline(answer) == "node-0 down for 1h: the only Service keeps a ready endpoint; the control plane is down."
-    assert answer.is_outage
-    lasting = "Until the control plane is back no pod is replaced, and half of the connections to web fail."
-    assert lasting in paragraphs(answer, width=200)  # nothing withdraws the endpoint that is gone
+    assert (answer.control_plane_down, answer.is_outage, answer.lost) == (True, True, [])
+    assert answer.failing == {"shop/web": (1, 2)}  # nothing withdraws the dead endpoint
 
 
-def test_the_first_sentence_names_a_service_that_had_no_endpoint_before(shop: Path) -> None:
+def test_a_service_that_was_down_before_is_no_new_outage(shop: Path) -> None:
     broken = deployment("cart", [1]).replace('status: "True"', 'status: "False"')
     shop.write_text(NODES + deployment("web", [0, 1]) + broken)
-    meant = "every other Service keeps a ready endpoint; shop/cart had none before"
-    assert headline(gxsim.lose(shop, "node-2", duration_s=3600)) == f"node-2 down for 1h: {meant}."
+    answer = gxsim.lose(shop, "node-2", duration_s=3600)
+    assert (answer.down_before, answer.is_outage) == (("shop/cart",), False)
 
 
 def quota(**hard: str) -> str:
@@ -276,17 +267,18 @@ def quota(**hard: str) -> str:
     return f"---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {metadata}\nspec: {{hard: {json.dumps(hard)}}}\n"
 
 
-def why_cart(shop: Path, text: str, duration_s: float | None = None, lost: str = "node-1") -> tuple[float, str]:
-    """How long the Service cart has no ready endpoint in the cluster *text*, and why."""
+def why_cart(shop: Path, text: str, duration_s: float | None = None, lost: str = "node-1") -> tuple[float, dict]:
+    """Return the downtime of the Service cart in the cluster *text*, and its reasons."""
     shop.write_text(text)
-    (row,) = [row for row in gxsim.lose(shop, lost, duration_s=duration_s).lost if row["service"] == "shop/cart"]
-    return row["none_s"], row["why"]
+    answer = gxsim.lose(shop, lost, duration_s=duration_s)
+    (row,) = [row for row in answer.lost if row["service"] == "shop/cart"]
+    return row["none_s"], outage_reasons(answer, "shop/cart")
 
 
 def test_a_quota_that_still_counts_the_lost_pods_is_named(shop: Path) -> None:
     none_s, why = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(pods="2"))
     assert 600 < none_s < 900
-    assert why == "both replicas run on node-1; quota team refuses new pods"
+    assert (list(why), why["QUOTA_EXCEEDED"].object) == (["BOTH_PODS_AFFECTED", "QUOTA_EXCEEDED"], "team")
 
 
 def test_a_quota_on_pod_objects_counts_the_lost_pods_until_their_node_is_back(shop: Path) -> None:
@@ -297,20 +289,18 @@ def test_a_quota_on_pod_objects_counts_the_lost_pods_until_their_node_is_back(sh
 @pytest.mark.slow
 def test_a_quota_that_is_spent_for_good_is_named_in_the_same_words(shop: Path) -> None:
     text = NODES + deployment("cart", [1, 1]) + deployment("web", [0, 2]) + quota(pods="2")
-    assert why_cart(shop, text)[1] == "both replicas run on node-1; quota team refuses new pods"
+    assert list(why_cart(shop, text)[1]) == ["BOTH_PODS_AFFECTED", "QUOTA_EXCEEDED"]
 
 
 def test_a_quota_that_has_a_pod_left_does_not_prolong_the_outage(shop: Path) -> None:
     none_s, why = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(pods="3"))
     assert none_s < 370
-    assert why == "both replicas run on node-1"
+    assert list(why) == ["BOTH_PODS_AFFECTED"]
 
 
 def test_what_a_quota_wants_specified_is_named(shop: Path) -> None:
     text = NODES + deployment("cart", [1]) + quota(**{"requests.memory": "1Gi", "limits.cpu": "4"})
-    assert why_cart(shop, text)[1] == (
-        "its only replica runs on node-1; quota team refuses new pods without limits.cpu and requests.memory"
-    )
+    assert list(why_cart(shop, text)[1]["QUOTA_NEEDS_RESOURCES"].denial.resources) == ["limits.cpu", "requests.memory"]
 
 
 @pytest.mark.parametrize(
@@ -318,12 +308,11 @@ def test_what_a_quota_wants_specified_is_named(shop: Path) -> None:
     [
         (
             "min: {cpu: 200m}",
-            "a LimitRange refuses new pods: minimum cpu usage per Container is 200m, but request is 100m",
+            "LIMIT_RANGE_VIOLATED",
         ),
         (
             "max: {cpu: 50m}",  # which is the default limit, too; pods are validated before a LimitRange is asked
-            "the API server refuses new pods with the limits of a LimitRange: spec.containers[0].resources.requests: "
-            'Invalid value: "100m": must be less than or equal to cpu limit of 50m',
+            "INVALID_WITH_DEFAULTS",
         ),
     ],
 )
@@ -331,7 +320,7 @@ def test_a_limit_range_that_refuses_new_pods_is_named(shop: Path, limit: str, wh
     limit = f"{{limits: [{{type: Container, {limit}}}]}}"
     limits = f"---\napiVersion: v1\nkind: LimitRange\nmetadata: {{name: small, namespace: shop}}\nspec: {limit}\n"
     live = deployment("cart", [1]).replace("  name: cart-abc-0\n", "  name: cart-abc-0\n  uid: p-0\n")
-    assert why_cart(shop, NODES + live + limits)[1] == f"its only replica runs on node-1; {why}"
+    assert list(why_cart(shop, NODES + live + limits)[1]) == ["ONLY_POD_AFFECTED", why]
 
 
 @pytest.mark.parametrize(
@@ -346,7 +335,8 @@ def test_a_limit_range_that_refuses_new_pods_is_named(shop: Path, limit: str, wh
     ],
 )
 def test_what_else_refuses_pods_is_no_limit_range(message: str, short: str) -> None:
-    assert str(who_refuses(denial_of(message))) == f"the API server refuses new pods: {short}"
+    reason = who_refuses(denial_of(message))
+    assert (reason.code, reason.denial.problem) == (ReasonCode.API_SERVER_REJECTS, short)
 
 
 def test_a_pod_that_was_missing_before_is_not_why_the_last_one_stays_away(shop: Path) -> None:
@@ -367,7 +357,7 @@ status: {observedGeneration: 1, replicas: 1}
     taken = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: shop, creationTimestamp: 2026-01-01T00:00:00Z}\n"
     pod = pod.replace("%s", "kind: StatefulSet, name: cart")
     _, why = why_cart(shop, "---\n".join([NODES + taken + controller, pod, service]))
-    assert why == "its only replica runs on node-1; no pod is replaced until its node is back or deleted"
+    assert list(why) == ["ONLY_POD_AFFECTED", "REPLACEMENT_WAITS_FOR_NODE"]
     assert [row["missing"] for row in gxsim.lose(shop, "node-1").beginning.refused.rows()] == [2]
 
 
@@ -378,14 +368,14 @@ def test_successors_that_wait_for_a_node_are_named_with_their_wait(shop: Path) -
     text = node(0, "a", cpu="150m") + node(1, "b") + deployment("cart", [1, 1]) + job + runs
     none_s, why = why_cart(shop, text)
     assert none_s == pytest.approx(840, abs=10)
-    assert re.fullmatch(r"both replicas run on node-1; no other node fits for 8m\d\ds", why)
+    assert 480 <= why["PENDING_FOR_A_TIME"].details["pending_s"] < 540
 
 
 def test_a_start_that_takes_most_of_the_outage_is_named(shop: Path) -> None:
     slow = "{podTimings: [{namespaces: [shop], ready: 10m}]}"
     model = f"---\napiVersion: gxsim/v1alpha1\nkind: Model\nmetadata: {{name: slow}}\nspec: {slow}\n"
     why = why_cart(shop, NODES + deployment("cart", [1, 1]) + model)[1]
-    assert re.fullmatch(r"both replicas run on node-1; new pods take 10m\d*s? to become ready", why)
+    assert 600 <= why["SLOW_REPLACEMENT"].details["startup_s"] < 660
 
 
 TOLERANT = ", tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute%s}]"
@@ -394,13 +384,12 @@ TOLERANT = ", tolerations: [{key: node.kubernetes.io/unreachable, operator: Exis
 @pytest.mark.parametrize("duration_s", [None, 900.0], ids=["until repaired", "shorter than tolerated"])
 def test_a_toleration_beyond_the_usual_one_is_named(shop: Path, duration_s: float | None) -> None:
     text = NODES + deployment("cart", [1, 1], spec=TOLERANT % ", tolerationSeconds: 1200")
-    why = "both replicas run on node-1; pods tolerate the loss of their node for 20m"
-    assert why_cart(shop, text, duration_s)[1] == why
+    assert why_cart(shop, text, duration_s)[1]["LONG_TOLERATION"].details["toleration_s"] == 1200
 
 
 def test_pods_that_tolerate_the_loss_for_ever_are_named(shop: Path) -> None:
-    why = "its only replica runs on node-1; pods tolerate the loss of their node for ever"
-    assert why_cart(shop, NODES + deployment("cart", [1], spec=TOLERANT % ""))[1] == why
+    _, why = why_cart(shop, NODES + deployment("cart", [1], spec=TOLERANT % ""))
+    assert why["LONG_TOLERATION"].details["toleration_s"] == math.inf
 
 
 @pytest.mark.slow
@@ -408,7 +397,7 @@ def test_evictions_of_a_large_zone_one_node_after_the_other_are_named(shop: Path
     nodes = [node(number, "b" if number < 30 else "a") for number in range(80)]
     none_s, why = why_cart(shop, "".join(nodes) + deployment("cart", [28, 29]), lost="zone/b")
     assert none_s > 400
-    assert why == "both replicas run in zone b; evictions are rate-limited"
+    assert list(why) == ["BOTH_PODS_AFFECTED", "EVICTIONS_RATE_LIMITED"]
 
 
 TERMINATING = """\
@@ -433,9 +422,9 @@ def test_a_terminating_pod_on_another_node_is_no_replica(shop: Path, node: str, 
     shop.write_text(NODES + deployment("cart", [1], service=service) + TERMINATING % node)
     answer = gxsim.lose(shop, "node-1")
     (row,) = answer.lost if service else answer.lost_workloads
-    assert (row["why"], row["none_s"] > 30) == ("its only replica runs on node-1", True)
+    assert (list(outage_reasons(answer, "shop/cart")), row["none_s"] > 30) == (["ONLY_POD_AFFECTED"], True)
     assert row["wanted" if service else "ready_before"] == 1
-    listed = [note.subject for note in answer.beginning.notes if "being deleted" in note.reason]
+    listed = [note.subject for note in answer.beginning.notes if note.subject.startswith("Pod shop/")]
     assert listed == (["Pod shop/cart-abc-old"] if node == "deleted-node" else [])
 
 
@@ -451,18 +440,22 @@ def test_without_a_duration_the_node_stays_away(shop: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_node_that_returns_at_once_is_not_noticed(lose: Lose) -> None:
-    code, out, _ = lose("node-1", "--for", "20s")
-    assert code == 1
-    assert "does not notice" in out
+def test_a_node_that_returns_at_once_is_not_noticed(shop: Path) -> None:
+    answer = gxsim.lose(shop, "node-1", duration_s="20s")
+    assert (answer.is_outage, answer.node_losses.columns["noticed_s"]) == (True, [None])
 
 
-@pytest.mark.slow
-def test_a_control_plane_on_none_of_the_nodes_is_said_to_run_outside(shop: Path, lose: Lose) -> None:
-    outside = "The control plane runs outside these nodes and notices after"
-    assert outside in " ".join(lose("node-1")[1].split())
-    shop.write_text(SHOP.replace("labels: {kub", 'labels: {node-role.kubernetes.io/control-plane: "", kub', 1))
-    assert outside not in " ".join(lose("node-1")[1].split())
+@pytest.mark.parametrize(
+    ("selector", "nodes"),
+    [
+        ("topology.kubernetes.io/zone=b", ["node-1", "node-2"]),
+        ("topology.kubernetes.io/zone!=b", ["node-0"]),
+        ("kubernetes.io/hostname in (node-0, node-2),!spot", ["node-0", "node-2"]),
+        ("topology.kubernetes.io/zone,kubernetes.io/hostname notin (node-0,node-1)", ["node-2"]),
+    ],
+)
+def test_a_label_selector_chooses_the_nodes(shop: Path, selector: str, nodes: list[str]) -> None:
+    assert [target.name for target in gxsim.lose(shop, selector=selector).targets] == nodes
 
 
 def test_a_zone_is_all_its_nodes(shop: Path) -> None:
@@ -509,8 +502,8 @@ spec:
     required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-0]}]}]}
 status: {phase: Bound}
 """
-ATTACHED = "its only replica runs on node-1; its volume is taken to stay attached there"
-THERE = "its only volume is taken to be on node-1"
+ATTACHED = ["ONLY_POD_AFFECTED", "VOLUME_ASSUMED_ATTACHED"]
+THERE = ["VOLUMES_ASSUMED_AFFECTED"]
 
 
 @pytest.mark.parametrize(
@@ -524,22 +517,22 @@ THERE = "its only volume is taken to be on node-1"
         (CLAIM % ("web", "web", "local-path", "web"), THERE),  # as the other claims of the cluster
     ],
 )
-def test_where_a_volume_is_that_the_input_lacks_is_assumed_and_said_to_be(shop: Path, objects: str, why: str) -> None:
+def test_where_a_volume_is_that_the_input_lacks_is_assumed_and_said_to_be(shop: Path, objects: str, why: list) -> None:
     volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-cart}}]"
-    assert why_cart(shop, NODES + deployment("cart", [1], spec=volume) + objects)[1] == why
+    assert list(why_cart(shop, NODES + deployment("cart", [1], spec=volume) + objects)[1]) == why
 
 
 def test_k3s_keeps_volumes_on_their_node_where_the_input_says_nothing_else(shop: Path) -> None:
     volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-cart}}]"
     nodes = NODES.replace("v1.33.1", "v1.33.1+k3s1")
-    assert why_cart(shop, nodes + deployment("cart", [1], spec=volume))[1] == THERE
+    assert list(why_cart(shop, nodes + deployment("cart", [1], spec=volume))[1]) == THERE
 
 
 def test_volumes_are_on_their_node_where_the_local_path_provisioner_runs(shop: Path) -> None:
     """kind installs it, and calls its class ``standard`` as GKE does its disks."""
     maker = deployment("maker", [0]).replace("image: a:1", "image: docker.io/kindest/local-path-provisioner:v20251212")
     claim = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-cart}}]"
-    assert why_cart(shop, NODES + maker + deployment("cart", [1], spec=claim))[1] == THERE
+    assert list(why_cart(shop, NODES + maker + deployment("cart", [1], spec=claim))[1]) == THERE
 
 
 DISRUPTED = "podFailurePolicy: {rules: [{action: %s, onPodConditions: [{type: DisruptionTarget}]}]}"
@@ -571,7 +564,7 @@ def test_jobs_that_fail_for_good_are_named(
     assert gxsim.lose(shop, "node-0").failed_jobs.columns["decided_by"] == why
     assert gxsim.lose(shop, "node-0", duration_s="10m").failed_jobs.columns["decided_by"] == after_eviction
     assert gxsim.lose(shop, "node-0", duration_s="2m").failed_jobs.columns["decided_by"] == after_reboot
-    assert ("Jobs that fail for good: shop/batch (" in lose("node-0")[1]) == bool(why)
+    assert ("Job fails" in lose("node-0", "--no-advise")[1]) == bool(why)
 
 
 def test_a_job_that_fails_without_the_loss_too_is_not_named(shop: Path) -> None:
@@ -593,8 +586,8 @@ def test_the_answer_is_a_view_on_a_run(shop: Path, lose: Lose, tmp_path: Path) -
 
 
 def test_the_reason_names_the_zone_that_is_lost(shop: Path) -> None:
-    row = next(row for row in gxsim.lose(shop, "zone/b").lost if row["service"] == "shop/cart")
-    assert row["why"] == "both replicas run in zone b"
+    reasons = outage_reasons(gxsim.lose(shop, "zone/b"), "shop/cart")
+    assert reasons["BOTH_PODS_AFFECTED"].details["place"] == "in zone b"
 
 
 def test_a_loss_may_begin_at_a_time_of_day(shop: Path) -> None:
@@ -629,44 +622,30 @@ def test_what_ends_without_the_loss_does_not_count(shop: Path) -> None:
     assert answer.anyway == ("shop/batch",)
 
 
-# ---- what the user reads --------------------------------------------------------------------------------------------
+# ---- the command ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
-def test_the_first_lines_say_who_is_down_how_long_and_why(lose: Lose) -> None:
-    code, out, _ = lose("node-1", "--for", "1h")
-    lines = out.splitlines()
-    assert code == 1
-    assert lines[:2] == [
-        "node-1 down for 1h: 2 of 3 Services lose their last ready endpoint.",
-        "  shop/pinned   1h      its node selector or affinity matches no other node",
-    ]
-    assert re.fullmatch(r"  shop/cart     5m\d\ds   both replicas run on node-1", lines[2])
-    assert lines[3].startswith("Without a Service: shop/mailer has no ready pod for 5m")
-    assert "Reduced: web 2 of 3." in lines
-    assert max(len(line) for line in lines if "-f /" not in line) <= 80  # a path is not cut
+@pytest.mark.parametrize(
+    ("selector", "named"),
+    [("zone in a", "'zone in a'"), ("!a=b", "'!a=b'"), ("pool=a", "'pool'"), ("kubernetes.io/hostname=x", "=x'")],
+)
+def test_a_wrong_label_selector_is_rejected(lose: Lose, selector: str, named: str) -> None:
+    assert lose("-l", selector) == (2, "", Like(f"error: --selector: ...{named}..."))
 
 
-def test_a_loss_that_every_service_survives_exits_with_0(lose: Lose) -> None:
-    code, out, _ = lose("node-2", "--for", "1h")
-    assert code == 0
-    assert out.startswith("node-2 down for 1h: every Service keeps a ready endpoint.\n")
+@pytest.mark.parametrize(("target", "code"), [("node-1", 1), ("node-2", 0)])
+def test_the_exit_code_says_whether_there_is_an_outage(lose: Lose, target: str, code: int) -> None:
+    assert lose(target, "--for", "1h", "-q")[0] == code
 
 
-def test_the_first_sentence_says_that_a_node_is_not_ready_already(shop: Path, lose: Lose) -> None:
-    shop.write_text(SHOP + node(3, "b", ready="Unknown"))
-    assert lose("node-3", "-q")[1].startswith("node-3, not Ready already, stays down until repaired: ")
-
-
-def test_only_one_namespace_is_told_of(shop: Path, lose: Lose) -> None:
-    (shop.parent / "elsewhere.yaml").write_text("{apiVersion: v1, kind: Namespace, metadata: {name: elsewhere}}")
-    assert lose("node-1", "-n", "elsewhere", "-f", str(shop.parent / "elsewhere.yaml"))[1].startswith(
-        "node-1 down until repaired: no Service in elsewhere selects a pod.\n"
-    )
+def test_only_one_namespace_is_told_of(shop: Path) -> None:
+    shop.write_text(SHOP + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: elsewhere}}")
+    answer = gxsim.lose(shop, "node-1", namespace="elsewhere")
+    assert (len(answer.services), answer.verdict) == (0, Verdict.OK)
 
 
 def test_a_namespace_that_is_not_there_is_refused_with_the_nearest(lose: Lose) -> None:
-    message = "error: --namespace: there is no 'shp' in the input; did you mean 'shop'?\n"
+    message = Like("error: --namespace: ...'shp'...'shop'...")
     assert lose("node-1", "-n", "shp") == (2, "", message)
 
 
@@ -674,16 +653,16 @@ def without(kind: str) -> str:
     return "---\n".join(part for part in SHOP.split("---\n") if f"kind: {kind}\n" not in part)
 
 
-def test_services_that_the_input_lacks_are_not_said_to_be_missing_in_the_cluster(shop: Path, lose: Lose) -> None:
+def test_services_that_the_input_lacks_are_not_said_to_be_missing_in_the_cluster(shop: Path) -> None:
     shop.write_text(without("Service"))
-    assert lose("node-1", "-q")[1].startswith("node-1 down until repaired: the input has no Services")
+    assert ("Service",) in [note.missing for note in gxsim.lose(shop, "node-1").notes]
 
 
 @pytest.mark.slow
-def test_what_happens_to_volumes_that_the_input_lacks_is_unknown(shop: Path, lose: Lose) -> None:
+def test_what_happens_to_volumes_that_the_input_lacks_is_unknown(shop: Path) -> None:
     volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]"
     shop.write_text(SHOP + deployment("files", [1], spec=volume))
-    assert "Whether data on volumes is lost is unknown: the input lacks the volumes of 1\nclaim" in lose("node-1")[1]
+    assert gxsim.lose(shop, "node-1").unknown_volumes == 1
 
 
 def host_path_volume(path: str) -> str:
@@ -708,16 +687,15 @@ status: {{phase: Bound}}
 
 
 @pytest.mark.slow
-def test_data_in_a_host_path_does_not_move_with_its_pod(shop: Path, lose: Lose) -> None:
+def test_data_in_a_host_path_does_not_move_with_its_pod(shop: Path) -> None:
     own = ", volumes: [{name: a, hostPath: {path: /data/a}}, {name: b, hostPath: {path: /etc/ssl}}]"
     socket = ", volumes: [{name: a, hostPath: {path: /data/a.sock, type: Socket}}]"
     claimed = ", volumes: [{name: a, persistentVolumeClaim: {claimName: data}}]"
     text = deployment("own", [1], spec=own) + deployment("socket", [1], spec=socket)
     text += deployment("claimed", [1], spec=claimed) + deployment("elsewhere", [0], spec=own)
     shop.write_text(NODES + text + host_path_volume("/mnt/claimed"))
-    said = " ".join(lose("node-1")[1].split())
-    assert "hostPath data does not move with its pods: shop/own (/data/a) and shop/claimed (/mnt/claimed)." in said
-    assert "No data is lost if the disk survives." in said
+    paths = {row["workload"]: row["path"] for row in gxsim.lose(shop, "node-1").host_paths.rows()}
+    assert paths == {"shop/own": "/data/a", "shop/claimed": "/mnt/claimed"}
     obstacles = drain(gxsim.load(shop), ["node-1"]).obstacles
     assert {pod.partition("-")[0] for pod in obstacles.columns["pod"]} == {"shop/own", "shop/claimed"}
 
@@ -735,23 +713,24 @@ def test_data_in_a_host_path_does_not_move_with_its_pod(shop: Path, lose: Lose) 
     ],
 )
 def test_a_pod_starts_elsewhere_only_where_its_host_path_exists(
-    shop: Path, lose: Lose, path: str, kind: str, required: bool
+    shop: Path, path: str, kind: str, required: bool
 ) -> None:
     """checkType in pkg/volume/hostpath/host_path.go creates a path for the types with OrCreate only."""
     spec = f", volumes: [{{name: a, hostPath: {{path: {path}, type: '{kind}'}}}}]"
     shop.write_text(NODES + deployment("media", [1], spec=spec) + deployment("job", [1], service=False, spec=spec))
-    said = " ".join(lose("node-1", "--for", "1h")[1].split())
-    assert (f"its only replica runs on node-1; new pods start only where {path} exists" in said) == required
-    assert (f"New pods start only where their hostPath exists: shop/job ({path})." in said) == required
+    answer = gxsim.lose(shop, "node-1", duration_s="1h")
+    assert ("REPLACEMENT_NEEDS_PATHS" in outage_reasons(answer, "shop/media")) == required
+    assert list(answer.required_paths.get("shop/job", ())) == ([path] if required else [])
     shop.write_text(shop.read_text() + "".join(deployment(f"near-{node}", [node], spec=spec) for node in (0, 2)))
-    assert "start only where" not in lose("node-1", "--for", "1h")[1]
+    assert not any(gxsim.lose(shop, "node-1", duration_s="1h").required_paths.values())
 
 
 @pytest.mark.slow
-def test_a_custom_kind_with_the_name_of_a_known_one_is_named_with_its_group(shop: Path, lose: Lose) -> None:
+def test_a_custom_kind_with_the_name_of_a_known_one_is_named_with_its_group(shop: Path) -> None:
     custom = "{apiVersion: serving.knative.dev/v1, kind: Service, metadata: {name: web, namespace: shop}}"
     shop.write_text(f"{SHOP}---\n{custom}\n")
-    assert "Not modelled: 1 Service.serving.knative.dev (web)." in lose("node-1")[1]
+    subjects = [note.subject for note in gxsim.lose(shop, "node-1").notes if note.category == NOT_MODELLED]
+    assert subjects == [Like("Service.serving.knative.dev ...web")]
 
 
 def test_a_chart_beside_the_snapshot_is_no_object_that_fails(shop: Path) -> None:
@@ -763,27 +742,28 @@ def test_a_chart_beside_the_snapshot_is_no_object_that_fails(shop: Path) -> None
 
 
 @pytest.mark.slow
-def test_a_service_without_an_endpoint_before_the_loss_does_not_lose_its_last_one(shop: Path, lose: Lose) -> None:
+def test_a_service_without_an_endpoint_before_the_loss_does_not_lose_its_last_one(shop: Path) -> None:
     late = deployment("late", [1]).replace('{type: Ready, status: "True"}', '{type: Ready, status: "False"}')
     shop.write_text(SHOP + late)
-    out = lose("node-1")[1]
-    assert "No ready endpoint at the start: shop/late." in out
-    assert out.count("shop/late") == 1
+    answer = gxsim.lose(shop, "node-1")
+    assert answer.down_before == ("shop/late",)
+    assert "shop/late" not in [outage.name for outage in answer.outages]
 
 
 @pytest.mark.slow
-def test_a_pod_that_never_comes_back_is_away_longer_than_the_loss(shop: Path, lose: Lose) -> None:
+def test_a_pod_that_never_comes_back_is_away_longer_than_the_loss(shop: Path) -> None:
     pod = "metadata: {name: alone, namespace: shop}\nspec: {nodeName: node-1, containers: [{name: main, image: a:1}]}"
     status = 'status: {phase: Running, conditions: [{type: Ready, status: "True"}]}'
     shop.write_text(f"{SHOP}---\napiVersion: v1\nkind: Pod\n{pod}\n{status}\n")
-    assert "shop/alone has no ready pod for longer than the loss" in " ".join(lose("node-1", "--for", "1h")[1].split())
+    outages = gxsim.lose(shop, "node-1", duration_s="1h").outages
+    assert [outage.name for outage in outages if outage.is_permanent] == ["shop/alone"]
 
 
 # ---- names ----------------------------------------------------------------------------------------------------------
 
 
 def test_where_two_objects_have_the_name_the_message_says_how_to_choose(lose: Lose) -> None:
-    assert lose("cart") == (2, "", "error: cart: 2 objects have this name; write deploy/cart or svc/cart\n")
+    assert lose("cart") == (2, "", Like("error: cart: ...deploy/cart...svc/cart..."))
 
 
 @pytest.mark.parametrize(
@@ -897,20 +877,20 @@ def test_a_service_without_a_selector_has_no_pods_to_lose(shop: Path) -> None:
     shop.write_text(
         f"{SHOP}---\n{{apiVersion: v1, kind: Service, metadata: {{name: out, namespace: shop}}, spec: {spec}}}"
     )
-    with pytest.raises(ScenarioError, match="svc/out: the Service has no selector"):
+    with pytest.raises(ScenarioError, match=r"^svc/out: .*selector"):
         gxsim.lose(shop, "svc/out")
 
 
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (("--for", "5x"), "--for: expected a duration such as 250ms, 5m or 2h, got '5x'"),
-        (("--for", "0"), "--for: expected a duration above 0, such as 1h"),
-        (("--at", "25:10"), "--at: expected a time of day (UTC) such as 22:10, got '25:10'"),
+        (("--for", "5x"), "--for: ...'5x'"),
+        (("--for", "0"), "--for: ...above 0..."),
+        (("--at", "25:10"), "--at: ...'25:10'"),
     ],
 )
 def test_a_wrong_time_is_refused(lose: Lose, words: tuple[str, ...], message: str) -> None:
-    assert lose("node-1", *words) == (2, "", f"error: {message}\n")
+    assert lose("node-1", *words) == (2, "", Like(f"error: {message}\n"))
 
 
 # ---- start-up -------------------------------------------------------------------------------------------------------
@@ -918,7 +898,7 @@ def test_a_wrong_time_is_refused(lose: Lose, words: tuple[str, ...], message: st
 
 def test_nodes_alone_say_nothing_of_a_loss(tmp_path: Path) -> None:
     (tmp_path / "nodes.yaml").write_text(node(1, "a"))
-    with pytest.raises(ScenarioError, match="the input has no pods; save the cluster with gxsim snapshot"):
+    with pytest.raises(ScenarioError, match="no pods"):
         gxsim.lose(tmp_path / "nodes.yaml", "node-1")
 
 
@@ -966,10 +946,9 @@ def test_images_are_taken_to_run_on_other_processors_and_that_is_said(shop: Path
     def assumed(*architectures: str, pods: list[int]) -> list[str]:
         shop.write_text(nodes(*architectures) + deployment("web", pods))
         notes = gxsim.lose(shop, "node-0", duration_s=3600).notes
-        return [f"{note.subject}: {note.reason}" for note in notes if "image is taken" in note.reason]
+        return [note.subject for note in notes if "arm64" in note.reason]
 
-    reason = "Deployment shop/web: its image is taken to run on arm64 as it does on amd64"
-    assert assumed("amd64", "arm64", pods=[0]) == [reason]
+    assert assumed("amd64", "arm64", pods=[0]) == ["Deployment shop/web"]
     assert assumed("amd64", "arm64", pods=[0, 1]) == []
     assert assumed("amd64", "amd64", pods=[0]) == []
 

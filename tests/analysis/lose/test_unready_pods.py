@@ -9,6 +9,8 @@ import pytest
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.lose.lose import LossAnswer, lose
 from tests.support import builders
+from tests.support.messages import Like
+from tests.support.outages import outage_reasons
 
 Object = dict[str, Any]
 TAKEN = datetime(2026, 1, 1, 12, tzinfo=UTC)
@@ -82,7 +84,7 @@ def none_s(found: LossAnswer) -> float:
     return next(iter(found.workloads.rows()))["none_s"]
 
 
-def reasons(found: LossAnswer) -> list[str]:
+def assumptions(found: LossAnswer) -> list[str]:
     notes = (note for note in found.beginning.notes if not note.missing)
     return [note.reason for note in notes if note.subject.startswith(("Pod", "ReplicaSet"))]
 
@@ -115,19 +117,17 @@ def test_a_young_pod_may_take_about_as_long_as_others_of_its_workload(
 ) -> None:
     found = loss_of_w1(tmp_path, web("w-2", age_s, running(age_s), since_s=age_s))
     assert (none_s(found) < 300) == becomes_ready
-    assert [reason.partition("; ")[2] for reason in reasons(found)] == [
-        "taken to become ready" if becomes_ready else "taken to stay so"
-    ]
+    assert ["become" in reason for reason in assumptions(found)] == [becomes_ready]
 
 
 def test_a_rollout_goes_on_unless_its_first_pod_takes_longer_than_those_before(tmp_path: Path) -> None:
     """Others were ready after 5 s. Whether an image works that has had longer is not known: no answer rests on it."""
     found = loss_of_w1(tmp_path, web("w-2", 12, running(12), since_s=12, revision="2"), revision="2")
     assert none_s(found) < 30
-    assert reasons(found) == ["not ready 12s after its start; taken to become ready"]
+    assert assumptions(found) == [Like("...12s...become...")]
     found = loss_of_w1(tmp_path, web("w-2", 90, running(90), since_s=90, revision="2"), revision="2")
     assert none_s(found) > 300
-    assert reasons(found) == ["no pod of its present template has been ready yet; taken to stay so"]
+    assert assumptions(found) == [Like("...revision...stay...")]
 
 
 @pytest.mark.parametrize(("on", "lost"), [("w-1", ["default/web"]), ("w-2", [])])
@@ -144,7 +144,7 @@ def test_a_loss_takes_what_was_about_to_be_ready(tmp_path: Path, on: str, lost: 
     file.write_text(builders.dump_yaml([node("w-1"), node("w-2"), service, deployment, pod]))
     found = lose(case_of(file), "w-1", duration_s=HOUR_S)
     assert [row["service"] for row in found.lost] == lost
-    assert [row["why"] for row in found.lost] == ["its only replica runs on w-1" for _ in lost]
+    assert all("ONLY_POD_AFFECTED" in outage_reasons(found, name) for name in lost)
 
 
 def test_a_revision_that_its_deployment_has_rolled_out_was_ready(tmp_path: Path) -> None:
@@ -153,11 +153,11 @@ def test_a_revision_that_its_deployment_has_rolled_out_was_ready(tmp_path: Path)
     pod = web("w-2", 12, running(12), since_s=12, revision="2")
     found = loss_of_w1(tmp_path, pod, revision="2", status={"conditions": [condition]})
     assert none_s(found) == 0
-    assert "taken to stay so" not in "".join(reasons(found))
+    assert all("become" in reason for reason in assumptions(found))
 
 
 def test_a_ready_pod_that_crashed_lately_is_taken_to_stay_ready_and_listed(tmp_path: Path) -> None:
     container = running(9, 40, last_run_s=100, paused_s=300)
     found = loss_of_w1(tmp_path, web("w-2", 3 * HOUR_S, container, ready=True, since_s=9))
     assert none_s(found) == 0
-    assert reasons(found) == ["taken to stay ready, although its containers started again 40 times"]
+    assert assumptions(found) == [Like("...40...")]

@@ -4,13 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.report.failures.lose import paragraphs
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.storage import csi, lose, snapshot
 
-SAFE, ON_DISK = "No data is lost.", "No data is lost if the disk survives."
-UNKNOWN = "No data is lost if {} has copies on other nodes, which the input does not show."
+SAFE, ON_DISK = "safe", "only on the failed node"
+UNKNOWN = "depends on {}"
 
 
 def storage_class(provisioner: str, **parameters: str) -> Object:
@@ -28,9 +27,12 @@ def pod(name: str, on: str, namespace: str = "rook-ceph") -> Object:
     return builders.pod(f"{namespace}/{name}", on)
 
 
-def said(tmp_path: Path, objects: Object, what: str = "a") -> str:
-    """The whole answer in one line."""
-    return " ".join(paragraphs(lose(tmp_path, objects, what)))
+def data_risk(tmp_path: Path, objects: Object, what: str = "a") -> str:
+    """Classify what the failure of a node means for the data."""
+    answer = lose(tmp_path, objects, what)
+    if answer.unknown_copies:
+        return UNKNOWN.format(*answer.unknown_copies)
+    return ON_DISK if len(answer.volumes) or len(answer.host_paths) else SAFE
 
 
 @pytest.mark.parametrize(
@@ -56,20 +58,20 @@ def test_data_is_safe_where_more_nodes_have_copies_than_are_lost(
     tmp_path: Path, driver: str, parameters: dict[str, str], expected: str
 ) -> None:
     """longhorn.io/docs/latest/references/storage-class-parameters: replicas of a volume are on different nodes."""
-    assert expected in said(tmp_path, snapshot(csi(driver), storage_class(driver, **parameters)))
+    assert expected == data_risk(tmp_path, snapshot(csi(driver), storage_class(driver, **parameters)))
 
 
 def test_the_attributes_of_a_volume_count_before_its_class(tmp_path: Path) -> None:
     source = csi("driver.longhorn.io")
     source["csi"]["volumeAttributes"] = {"numberOfReplicas": "2"}
     objects = snapshot(source, storage_class("driver.longhorn.io", numberOfReplicas="1"))
-    assert SAFE in said(tmp_path, objects)
+    assert data_risk(tmp_path, objects) == SAFE
 
 
 def test_a_copy_that_is_bound_to_the_node_of_its_pod_is_on_no_other(tmp_path: Path) -> None:
     parameters = {"numberOfReplicas": "1", "dataLocality": "strict-local"}
     objects = snapshot(csi("driver.longhorn.io"), storage_class("driver.longhorn.io", **parameters))
-    assert SAFE in said(tmp_path, objects, "b")
+    assert data_risk(tmp_path, objects, "b") == SAFE
     assert lose(tmp_path, objects).volumes.columns["claim"] == ["shop/data"]
 
 
@@ -77,10 +79,10 @@ def test_a_copy_that_is_bound_to_the_node_of_its_pod_is_on_no_other(tmp_path: Pa
 def test_ceph_has_its_copies_where_its_daemons_run(tmp_path: Path) -> None:
     source = csi("rook-ceph.rbd.csi.ceph.com")
     daemons = [pod(f"rook-ceph-osd-{number}-x", on) for number, on in enumerate("ab")]
-    assert UNKNOWN.format("Ceph") in said(tmp_path, snapshot(source, *daemons))
-    assert SAFE in said(tmp_path, snapshot(source, *daemons), "c")
-    assert ON_DISK in said(tmp_path, snapshot(source, daemons[0]))
-    assert SAFE in said(tmp_path, snapshot(source))  # a Ceph cluster elsewhere
+    assert UNKNOWN.format("Ceph") == data_risk(tmp_path, snapshot(source, *daemons))
+    assert data_risk(tmp_path, snapshot(source, *daemons), "c") == SAFE
+    assert data_risk(tmp_path, snapshot(source, daemons[0])) == ON_DISK
+    assert data_risk(tmp_path, snapshot(source)) == SAFE  # a Ceph cluster elsewhere
 
 
 @pytest.mark.slow
@@ -90,6 +92,4 @@ def test_the_only_member_of_etcd_has_the_state_of_the_cluster(tmp_path: Path, se
     for one in objects["items"]:
         if one["kind"] == "Node" and one["metadata"]["name"] in servers:
             one["metadata"]["labels"]["node-role.kubernetes.io/control-plane"] = ""
-    text = said(tmp_path, objects)
-    assert (ON_DISK if only else SAFE) in text
-    assert ("The state of the cluster itself is on no other node." in text) == only
+    assert lose(tmp_path, objects).cluster_state_lost == only

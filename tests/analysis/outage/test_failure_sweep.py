@@ -13,7 +13,7 @@ from gxsim.analysis.outage import failure_sweep, stopped_services
 from gxsim.analysis.outage.failure_screen import Risk
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.stopped_services import FailureRuns
-from gxsim.report.commands.survive import survive_answer
+from gxsim.report.render import render
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.random_clusters import random_cluster
@@ -69,8 +69,9 @@ def test_survive_reports_dangerous_failures_beyond_its_budget(tmp_path, monkeypa
     assert [lost for lost, row in rows.items() if row["method"] == "simulated"] == ["a", "x, y"]
     assert [rows["b"][column] for column in ("method", "unsafe", "longest_outage_s")] == ["screened", True, None]
     assert result.resilient_percent == 50
-    shown = survive_answer(result)
-    assert [len(grid.rows) for grid in (*shown.grids(), *shown.details()) if grid.name == "survival"] == [2, 5, 2, 5]
+    shown = render(result)
+    pairs = next(grid for grid in shown.details() if grid.title == "Failure of two nodes")
+    assert (len(shown.table.rows), len(pairs.rows)) == (2, 5)
 
 
 @pytest.mark.slow

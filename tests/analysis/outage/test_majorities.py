@@ -13,7 +13,6 @@ from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.survive.survive import survive
 from gxsim.cli import app
 from gxsim.model.k8s.pod import Container, PodTemplate
-from gxsim.report.failures.lose import headline, paragraphs
 from gxsim.simulation.dependencies.stores import store_of
 from tests.support import builders
 from tests.support.cases.shop import NODES, deployment
@@ -51,8 +50,7 @@ def test_a_store_without_a_majority_is_an_outage_although_a_member_runs(tmp_path
     answer = gxsim.lose(path, "node-1")
     (row,) = answer.without_majority
     assert (row["workload"], row["fewest_ready"], row["members"], row["needed"]) == ("shop/db", 1, 3, 2)
-    assert headline(answer).startswith("node-1 down until repaired: shop/db loses the majority of its members;")
-    assert "Without a majority: shop/db 1 of 3 until repaired (reads and writes fail)." in paragraphs(answer, width=200)
+    assert (row["none_to_s"], str(answer.verdict)) == (None, "permanent-outage")
     assert CliRunner().invoke(app, ["lose", "node-1", "-f", str(path)]).exit_code == 1
 
 
@@ -173,7 +171,6 @@ def test_volumes_of_ceph_hang_without_a_majority_of_its_monitors(
     answer = gxsim.lose(ceph(tmp_path, *monitors), "node-1", duration_s=3600)
     assert answer.hanging == hanging
     assert [row["workload"] for row in answer.without_majority] == ["shop/rook-ceph-mon"] * (monitors == (1, 1, 2))
-    assert ("1 workload hangs with its volumes" in headline(answer)) == bool(hanging)
 
 
 def test_a_drain_says_which_evicted_member_leaves_no_majority(tmp_path: Path) -> None:

@@ -6,6 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import LOST_VOTER
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
@@ -13,8 +14,7 @@ from gxsim.analysis.explain.explain_failure import explain_failure
 from gxsim.analysis.headroom.quality import quality
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.survive.survive import survive
-from gxsim.report.failures.upgrade import upgrade_lines
-from gxsim.report.run.verdict import verdict
+from gxsim.report.run.expectations import expectation_caveats
 from tests.support.cases.dependencies import (
     application,
     intervals,
@@ -47,7 +47,6 @@ def etcd(folder: Path, group: str, nodes: str = "xyz") -> list[Path]:
 def test_an_upgrade_that_takes_every_log_loses_the_majority_for_good(tmp_path: Path, group: str) -> None:
     plan = upgrade(case_of(etcd(tmp_path, group)))
     assert [(row["group"], row["fewest_up"], row["lasts"]) for row in plan.quorums.rows()] == [(group, 0, True)]
-    assert ", may fail for good" in upgrade_lines(plan)[1]
 
 
 @named_or_not
@@ -81,7 +80,7 @@ def test_a_drain_says_that_members_which_wait_for_the_uncordon_do_not_vote_then(
 @pytest.mark.slow
 def test_a_group_that_never_had_a_majority_does_not_lose_it(tmp_path: Path) -> None:
     files = etcd(tmp_path, "kv", nodes="")
-    assert upgrade_lines(upgrade(case_of(files)))[2] == "Without a majority from the start: kv."
+    assert upgrade(case_of(files)).verdict < Verdict.OUTAGE
     assert set(gxsim.run(scenario(files)).tables["quorum"].columns["up"]) == {0}
     assert len(gxsim.quorum(files).tables["consensus_groups"]) == 1
 
@@ -135,7 +134,7 @@ def test_the_verdict_says_that_jobs_may_fail(tmp_path: Path, expectation: str, i
     cron = {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "backup", "namespace": "shop"}}
     result = gxsim.run(scenario(shop(tmp_path, more=[cron | {"spec": spec}]), stop("b"), expect=[expectation]))
     assert result.verdicts[0].holds
-    assert ("what may fail is not counted: shop/backup" in verdict(result)) == is_doubted
+    assert any("shop/backup" in text for text in expectation_caveats(result)) == is_doubted
 
 
 @pytest.mark.parametrize(("least", "is_doubted"), [("99%", True), ("10%", False)])

@@ -12,7 +12,7 @@ from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.shop import NODES, cloudnative_pg, deployment, made, patroni
 
-HINT = "back earlier if its label is given to another pod of the workload"
+HINT = "recovers sooner if its role label moves to another pod of the workload"
 
 
 def leader() -> list[Object]:

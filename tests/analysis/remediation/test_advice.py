@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -11,10 +12,9 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.outage.outages import Outages
 from gxsim.analysis.remediation import advice_tables
-from gxsim.analysis.remediation.advice_tables import ADVICE
+from gxsim.analysis.remediation.objections import Code
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.report.common.advice import _changes
 from tests.support.cases.remediation import STORE, store
 from tests.support.cases.shop import NODES, deployment, node
 
@@ -50,39 +50,50 @@ def rows(text, table="advice"):
     return json.loads(text)["tables"][table]
 
 
+def first_fix(text):
+    lines = (line.strip() for line in text.replace("\\\n", "").splitlines())
+    return shlex.split(next(line for line in lines if line.startswith("gxsim ") and "--with" in line))
+
+
+def fix_options(text):
+    return [value for option, value in pairwise(first_fix(text)) if option == "--with"]
+
+
+def simulate_first_fix(text):
+    """Run the command of the first fix in the verbose output *text*."""
+    return CliRunner().invoke(app, [*first_fix(text)[1:], "-o", "rows"], catch_exceptions=False).stdout
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("cluster", "target", "change"),
     [
-        (CART, "node-1", "spread over nodes"),
-        (NODES + deployment("cart", [1, 2]), "zone/b", "spread over zones"),
-        (NODES + deployment("cart", [1]), "node-1", "a second replica"),
-        (NODES + STORE, "node-1", "a second replica"),
-        (barred("taints: [{key: gpu, effect: NoSchedule}]"), "node-1", "one more node like node-1 and spread"),
-        (barred("unschedulable: true"), "node-1", "one more node like node-0 and spread"),
-        (NO_ROOM + deployment("cart", [1]), "node-1", "one more node like node-1 and a second replica"),
+        (CART, "node-1", "spread=shop/cart"),
+        (NODES + deployment("cart", [1, 2]), "zone/b", "zone-spread=shop/cart"),
+        (NODES + deployment("cart", [1]), "node-1", "replica=shop/cart"),
+        (NODES + STORE, "node-1", "replica=shop/db"),
+        (barred("taints: [{key: gpu, effect: NoSchedule}]"), "node-1", "node=node-1 spread=shop/cart"),
+        (barred("unschedulable: true"), "node-1", "node=node-0 spread=shop/cart"),
+        (NO_ROOM + deployment("cart", [1]), "node-1", "node=node-1 replica=shop/cart"),
     ],
     ids=["spread", "zones", "replica", "store", "taint", "cordon", "full"],
 )
 def test_the_printed_command_shows_the_gain(lose, cluster, target, change):
-    text = lose(cluster, target, "--for", "1h", "--seed", "3")
-    assert f": {change}" in text
-    assert "→ 0" in " ".join(text.split())
-    command = next(line for line in text.replace("\\\n", "").splitlines() if line.startswith("    gxsim lose"))
-    assert "--for 1h --seed 3" in command
-    shown = CliRunner().invoke(app, shlex.split(command)[1:], catch_exceptions=False)
-    assert (shown.exit_code, "keeps a ready endpoint" in shown.stdout) == (0, True)
+    text = lose(cluster, target, "--for", "1h", "--seed", "3", "-v")
+    assert fix_options(text) == change.split()
+    assert "--for 1h --seed 3" in shlex.join(first_fix(text))
+    assert json.loads(simulate_first_fix(text))["verdict"] in ("ok", "warning", "degraded")
 
 
 def test_a_second_pod_of_a_stateful_set_needs_replication(lose):
-    assert "only if the application replicates" in rows(lose(NODES + STORE, "node-1", "-o", "rows"))[0]["caveat"]
+    assert "replicate" in rows(lose(NODES + STORE, "node-1", "-o", "rows"))[0]["caveat"]
 
 
 @pytest.mark.slow
 def test_a_toleration_shortens_what_nothing_avoids(lose):
     cluster = NODES + deployment("cart", [1]) + ONE_POD
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
-    assert row["change"] == "a toleration of 30s"
+    assert row["change"] == "tolerationSeconds: 30"
     assert 30 < row["none_with_change_s"] < row["none_s"] - 200
     (shown,) = rows(lose(cluster, "node-1", *row["options"].split(), "-o", "rows"), "services")
     assert shown["none_s"] == row["none_with_change_s"]
@@ -90,9 +101,8 @@ def test_a_toleration_shortens_what_nothing_avoids(lose):
 
 @pytest.mark.slow
 def test_where_nothing_helps_it_says_what_was_tried(lose):
-    text = " ".join(lose(node(1, "a") + deployment("cart", [1]), "node-1").split())
-    assert "shop/cart: no change that was tried helps: " in text
-    assert "→" not in text
+    (row,) = rows(lose(node(1, "a") + deployment("cart", [1]), "node-1", "-o", "rows"))
+    assert (row["is_tried"], row["change"], bool(row["tried"])) == (True, "", True)
 
 
 def test_spread_keeps_the_failover(lose):
@@ -114,14 +124,14 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
 @pytest.mark.slow
 def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
     monkeypatch.setattr(advice_tables, "MAX_PODS", 1)
-    assert "→ 0" in lose(CART, "node-1", "--advise")
+    assert "Fix:" in lose(CART, "node-1", "--advise")
     monkeypatch.setattr("gxsim.analysis.outage.outages.play", None)
-    assert "--advise tries changes that would avoid 1 outage." in lose(CART, "node-1")
+    assert "Next: gxsim lose node-1 --advise" in lose(CART, "node-1")
     assert "advise" not in lose(CART, "node-1", "--no-advise")
-    assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) == 2
+    assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) == 1
 
 
-@pytest.mark.parametrize(("change", "said"), [("pin=cart", "expected CHANGE=WORKLOAD"), ("spread=kart", "cart")])
+@pytest.mark.parametrize(("change", "said"), [("pin=cart", "spread=shop/cart"), ("spread=kart", "cart")])
 def test_a_wrong_change_is_named(lose, change, said):
     with pytest.raises(ScenarioError, match=said):
         lose(CART, "node-1", "--with", change)
@@ -161,12 +171,6 @@ def run(lose):
     return ask
 
 
-def shown_by_command(text):
-    """What the first command of gxsim in *text* prints."""
-    command = next(line for line in text.replace("\\\n", "").splitlines() if line.startswith("    gxsim "))
-    return CliRunner().invoke(app, [*shlex.split(command)[1:], "-o", "rows"], catch_exceptions=False).stdout
-
-
 def test_a_workload_without_a_service_gets_advice(lose):
     cluster = NODES + deployment("mailer", [1], service=False)
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
@@ -175,9 +179,9 @@ def test_a_workload_without_a_service_gets_advice(lose):
 
 @pytest.mark.slow
 def test_one_of_two_volumes_on_a_node_moves_to_another(lose):
-    text = lose(NODES + store([1, 1], volumes="local"), "node-1")
-    assert "shop/db: the volume of db-1 on node-" in text
-    assert rows(shown_by_command(text), "services")[0]["fewest_answering"] == 1
+    text = lose(NODES + store([1, 1], volumes="local"), "node-1", "-v")
+    assert fix_options(text)[0].startswith("volume=shop/db-1:node-")
+    assert rows(simulate_first_fix(text), "services")[0]["fewest_answering"] == 1
 
 
 def test_a_majority_on_one_node_is_taken_apart(lose):
@@ -200,9 +204,9 @@ def test_a_run_advises_a_budget_for_a_drain(run):
     slow = deployment("cart", [1, 1]).replace(
         "image: a:1", "image: a:1, readinessProbe: {initialDelaySeconds: 40, tcpSocket: {port: 80}}"
     )
-    text = run(NODES + slow, scenario("node-drain"), "--no-report")
-    assert "shop/cart: a PodDisruptionBudget: " in text
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    text = run(NODES + slow, scenario("node-drain"), "--no-report", "-v")
+    assert fix_options(text) == ["budget=shop/cart"]
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 @pytest.mark.slow
@@ -217,7 +221,7 @@ def test_page_document_and_function_have_the_advice_of_a_run(run):
     run(CART, scenario("node-stop"))
     assert "gxsim run s.yaml --with spread=shop/cart" in re.sub("<[^>]*>", "", Path("out/s/report.html").read_text())
     stored = json.loads(Path("out/s/result.json").read_text())["tables"]["advice"]["columns"]
-    assert stored["change"] == list(gxsim.run("s.yaml").table("advice")["change"]) == ["spread over nodes"]
+    assert stored["change"] == list(gxsim.run("s.yaml").table("advice")["change"]) == ["spread across nodes"]
     assert gxsim.run("s.yaml", changes="spread=cart").tables["services"].columns["none_s"] == [0]
 
 
@@ -266,14 +270,10 @@ def test_an_outage_under_way_has_its_commands_without_being_asked(lose):
     down = node(1, "b", ready="Unknown")
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     pod = pod.replace("  uid: p-db-0\n", '  uid: p-db-0\n  deletionTimestamp: "2026-01-01T00:00:00Z"\n')
-    text = lose(node(0, "a") + down + pod, "node-1")
-    assert "Down now, as node-1 is not Ready." in text
-    assert "Out-of-service taint: shop/db: until repaired → " in text
+    text = lose(node(0, "a") + down + pod, "node-1", "-v")
+    assert text.startswith("OUTAGE")
+    assert "Fix: Power off and taint" in text
     assert "kubectl taint node node-1" in text
-
-
-def test_the_short_answer_names_what_is_down(lose):
-    assert lose(CART, "node-1", "-q").splitlines()[1].startswith("Down: shop/cart (5m")
 
 
 def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
@@ -281,7 +281,7 @@ def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
         "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
     )
     cluster = cluster.replace("p-db-0\n  labels: {app: db}", "p-db-0\n  labels: {app: db, role: main}")
-    assert "shop/db: it selects one of 2 pods, and needs a failover" in lose(NODES + cluster, "node-1")
+    assert "failover (1 of 2" in rows(lose(NODES + cluster, "node-1", "-o", "rows"))[0]["caveat"]
 
 
 @pytest.mark.slow
@@ -295,7 +295,7 @@ def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
     """node-1 has room for all four pods, and node-2 for none."""
     cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
     (row,) = rows(lose(cluster, "node-0", "--for", "6h", "-o", "rows"))
-    assert "spread over nodes (not all its pods get ready)" in row["tried"]
+    assert "spread across nodes (not all its pods get ready)" in row["tried"]
 
 
 @pytest.mark.slow
@@ -318,30 +318,22 @@ def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked
 def test_a_second_replica_with_data_on_its_node_needs_replication(lose):
     cluster = NODES + deployment("db", [1], spec=", volumes: [{name: data, hostPath: {path: /var/lib/mysql}}]")
     cluster = cluster.replace("image: a:1", "image: a:1, volumeMounts: [{name: data, mountPath: /data}]")
-    assert "replicates its data" in rows(lose(cluster, "node-1", "-o", "rows"))[0]["caveat"]
+    assert "replicate its data" in rows(lose(cluster, "node-1", "-o", "rows"))[0]["caveat"]
 
 
 @pytest.mark.slow
 def test_a_run_with_a_change_has_a_folder_of_its_own_and_says_so_first(run):
     text = run(CART, scenario("node-stop"), "--with", "spread=cart")
     assert (Path("out/s").exists(), Path("out/s-changed/report.html").exists()) == (False, True)
-    assert text.index("--with gives it") < text.index("Scenario s:")
+    assert "Assumed: Deployment shop/cart" in text
 
 
 @pytest.mark.slow
-def test_tiles_and_first_sentence_have_an_outage_that_is_under_way(lose):
+def test_the_page_shows_an_outage_that_is_under_way(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     lose(node(0, "a") + node(1, "a", ready="Unknown") + pod, "node-1", "--out", "out")
     page = " ".join(re.sub("<[^>]*>", " ", Path("out/report.html").read_text().replace("<wbr>", "")).split())
-    assert "Services without endpoints 1 of 1 shop/db Longest outage the whole run shop/db" in page
-    assert "shop/db has no ready endpoint from the start to the end." in page
-
-
-def test_services_that_nothing_helps_are_named_together():
-    empty = {column.name: column.type() for column in ADVICE.columns}
-    rows = [empty | {"object": name, "workload": name, "is_tried": True, "tried": "spread"} for name in ("a", "b")]
-    (advice,) = _changes(rows, [], "")
-    assert advice.items == [("a and b: no change that was tried helps: spread.", [])]
+    assert ("OUTAGE" in page, "shop/db" in page, "kubectl taint node node-1" in page) == (True, True, True)
 
 
 @pytest.mark.slow
@@ -362,9 +354,9 @@ def test_the_only_volume_moves_where_nothing_else_helps(lose):
 @pytest.mark.parametrize("nodes", ["node-1", "--all"])
 def test_a_drain_has_advice_and_its_command_shows_the_gain(lose, nodes):
     Path("c.yaml").write_text(CART)
-    text = CliRunner().invoke(app, ["drain", nodes, "-f", "c.yaml"], catch_exceptions=False).stdout
-    assert "shop/cart: a PodDisruptionBudget: " in text
-    assert rows(shown_by_command(text), "services_away") == []
+    text = CliRunner().invoke(app, ["drain", nodes, "-f", "c.yaml", "-v"], catch_exceptions=False).stdout
+    assert fix_options(text) == ["budget=shop/cart"]
+    assert rows(simulate_first_fix(text), "services_away") == []
 
 
 @pytest.mark.slow
@@ -378,20 +370,21 @@ def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
 @pytest.mark.slow
 def test_the_short_answer_of_a_run_is_that_to_its_question(run):
     faults = scenario("node-stop").replace("spec:\n", "spec:\n  question: Does shop/web stay up?\n")
-    assert run(CART + deployment("web", [0, 2]), faults, "-q", "--no-report").startswith("Yes: shop/web keeps all 2")
+    assert "shop/web" in run(CART + deployment("web", [0, 2]), faults, "--no-report")
 
 
 def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod + deployment("web", [0, 2])
-    assert "shop/db had none before" in lose(cluster, "node-0", "--at", "22:10", "-q")
+    text = lose(cluster, "node-0", "--at", "22:10", "--no-advise")
+    assert (text.startswith("WARNING"), "shop/db" in text) == (True, True)
 
 
 @pytest.mark.slow
 def test_a_workload_that_selects_one_node_needs_others(lose):
-    text = lose(NODES + deployment("cart", [1], spec=PINNED), "node-1")
-    assert "shop/cart: a selector that allows other nodes and a second replica" in text
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    text = lose(NODES + deployment("cart", [1], spec=PINNED), "node-1", "-v")
+    assert fix_options(text)[:2] == ["any-node=shop/cart", "replica=shop/cart"]
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 @pytest.mark.slow
@@ -402,9 +395,10 @@ def test_a_deployment_on_a_local_volume_gets_a_standby(lose):
         for text in store([1], volumes="local").split("---\n")
         if "\nkind: Persis" in text or "\nkind: Stor" in text
     ]
-    text = lose(NODES + deployment("pg", [1], spec=volume) + "".join(f"---\n{text}" for text in storage), "node-1")
-    assert "shop/pg: a standby with a volume of its own: until repaired → 0; only if" in text
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    cluster = NODES + deployment("pg", [1], spec=volume) + "".join(f"---\n{text}" for text in storage)
+    text = lose(cluster, "node-1", "-v")
+    assert fix_options(text) == ["standby=shop/pg"]
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 def not_ready(pods):
@@ -417,17 +411,16 @@ ONE_LOST = node(0, "a") + node(1, "b", ready="Unknown") + node(2, "b")
 @pytest.mark.slow
 @pytest.mark.parametrize("target", ["node-1", "node-2"])
 def test_an_outage_under_way_names_what_would_have_avoided_it(lose, target):
-    text = lose(ONE_LOST + not_ready(deployment("cart", [1, 1])), target, "--for", "1m")
-    assert "by losing node-1 again:\n  shop/cart: spread over nodes: 5m" in text
-    assert "    gxsim lose node-1 -f c.yaml --with up=node-1 --with spread=shop/cart\n" in text
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    text = lose(ONE_LOST + not_ready(deployment("cart", [1, 1])), target, "--for", "1m", "-v")
+    assert shlex.join(first_fix(text)) == "gxsim lose node-1 -f c.yaml --with up=node-1 --with spread=shop/cart"
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 @pytest.mark.slow
 def test_a_run_shows_what_would_have_avoided_it_by_a_loss(run):
-    text = run(ONE_LOST + not_ready(store([1])), scenario("node-stop", selector="nodes: [node-2]"), "--no-report")
-    assert "gxsim lose node-1 -f s.yaml --with up=node-1 --with replica=shop/db" in text
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    text = run(ONE_LOST + not_ready(store([1])), scenario("node-stop", selector="nodes: [node-2]"), "--no-report", "-v")
+    assert shlex.join(first_fix(text)) == "gxsim lose node-1 -f s.yaml --with up=node-1 --with replica=shop/db"
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 def test_a_node_that_is_up_again_has_its_evicted_pods_and_not_their_successors(lose):
@@ -452,7 +445,7 @@ def test_an_outage_that_began_before_the_loss_says_that_it_is_not_played(lose):
     crashing = "containerStatuses: [{name: main, restartCount: 9, state: {waiting: {reason: CrashLoopBackOff}}}]"
     pod = not_ready(store([1])).replace("phase: Running", f"phase: Running, {crashing}")
     (row,) = rows(lose(ONE_LOST + pod, "node-1", "-o", "rows"))
-    assert row["caveat"] == "nothing tried, as the snapshot does not show that it worked before node-1 failed"
+    assert row["caveat"] == Code.DOWN_BEFORE.value.format("node-1")
 
 
 def servers(zones, count):
@@ -475,7 +468,7 @@ def servers(zones, count):
 def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, option, change):
     (row,) = rows(lose(servers(zones, count), *targets, "-o", "rows"))
     assert (row["options"], row["change"], row["none_with_change_s"]) == (f"--with {option}", change, 0)
-    assert "control plane is down" not in " ".join(lose(servers(zones, count), *targets, "--with", option).split())
+    assert not gxsim.lose("c.yaml", targets, changes=option).control_plane_down
 
 
 def test_servers_in_two_zones_only_move_the_risk(lose):
@@ -484,12 +477,13 @@ def test_servers_in_two_zones_only_move_the_risk(lose):
 
 @pytest.mark.slow
 def test_no_number_of_servers_helps_where_all_nodes_are_lost(lose):
-    text = lose(servers("aaa", 1), "zone/a", "--no-advise") + lose(servers("aaa", 1), "zone/a")
-    assert text.count("the control plane: nothing tried, as all nodes are down at once.") == 1
+    assert not rows(lose(servers("aaa", 1), "zone/a", "--no-advise", "-o", "rows"))
+    control_plane = rows(lose(servers("aaa", 1), "zone/a", "-o", "rows"))[0]
+    assert (control_plane["kind"], control_plane["caveat"]) == ("control plane", Code.ALL_NODES_DOWN.value)
 
 
 def test_two_nodes_are_too_few_for_a_majority(lose):
-    assert "the control plane: too few nodes are eligible" in lose(servers("aa", 1), "node-0")
+    assert "eligible" in rows(lose(servers("aa", 1), "node-0", "-o", "rows"))[0]["caveat"]
 
 
 @pytest.mark.parametrize(
@@ -498,7 +492,7 @@ def test_two_nodes_are_too_few_for_a_majority(lose):
         (CART, "servers=3", "runs on none of the nodes"),
         (CART, "servers=many", "expected a number"),
         (servers("aaa", 1), "servers=5", "too few nodes"),
-        (servers("aaa", 3), "servers=1", "3 control-plane nodes already"),
+        (servers("aaa", 3), "servers=1", "already 3"),
         (CART, "up=node-1", "is Ready"),
         (CART, "up=nod-1", "node-1"),
     ],
@@ -538,11 +532,11 @@ spec:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ReplicaSet", "ReplicationController"])
-@pytest.mark.parametrize(("count", "change"), [(1, "a second replica"), (2, "spread over nodes")])
+@pytest.mark.parametrize(("count", "change"), [(1, "replica=shop/db"), (2, "spread=shop/db")])
 def test_a_set_without_a_deployment_gets_advice(lose, kind, count, change):
-    text = lose(owned_by(kind, count), "node-1")
-    assert (f"shop/db: {change}: " in text, "delete its pods" in text) == (True, count == 2)
-    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+    text = lose(owned_by(kind, count), "node-1", "-v")
+    assert (fix_options(text), "Delete its pods" in " ".join(text.split())) == ([change], count == 2)
+    assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
 @pytest.mark.parametrize(("kind", "said"), [("", "bare Pod"), ("Job", "of a Job"), ("DaemonSet", "a DaemonSet has")])
@@ -571,5 +565,5 @@ def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_advice(lose):
     broken = 'status: {phase: Running, conditions: [{type: Ready, status: "False"}]}'
     before, _, after = deployment("cart", [1, 2]).rpartition(ready)
     (row,) = rows(lose(NODES + before + broken + after, "node-1", "-o", "rows"))
-    assert "spread over nodes (it only replaces pods that are not ready)" in row["tried"]
+    assert "spread across nodes (it only replaces pods that are not ready)" in row["tried"]
     assert row["caveat"].endswith("on node-2 (not Ready before the failure)")

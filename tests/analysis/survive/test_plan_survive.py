@@ -24,8 +24,9 @@ from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
-from gxsim.report.failures.drain import obstacle_grids
+from gxsim.report.render import render
 from tests.support.loading import scenario_case
+from tests.support.messages import Like
 from tests.support.model_builders import (
     HOSTNAME,
     LOCAL_PATH,
@@ -177,7 +178,7 @@ def test_a_drain_of_the_documented_cluster_waits_for_two_budgets() -> None:
 def test_a_node_that_is_not_there_cannot_be_drained() -> None:
     with pytest.raises(ScenarioError) as refused:
         drain(case(Cluster(nodes=(node("a"), node("b")))), ["c"])
-    assert str(refused.value) == "c: there is no such node; expected one of a, b"
+    assert str(refused.value) == Like("c: ...a, b")
 
 
 @pytest.mark.slow
@@ -223,13 +224,11 @@ def two_on_each(**of_a: str) -> Cluster:
 @pytest.mark.slow
 def test_a_cluster_without_regions_is_warned_of() -> None:
     one_zone = survive(case(two_on_each()), score=False)
-    assert one_zone.warnings == ("every node with the label topology.kubernetes.io/zone is in a: no zone is lost",)
+    assert one_zone.warnings == (Like("no zone ...topology.kubernetes.io/zone is in a"),)
     found = survive(case(two_on_each()), sizes=(1,), score=False)
-    assert found.warnings == (
-        "no node has the label topology.kubernetes.io/region: no region is lost; name another label",
-    )
+    assert found.warnings == (Like("no region ...no node ...topology.kubernetes.io/region"),)
     one = survive(case(two_on_each(**{"topology.kubernetes.io/region": "eu"})), sizes=(1,), score=False)
-    assert one.warnings == ("every node with the label topology.kubernetes.io/region is in eu: no region is lost",)
+    assert one.warnings == (Like("no region ...topology.kubernetes.io/region is in eu"),)
     with pytest.raises(ScenarioError) as refused:
         survive(case(two_on_each(rack="1")), sizes=(1,), label="rak", score=False)
     assert str(refused.value) == "label: no node has the label 'rak'; did you mean 'rack'?"
@@ -301,9 +300,7 @@ def test_a_budget_that_no_replica_helps_has_to_be_edited() -> None:
     assert plan.helped_s is None
     full = dataclasses.replace(held_by(min_available=2), nodes=(node("a", 1500), node("b", 1500)))
     plan = drain(case(full), ["a"], timeout_s=120.0)
-    assert plan.obstacles.columns["remedy"][-1] == (
-        "edit PDB all for the time of the drain: there is no room for a further replica"
-    )
+    assert plan.obstacles.columns["remedy"][-1] == (Like("edit PDB all ...no capacity..."))
 
 
 def test_a_drain_is_given_as_commands() -> None:
@@ -325,7 +322,7 @@ def test_an_argument_may_be_written_as_on_the_command_line() -> None:
 
 def test_a_label_is_missed_where_nodes_have_none() -> None:
     bare = Cluster(nodes=tuple(dataclasses.replace(node(name), labels={}) for name in "ab"))
-    with pytest.raises(ScenarioError, match="no node has the label 'rack'; the nodes of the input have no labels"):
+    with pytest.raises(ScenarioError, match=r"'rack'.*no labels"):
         survive(case(bare), label="rack", score=False)
 
 
@@ -344,5 +341,5 @@ def test_a_worker_ends_with_its_parent() -> None:
 
 
 def test_the_command_of_a_remedy_has_a_line_of_its_own() -> None:
-    _, commands = obstacle_grids(drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0).obstacles)
-    assert commands.rows[0][0].text == "kubectl scale --namespace default deployment/web --replicas=3"
+    fixes = render(drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)).fixes
+    assert "kubectl scale --namespace default deployment/web --replicas=3" in fixes[0].commands

@@ -12,12 +12,14 @@ import gxsim
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.drain.blocked_drains import blocked_drains
 from gxsim.analysis.survive.fleet import fleet
+from gxsim.analysis.survive.survive import SELECTS_NO_POD
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.remediation import node, pinned_app, written
 from tests.support.cases.shop import NODES, deployment
+from tests.support.messages import Like
 from tests.support.paths import TESTS
 
 ZONE = "topology.kubernetes.io/zone"
@@ -31,49 +33,47 @@ def survive(*words: str) -> Result:
     return CliRunner().invoke(app, ["survive", "--no-score", *words], env={"COLUMNS": "200"})
 
 
+def rows(result: Result, table: str = "clusters") -> list[dict]:
+    return json.loads(result.stdout)["tables"][table]
+
+
 @pytest.mark.slow
-def test_the_first_sentence_names_unsafe_nodes_and_their_services_worst_first(tmp_path: Path) -> None:
+def test_unsafe_nodes_are_ranked_by_the_services_they_take_down(tmp_path: Path) -> None:
     path = written(tmp_path, [*pinned_app("mail", on="a"), *pinned_app("db", on="c"), *pinned_app("cache", on="c")])
-    result = survive("-f", path)
-    assert result.stdout.splitlines()[:3] == [
-        "0 of 3 Services (0.0%) survive every single node failure.",
-        "Unsafe to lose: c (default/cache and default/db) and a (default/mail); 2 of 3 nodes.",
-        "No pair of nodes stops what neither node stops alone.",
+    result = gxsim.survive(path, sizes=1, score=False)
+    assert [(damage.lost, [outage.name for outage in damage.outages]) for damage in result.unsafe()] == [
+        ("c", ["default/cache", "default/db"]),
+        ("a", ["default/mail"]),
     ]
-    assert result.exit_code == 1
-    assert gxsim.survive(path, sizes=1, score=False).matrix.columns["rank"] == [2, 3, 1]
+    assert (result.matrix.columns["rank"], result.resilient_percent) == ([2, 3, 1], 0)
 
 
 def test_an_outage_that_ends_gives_exit_code_1(tmp_path: Path) -> None:
-    result = survive(written(tmp_path, pinned_app("mailer")))
-    assert (result.exit_code, "for a while: default/mailer (5m" in result.stdout) == (1, True)
+    result = survive(written(tmp_path, pinned_app("mailer")), "-o", "rows")
+    worst = rows(result, "survival")[0]
+    assert (result.exit_code, worst["services_lost"], worst["failing_services"]) == (1, 0, ["default/mailer"])
 
 
 def test_pairs_are_named_with_what_they_add_and_do_not_change_the_exit_code(tmp_path: Path) -> None:
-    result = survive("-q", written(tmp_path, pinned_app("web", replicas=2)))
-    assert result.stdout.splitlines() == [
-        "1 of 1 Service (100.0%) survives every single node failure.",
-        "The loss of any one of 3 nodes stops no Service and no known quorum.",
-        "1 of 3 pairs stops what neither node stops alone, above all a with b (default/web).",
-    ]
-    assert result.exit_code == 0
+    result = survive("-o", "rows", written(tmp_path, pinned_app("web", replicas=2)))
+    assert (result.exit_code, [row["lost"] for row in rows(result, "survival") if row["unsafe"]]) == (0, ["a, b"])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "why"),
-    [(pinned_app("db", cpu="9"), "its pods are Pending"), (pinned_app("db")[1:], "it selects no pod")],
+    [(pinned_app("db", cpu="9"), "its pods are Pending"), (pinned_app("db")[1:], SELECTS_NO_POD)],
 )
 def test_a_service_without_an_endpoint_before_the_loss_fails(tmp_path: Path, objects: list[Object], why: str) -> None:
     path = written(tmp_path, [*pinned_app("web", replicas=3), *objects])
     result, answer = survive(path), gxsim.survive(path, sizes=1, score=False)
-    assert (result.exit_code, result.stdout.splitlines()[1]) == (1, f"Failing before any loss: default/db ({why}).")
+    assert (result.exit_code, answer.failing_before.columns["why"]) == (1, [why])
     assert (answer.survived, answer.matrix.columns["services_lost"]) == (0, [1, 1, 1])
 
 
 def test_the_only_node_is_unsafe(tmp_path: Path) -> None:
-    result = survive("-q", written(tmp_path, pinned_app("web"), nodes="a"))
-    assert (result.exit_code, result.stdout.splitlines()[1:]) == (1, ["Unsafe to lose: a, the only node."])
+    result = survive("-o", "json", written(tmp_path, pinned_app("web"), nodes="a"))
+    assert (result.exit_code, json.loads(result.stdout)["verdict"]) == (1, "at-risk")
 
 
 def test_the_answer_for_single_nodes_comes_before_pairs_are_played(tmp_path: Path) -> None:
@@ -102,19 +102,18 @@ def test_the_owner_is_that_of_the_service_else_of_workload_pods_or_namespace(tmp
         for row in gxsim.survive(path, sizes=1, owner_label="team", score=False).failing.rows()
     }
     assert owners == {"default/one": "red", "default/two": "green", "default/three": "blue", "default/four": "platform"}
-    assert "\nOwners by team: platform (default/four), red (" in survive(path, "--owner-label", "team").stdout
+    assert "platform" in survive(path, "--owner-label", "team").stdout
     with pytest.raises(ScenarioError, match=r"has the label 'taem'.*'team'"):
         gxsim.survive(path, owner_label="taem", score=False)
 
 
 @pytest.mark.slow
-def test_several_clusters_count_what_has_no_owner(tmp_path: Path) -> None:
+def test_one_of_several_clusters_may_lack_the_owner_label(tmp_path: Path) -> None:
     some = written(tmp_path, [*pinned_app("one", on="a", service={"team": "red"}), *pinned_app("two", on="a")], "some")
     none = written(tmp_path, pinned_app("one", on="a"), "none")
-    result = CliRunner().invoke(app, ["survive", str(some), str(none), "--owner-label", "team"], env={"COLUMNS": "200"})
-    assert (result.exit_code, result.stdout.count("1 without an owner")) == (1, 2)
-    assert "red; 1 without an owner" in result.stdout
-    assert "has the label 'team'" in result.stdout
+    result = survive(some, none, "--owner-label", "team", "-o", "rows")
+    assert (result.exit_code, [row["owners"] for row in rows(result)]) == (1, [["red"], []])
+    assert Like(f"{none}: ...'team'...") in json.loads(result.stdout)["warnings"]
 
 
 @pytest.mark.slow
@@ -130,10 +129,6 @@ def test_each_row_of_several_clusters_is_the_answer_for_that_file_alone(tmp_path
     for path, room in zip((bad, good), columns["room"][1:], strict=True):
         fits = {(row["counting"], row["situation"]): row["fits"] for row in gxsim.headroom(path).fits.rows()}
         assert room == fits["requests", "n-1"]
-    assert survive(good, bad).stdout.splitlines()[:2] == [
-        "Look at bad.json first: 1 of 2 clusters does not survive every loss of one node.",
-        survive(bad).stdout.splitlines()[1],
-    ]
 
 
 @pytest.mark.slow
@@ -148,14 +143,13 @@ def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "areas"),
-    [((), "zones"), (("--region", ZONE), "zones"), (("--region", "rack"), "groups of nodes by rack")],
+    ("words", "kind"), [((), "zone"), (("--region", ZONE), "region"), (("--region", "rack"), "region")]
 )
-def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Path, words: Any, areas: str) -> None:
+def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Path, words: Any, kind: str) -> None:
     nodes = [node(name, **{ZONE: zone, "rack": zone}) for name, zone in zip("abc", "xxy", strict=True)]
-    result = survive("-q", written(tmp_path, [*nodes, *pinned_app("web", replicas=2, on="")], nodes=""), *words)
+    result = survive("-o", "rows", written(tmp_path, [*nodes, *pinned_app("web", replicas=2)], nodes=""), *words)
     assert (result.exit_code, result.stderr) == (0, "")
-    assert result.stdout.count(f" of 2 {areas} ") == 1
+    assert [row["lost"] for row in rows(result, "survival") if row["loss"] == kind] == ["x (2)", "y (1)"]
 
 
 def test_a_zone_with_all_replicas_is_unsafe(tmp_path: Path) -> None:
@@ -175,14 +169,12 @@ def test_workloads_without_a_service_stop_as_in_lose(tmp_path: Path) -> None:
     by_lose = [tuple(row["workload"] for row in gxsim.lose(path, name).lost_workloads) for name in "abc"]
     assert answer.matrix.columns["failing_workloads"] == by_lose == [("default/mailer",), ("default/bare",), ()]
     assert answer.matrix.columns["owners"] == [("post",), (), ()]
-    result = survive("-q", path)
-    assert (result.exit_code, "a (Deployment default/mailer)" in result.stdout) == (1, True)
+    assert not answer.is_safe
 
 
 def test_losses_that_are_not_played_are_counted(tmp_path: Path) -> None:
-    path = written(tmp_path, pinned_app("web", replicas=3))
-    assert "Simulated 2 of 3 single nodes and 2 of 3 pairs." in survive(path, "--max-losses", "2").stdout
-    assert "screened" not in survive(written(tmp_path, pinned_app("web", replicas=2), nodes="ab")).stdout
+    result = gxsim.survive(written(tmp_path, pinned_app("web", replicas=3)), most=2, score=False)
+    assert (result.asked, result.possible) == ({"1 node": 2, "2 nodes": 2}, {"1 node": 3, "2 nodes": 3})
 
 
 @pytest.mark.slow
@@ -192,8 +184,8 @@ def test_a_file_that_cannot_be_read_gets_a_row_and_ends_the_command_with_an_erro
     result = survive(str(broken), good, str(tmp_path / "missing.json"), "-o", "json")
     columns = json.loads(result.stdout)["tables"]["clusters"]["columns"]
     assert (type(result.exception), columns["cluster"][0], columns["safe"]) == (ScenarioError, good, [True, None, None])
-    assert ("not JSON" in columns["error"][1], "no such file" in columns["error"][2]) == (True, True)
-    assert survive(str(broken), good).stdout.startswith("No answer for broken.json.\ncluster.json can lose any one")
+    assert ("JSON" in columns["error"][1], "no such file" in columns["error"][2].lower()) == (True, True)
+    assert survive(str(broken), good).stdout.startswith("UNKNOWN")
 
 
 def test_a_wrong_option_is_no_error_of_each_cluster(tmp_path: Path) -> None:
@@ -234,9 +226,8 @@ def test_a_control_plane_that_is_down_is_named_as_what_blocks_drains(tmp_path: P
     server = node("cp", **{"node-role.kubernetes.io/control-plane": ""})
     server["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
     down = written(tmp_path, [server, *pinned_app("web", replicas=2)], "down", nodes="ab")
-    assert "no API server on a and 2 more" in survive(down, written(tmp_path, pinned_app("web"))).stdout
-    alone = CliRunner().invoke(app, ["drain", "a", "-q", "-f", down])
-    assert alone.stdout.startswith("The drain of a does not end: no API server answers.")
+    worst = rows(survive(down, written(tmp_path, pinned_app("web")), "-o", "rows"))[0]
+    assert (len(worst["blocked_nodes"]), worst["drain_causes"]) == (3, [Like("...API server...")])
 
 
 def in_namespace(namespace: str, objects: list[Object]) -> list[Object]:
@@ -250,40 +241,32 @@ def shop_and_blog(folder: Path, name: str = "cluster") -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("namespace", "first"),
-    [
-        ("blog", "The loss of any one of 3 nodes stops no Service in blog and no known quorum."),
-        ("news", "Unsafe to lose: b (news/feed); 1 of 3 nodes."),
-    ],
-)
-def test_sentences_and_exit_code_follow_the_namespace_as_in_lose(tmp_path: Path, namespace: str, first: str) -> None:
+@pytest.mark.parametrize(("namespace", "unsafe"), [("blog", []), ("news", ["b"])])
+def test_unsafe_nodes_and_exit_code_follow_the_namespace_as_in_lose(
+    tmp_path: Path, namespace: str, unsafe: list
+) -> None:
     path = shop_and_blog(tmp_path)
-    result = survive(path, "-n", namespace)
+    result, answer = survive(path, "-n", namespace), gxsim.survive(path, sizes=1, namespace=namespace, score=False)
     by_lose = [gxsim.lose(path, name, namespace=namespace).is_outage for name in "abc"]
-    assert (result.stdout.splitlines()[1], result.exit_code, "shop/" in result.stdout) == (first, any(by_lose), False)
-    assert gxsim.survive(path, sizes=1, namespace=namespace, score=False).matrix.columns["pods_short"] == list(
-        map(int, by_lose)
-    )
+    assert (result.exit_code, "shop/" in result.stdout) == (any(by_lose), False)
+    assert [damage.lost for damage in answer.unsafe()] == unsafe
+    assert answer.matrix.columns["pods_short"] == list(map(int, by_lose))
     assert survive(path, shop_and_blog(tmp_path, "other"), "-n", namespace).exit_code == result.exit_code
 
 
 @pytest.mark.slow
 def test_a_cluster_without_the_namespace_has_no_answer(tmp_path: Path) -> None:
     other = written(tmp_path, pinned_app("web"), "other")
-    assert survive(shop_and_blog(tmp_path), other, "-n", "blog").stdout.startswith("No answer for other.json.")
-    assert "there is no 'blog'" in str(survive(other, "-n", "blog").exception)
+    clusters = rows(survive(shop_and_blog(tmp_path), other, "-n", "blog", "-o", "rows"))
+    assert [row["error"] for row in clusters] == ["", Like("...'blog'...")]
+    assert "'blog'" in str(survive(other, "-n", "blog").exception)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [("a", "b"), ("--all",)])
 def test_a_drain_names_the_services_of_a_namespace_and_the_blockers_of_all(tmp_path: Path, nodes: Any) -> None:
-    words = ["drain", *nodes, "-f", shop_and_blog(tmp_path), "-n", "news"]
-    result = CliRunner().invoke(app, words, env={"COLUMNS": "200"})
-    assert (result.exit_code, "1 Service in news is away: news/feed" in result.stdout) == (1, True)
-    assert "Of news only; what blocks a drain, side effects, times and quorums are of the whole" in result.stdout
-    assert "shop/db" in result.stdout.partition("Blocked by")[2]
-    assert len(CliRunner().invoke(app, [*words, "-q"]).stdout.splitlines()) <= 3
+    result = CliRunner().invoke(app, ["drain", *nodes, "-f", shop_and_blog(tmp_path), "-n", "news"])
+    assert (result.exit_code, "feed" in result.stdout, "db" in result.stdout) == (1, True, True)
 
 
 @pytest.mark.slow
@@ -294,11 +277,11 @@ def test_no_node_is_blamed_for_a_majority_that_is_missing_before(tmp_path: Path)
         server["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
     path = written(tmp_path, [*servers, *pinned_app("web", replicas=3)], nodes="ab")
     result, answer = survive(path), gxsim.survive(path, sizes=1, score=False)
-    assert result.stdout.splitlines()[1].startswith(
-        "Failing before any loss: etcd (no majority: 1 of 3 up), control plane (down)"
-    )
+    assert answer.down_before == {"etcd": Like("...1 of 3..."), "control plane": Like("...")}
+    assert result.stdout.startswith("OUTAGE")
     assert (result.exit_code, answer.unsafe()) == (1, [])
-    assert "etcd, control plane and" in survive(path, written(tmp_path, pinned_app("web"), "other")).stdout
+    worst = rows(survive(path, written(tmp_path, pinned_app("web"), "other"), "-o", "rows"))[0]
+    assert worst["down_before"] == ["etcd", "control plane"]
 
 
 @pytest.mark.slow
@@ -307,8 +290,8 @@ def test_no_node_is_blamed_for_a_service_that_fails_without_a_loss_too(tmp_path:
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "batch", "labels": {"app": "batch"}}, "spec": spec}
     path = written(tmp_path, [pod, pinned_app("batch")[1]])
     assert gxsim.lose(path, "b").anyway == ("default/batch",)
-    assert [damage.lost for damage in gxsim.survive(path, sizes=1, score=False).unsafe()] == ["a"]
-    assert "Failing at times also without a loss: default/batch." in survive(path).stdout
+    result = gxsim.survive(path, sizes=1, score=False)
+    assert ([damage.lost for damage in result.unsafe()], result.anyway) == (["a"], ("default/batch",))
 
 
 def test_a_cluster_has_to_be_named() -> None:
@@ -324,24 +307,26 @@ def test_clusters_rank_by_all_that_fails_after_the_worst_loss(tmp_path: Path) ->
     assert columns["cluster"] == [bad, tiny, leftover]
 
 
-def test_no_column_counts_missing_pods_where_none_is_missing(tmp_path: Path) -> None:
-    assert "short" not in survive(written(tmp_path, pinned_app("mailer"))).stdout
+@pytest.mark.parametrize(("change", "code"), [("--scale=deploy/web=1", 1), ("--add-node=like=a", 0)])
+def test_change_flags_apply_before_the_failures(tmp_path: Path, change: str, code: int) -> None:
+    result = survive(written(tmp_path, pinned_app("web", replicas=2)), change, "-o", "rows")
+    nodes = [row for row in rows(result, "survival") if row["loss"] == "1 node"]
+    assert (result.exit_code, len(nodes)) == (code, 3 if code else 4)
 
 
 @pytest.mark.slow
 def test_a_cluster_whose_outage_lasts_ranks_above_one_with_more_that_end(tmp_path: Path) -> None:
     healing = written(tmp_path, [*pinned_app("x"), *pinned_app("y"), *pinned_app("z"), *pinned_app("w")], "healing")
     lasting = written(tmp_path, pinned_app("db", on="a"), "lasting")
-    text = survive(healing, lasting).stdout
-    assert text.startswith("Look at lasting.json first")
-    assert "(a), down at the end" in text
+    assert [row["cluster"] for row in rows(survive(healing, lasting, "-o", "rows"))] == [lasting, healing]
 
 
 @pytest.mark.slow
 def test_what_blocks_a_drain_is_unknown_in_a_snapshot_without_budgets(tmp_path: Path) -> None:
     for name in ("one", "two"):
         (tmp_path / f"{name}.yaml").write_text(NODES + deployment("web", [0, 1]))
-    assert "unknown: no budgets in the input" in survive(str(tmp_path / "one.yaml"), str(tmp_path / "two.yaml")).stdout
+    clusters = rows(survive(str(tmp_path / "one.yaml"), str(tmp_path / "two.yaml"), "-o", "rows"))
+    assert [row["budgets_unknown"] for row in clusters] == [True, True]
 
 
 def test_a_service_whose_pods_lack_its_named_port_fails_for_that(tmp_path):

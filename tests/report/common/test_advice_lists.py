@@ -1,16 +1,94 @@
-"""The downtime before and after a fix, as text."""
+"""Advice tables become ranked fixes, with safeguards before destructive commands."""
 
 import pytest
 
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS
-from gxsim.report.common.advice import advice_lists
+from gxsim.analysis.remediation.describe import Change
+from gxsim.analysis.remediation.fixes import Fix, FixKind
+from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTORE, TAINT, Script
+from gxsim.loader.scenario.targets import Target
+from gxsim.model.base.table import Joined
+from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, instruction, short_instruction
+from tests.support.answers import grid_rows
 
 
-@pytest.mark.parametrize(("after_s", "shows_gain"), [(None, False), (0.0, True)])
-def test_unchanged_downtime_is_not_shown_as_a_gain(after_s, shows_gain):
-    row = {column.name: "" for column in ADVICE.columns}
-    row |= {"is_tried": True, "change": "a second replica", "none_s": None, "none_with_change_s": after_s}
-    [advice] = advice_lists({ADVICE.name: ADVICE.table([row]), RECOVERY_ACTIONS.name: RECOVERY_ACTIONS.table(())}, ())
-    [(text, _)] = advice.items
-    assert ("→" in text) == shows_gain
+def change(name, kind):
+    return Change((Fix(kind, Target(kind="Deployment", name=name, namespace="shop"), "key"),), (kind.value,))
+
+
+def advice(name, kind=FixKind.REPLICA, before_s=360.0, after_s=0.0, **cells):
+    return {
+        "object": f"shop/{name}",
+        "kind": "Service",
+        "is_tried": True,
+        "workload": f"shop/{name}",
+        "change": change(name, kind) if kind else Change((), ()),
+        "none_s": before_s,
+        "none_with_change_s": after_s,
+        "options": f"--with {kind}=shop/{name}",
+        "caveat": Joined(),
+        "tried": "",
+        "lost_before": "",
+    } | cells
+
+
+def action(name, kind, script, *, is_under_way=False):
+    return {
+        "object": f"shop/{name}",
+        "kind": "Service",
+        "action": kind,
+        "nodes": Joined(("a",)),
+        "is_under_way": is_under_way,
+        "at_s": 50.0,
+        "left_s": None,
+        "left_with_action_s": 10.0,
+        "restore_s": None,
+        "is_best": True,
+        "commands": script,
+        "risk": Joined(("a risk",)),
+    }
+
+
+def tables(changes=(), actions=()):
+    return {ADVICE.name: ADVICE.table(changes), RECOVERY_ACTIONS.name: RECOVERY_ACTIONS.table(actions)}
+
+
+@pytest.mark.parametrize(("after_s", "shows_benefit"), [(None, False), (0.0, True)])
+def test_unchanged_downtime_is_not_shown_as_a_benefit(after_s, shows_benefit):
+    (fix,) = advice_fixes(tables([advice("db", before_s=None, after_s=after_s)]))
+    assert ("→" in fix.text) == shows_benefit
+
+
+def test_the_same_change_to_several_workloads_is_one_fix_with_a_command_each():
+    (fix,) = advice_fixes(tables([advice("cart"), advice("web")]), ["gxsim", "lose", "a"])
+    assert "cart and web" in fix.text
+    assert fix.commands == ["gxsim lose a --with replica=shop/cart", "gxsim lose a --with replica=shop/web"]
+    assert not fix.is_destructive
+
+
+def test_fixes_rank_ongoing_then_permanent_then_temporary_outages():
+    changes = [advice("stuck", FixKind.PDB, None, None), advice("web"), advice("db", FixKind.STANDBY, None)]
+    actions = [action("later", TAINT, Script((), ("x",))), action("now", TAINT, Script((), ("y",)), is_under_way=True)]
+    fixes = advice_fixes(tables(changes, actions))
+    assert all(name in fix.text for name, fix in zip(["now", "db", "web", "later", "stuck"], fixes, strict=True))
+
+
+def test_all_safeguards_precede_the_destructive_commands():
+    actions = [action(name, RESTORE, Script((f"retain {name}",), (f"delete {name}",))) for name in "ab"]
+    (fix,) = advice_fixes(tables(actions=actions))
+    assert (fix.safeguard, fix.commands) == (["retain a", "retain b", "# A risk."], ["delete a", "delete b"])
+    assert fix.is_destructive
+
+
+def test_outages_without_a_fix_are_grouped_by_reason():
+    rejected = [advice(name, None, tried="spread") for name in "ab"]
+    shown = tables([*rejected, advice("c", None, is_tried=False)])
+    assert [row["Down"] for row in grid_rows(advice_grids(shown)[0])] == ["shop/a, shop/b", "shop/c"]
+    assert (advice_fixes(shown), len(advice_caveats(shown))) == ([], 1)
+
+
+@pytest.mark.parametrize("kind", FixKind)
+def test_every_kind_of_fix_has_an_instruction(kind):
+    for text in (instruction(change("db", kind), "db"), short_instruction(change("db", kind))):
+        assert text[0].islower()
+        assert "{" not in text

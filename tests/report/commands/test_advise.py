@@ -1,0 +1,28 @@
+"""The report of ``gxsim advise``."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.render import render
+from tests.support.answers import assert_transcript, screen
+from tests.support.cases.remediation import pinned_app, written
+
+
+@pytest.mark.parametrize(("name", "replicas"), [("advise-fixes", 1), ("advise-nothing", 2)])
+def test_transcript(request, tmp_path, name, replicas):
+    path = written(tmp_path, pinned_app("web", replicas=replicas), nodes="ab")
+    assert_transcript(request, name, screen(gxsim.advise(path)))
+
+
+@pytest.mark.slow
+def test_transcript_of_fewer_nodes(request, tmp_path):
+    path = written(tmp_path, pinned_app("web", replicas=2, cpu="1"), nodes="")
+    result = gxsim.advise(path, node_shapes="count=3,cpu=4,memory=8Gi,price=1")
+    assert_transcript(request, "advise-cost", screen(result))
+
+
+def test_failures_that_were_not_simulated_leave_the_verdict_unknown(tmp_path):
+    answer = render(gxsim.advise(written(tmp_path, pinned_app("web", replicas=3)), most=1, tries=1))
+    assert answer.verdict is Verdict.UNKNOWN
+    assert any("--most" in caveat for caveat in answer.caveats)

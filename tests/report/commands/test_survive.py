@@ -1,0 +1,71 @@
+"""The report of ``gxsim survive`` for one cluster and for several."""
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.cli import app
+from gxsim.report.render import render
+from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.cases.remediation import ZONE, node, pinned_app, written
+from tests.support.outages import DUMPS, real_cluster
+
+FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", replicas=3)]
+REDUNDANT = pinned_app("web", replicas=3)
+
+
+@pytest.mark.parametrize(("name", "objects"), [("survive-at-risk", FRAGILE), ("survive-safe", REDUNDANT)])
+def test_transcript(request, tmp_path, name, objects):
+    assert_transcript(request, name, screen(gxsim.survive(written(tmp_path, objects))))
+
+
+def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    written(tmp_path, FRAGILE, "prod")
+    written(tmp_path, REDUNDANT, "staging")
+    result = CliRunner().invoke(app, ["survive", "staging.json", "prod.json", "-v"], env={"COLUMNS": "100"})
+    assert_transcript(request, "survive-clusters", result.stdout)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["gx", *DUMPS])
+def test_a_real_cluster_fits_one_screen(name):
+    answer = render(gxsim.survive(real_cluster(name)))
+    assert_fits_screen(screen(answer))
+    assert screen(answer, verbose=True)
+
+
+def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
+    nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
+    web = pinned_app("web", replicas=2)
+    web[0]["spec"]["template"]["spec"]["nodeSelector"] = {ZONE: "x"}
+    answer = render(gxsim.survive(written(tmp_path, [*nodes, *web], nodes=""), score=False))
+    (row,) = grid_rows(answer.table)
+    assert (answer.verdict, row["Failure"], row["Stay down"]) == (Verdict.WARNING, "zone x", "1")
+    assert answer.next_command == ["lose", "zone/x"]
+
+
+@pytest.mark.parametrize(
+    ("broken", "status"), [(pinned_app("db", cpu="9"), "OUTAGE"), (pinned_app("db")[1:], "AT RISK")]
+)
+def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_path, broken, status):
+    answer = render(gxsim.survive(written(tmp_path, [*REDUNDANT, *broken]), sizes=1, score=False))
+    assert answer.status_word == status
+    assert any("default/db" in fact for fact in answer.facts)
+
+
+def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
+    objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
+    answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
+    assert [row["Stay down"] for row in grid_rows(answer.table)] == ["1", "unknown"]
+    assert "1 of 3" in answer.caveats[0]
+
+
+@pytest.mark.parametrize(("options", "has_patches"), [([], True), (["--no-score"], False)])
+def test_out_writes_the_map_beside_the_patches(tmp_path, options, has_patches):
+    out = tmp_path / "out"
+    CliRunner().invoke(
+        app, ["survive", written(tmp_path, FRAGILE), "--out", str(out), *options], catch_exceptions=False
+    )
+    assert ((out / "report.html").exists(), any(out.glob("patches/*.yaml"))) == (True, has_patches)
