@@ -10,7 +10,8 @@ from gxsim.analysis.audit.record import NOT_RECORDED
 from gxsim.analysis.audit.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, stated_and_found
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_PLAYING, ABOUT_SERVERS
+from gxsim.model.base.notes import ABOUT_PLAYING
+from gxsim.report.commands.run import about_run
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import plural
@@ -19,7 +20,8 @@ from gxsim.report.text.short_names import shorten
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
-ID_WIDTH, VALUE_WIDTH = 24, 28
+ID_WIDTH, VALUE_WIDTH = 28, 26
+MAX_DETAILED = 5  # statements for which -v lists every value
 RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit as columns
 
 
@@ -42,15 +44,8 @@ def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answe
         document=lambda: tables_document("AuditResult", result.tables.values(), passed=not result.fails),
         main_table=CLAIMS.name,
         beginning=result.beginning,
-        about=_about(result),
+        about={topic for run in result.runs for topic in about_run(run)},
     )
-
-
-def _about(result: Audit) -> tuple[str, ...]:
-    if not result.runs:
-        return ()
-    has_node_failures = any(len(run.tables["node_losses"]) for run in result.runs)
-    return (*ABOUT_OUTAGES, ABOUT_ETCD, *((ABOUT_NODE_LOSS, ABOUT_SERVERS) if has_node_failures else ()))
 
 
 def _worst_verdict(claim: Row) -> str:
@@ -136,10 +131,10 @@ def _fix(claim: Row) -> Fix:
 
 
 def _caveats(result: Audit) -> Iterator[str]:
-    if result.record_note:
-        yield result.record_note
     if count := sum(note.about == ABOUT_PLAYING for note in result.notes):
         yield f"The simulated scenarios make {counted(count, 'assumption')}."
+    if result.record_note:
+        yield f"About the record: {result.record_note}"
 
 
 def _label(claim: Row, assertion: Row) -> str:
@@ -156,7 +151,9 @@ def _assertions_by_id(result: Audit) -> dict[str, list[Row]]:
 
 
 def _assertions(result: Audit, claims: Sequence[Row]) -> Iterator[tuple[Row, Row]]:
-    """Pair each assertion with its statement, in the order of *claims*."""
+    """Pair each assertion with its statement. In a long audit, the statement stands for all its assertions."""
+    if len(claims) > MAX_DETAILED:
+        return ((claim, {**claim, "part": "", "read_from": ""}) for claim in claims)
     by_id = _assertions_by_id(result)
     return ((claim, assertion) for claim in claims for assertion in by_id[claim["id"]])
 

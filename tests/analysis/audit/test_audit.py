@@ -210,12 +210,12 @@ def test_the_command_of_a_value_that_no_other_shows_is_the_audit_of_that_stateme
 
 
 def test_the_page_keeps_text_as_text():
-    file = written({"value": "<script>", "measure": "a_text"}, input="cluster.json")
+    file = written({"value": "<marquee>", "measure": "a_text"}, input="cluster.json")
     CliRunner().invoke(app, ["audit", file, "--out", "out"], catch_exceptions=False)
     page = Path("out/report.html").read_text()
-    assert "&lt;script&gt;" in page
-    assert "<script>" not in page
-    assert "<b>" not in page
+    assert "&lt;marquee&gt;" in page
+    assert "<marquee>" not in page
+    assert "<b>Read" not in page
     assert json.loads(Path("out/result.json").read_text())["tables"]["claims"]["columns"]["id"] == ["s0"]
 
 

@@ -99,7 +99,7 @@ def test_the_first_lines_count_both():
     assert re.findall(r"\d+", answer.headline) == ["4", "5"]
     assert re.findall(r"\d+", answer.facts[0]) == ["2", "3", "1"]  # by the model, the record, and both
     assert [row[0].text for row in answer.table.rows] == ["s0", "s1", "s3", "s2"]
-    assert answer.caveats == ["Of May."]
+    assert "Of May." in answer.caveats[0]
 
 
 @pytest.mark.parametrize(

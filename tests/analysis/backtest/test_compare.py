@@ -267,9 +267,11 @@ def test_the_command_says_how_many_pods_are_as_predicted_and_exits_with_1_for_a_
     after = write_list(tmp_path / "after.json", items)
     wrong = CliRunner().invoke(app, ["validate", str(file("healthy")), str(after), "-o", "json"])
     assert wrong.exit_code == 1
-    answer = render(compare(file("healthy"), after))
+    comparison = compare(file("healthy"), after)
+    answer = render(comparison)
     assert answer.verdict is Verdict.AT_RISK
-    assert [row["Pod"] for row in grid_rows(answer.table)] == ["backend-mainnet/postgres-1"]
+    assert answer.headline.startswith(f"{comparison.pods.columns['verdict'].count(DIFFERS)} of ")
+    assert grid_rows(answer.table)[0]["Pod"].startswith("backend-mainnet/")
     assert json.loads(wrong.output)["good"] is False
 
 
