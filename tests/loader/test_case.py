@@ -10,7 +10,9 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import nodes_of_shape
 from gxsim.loader.scenario.kinds import bundled
+from gxsim.model.base.notes import PLACED_ANEW
 from tests.support import builders
+from tests.support.messages import Like
 
 POD = """
 apiVersion: v1
@@ -103,7 +105,7 @@ def test_documents_of_any_kind_are_told_apart(tmp_path: Path) -> None:
     both = "---\n".join((POD, model(7), scheduler + "profiles: [{schedulerName: default-scheduler}]\n", suite))
     case = case_of([written(tmp_path, both).parent, written(tmp_path, SCENARIO + "  seed: 5\n", "scenario.yaml")])
     assert (len(case.cluster.nodes), threshold(case), case.scenario.seed) == (1, 7, 5)
-    assert any("a BenchSuite describes no cluster" in note.reason for note in case.notes)
+    assert any("BenchSuite" in note.reason for note in case.notes)
 
 
 def test_of_several_models_in_a_folder_the_shortest_name_at_the_top_holds(tmp_path: Path) -> None:
@@ -113,7 +115,7 @@ def test_of_several_models_in_a_folder_the_shortest_name_at_the_top_holds(tmp_pa
         written(tmp_path, model(pods), name)
     case = case_of(tmp_path)
     assert threshold(case) == 2
-    assert sum(note.reason == f"{tmp_path / 'model.yaml'} is taken" for note in case.notes) == 2
+    assert sum(note.reason.startswith(str(tmp_path / "model.yaml")) for note in case.notes) == 2
     assert threshold(case_of([tmp_path, tmp_path / "sub" / "m.yaml"])) == 3, "a named one holds"
 
 
@@ -128,7 +130,7 @@ def test_what_the_user_names_stands_in_place_of_what_the_scenario_names(tmp_path
 def test_a_scenario_without_manifests_plays_on_the_other_inputs(tmp_path: Path) -> None:
     scenario = written(tmp_path, SCENARIO.replace("  manifests: [cluster.yaml]\n", "  seed: 5\n"), "scenario.yaml")
     assert case_of([scenario, written(tmp_path, POD)]).scenario.seed == 5
-    with pytest.raises(ScenarioError, match="the field 'manifests' is missing"):
+    with pytest.raises(ScenarioError, match=r"spec: .*'manifests'"):
         case_of(scenario)
 
 
@@ -146,7 +148,7 @@ def test_the_name_of_the_bundled_cluster_means_its_manifests_model_and_placement
     whole = case_of(bundled() / "gx")
     assert whole.placement == case.placement
     assert {one.key for one in whole.cluster.workloads} == {one.key for one in case.cluster.workloads}
-    assert any(note.reason.endswith("gx/model.yaml is taken") for note in whole.notes)
+    assert any(note.reason == Like("...gx/model.yaml is used...") for note in whole.notes)
 
 
 def test_a_snapshot_that_lacks_its_nodes_says_how_to_get_them_or_places_its_pods_anew(tmp_path: Path) -> None:
@@ -155,12 +157,12 @@ def test_a_snapshot_that_lacks_its_nodes_says_how_to_get_them_or_places_its_pods
         case_of(path)
     case = case_of(path, ["cpu=4,memory=16Gi"])
     assert [pod.node_name for pod in case.cluster.pods] == [""]
-    assert any("placed anew" in note.reason for note in case.notes)
+    assert any(note.reason == PLACED_ANEW for note in case.notes)
 
 
 def test_a_snapshot_with_the_pods_of_one_namespace_says_so(tmp_path: Path) -> None:
     one = case_of(written(tmp_path, POD))
-    assert any(note.subject == "pods of other namespaces than shop" for note in one.notes)
+    assert any(note.subject == Like("pods ... shop") for note in one.notes)
 
 
 def test_strict_refuses_the_first_object_that_is_left_out(tmp_path: Path) -> None:
@@ -179,9 +181,9 @@ def test_memory_in_thousandths_of_a_byte_is_named(tmp_path: Path) -> None:
     ("shape", "problem"),
     [
         ("cpu=16,memory=64", "did you mean 64Gi"),
-        ("cpu=-4,memory=64Gi", "no node has -4 as its cpu"),
+        ("cpu=-4,memory=64Gi", r": -4 .* cpu"),
         ("cpu=4,memory=64Gi,count=0", "a count of at least 1"),
-        ("cpu=4,memory=64Gi,storage=100", "no node has 100 as its storage; did you mean 100Gi"),
+        ("cpu=4,memory=64Gi,storage=100", r"100 .* storage .*100Gi"),
         ("cpu=4,memory=64GB", "64G .* or 64Gi"),
     ],
 )

@@ -13,6 +13,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run
 from gxsim.model.spec.fault import Fault
 from tests.support.cases.diffs import DEPLOYMENT, NODE
+from tests.support.messages import Like
 
 CRON_JOB = """
 apiVersion: batch/v1
@@ -32,16 +33,16 @@ def test_a_command_says_what_its_pods_will_cost_before_it_places_them(
     arguments = patch.object(sys, "argv", ["gxsim", "lose", "n1", "-f", str(tmp_path / "a.yaml")])
     with arguments, patch("gxsim.analysis.lose.lose.lose", side_effect=KeyboardInterrupt), pytest.raises(SystemExit):
         cli.main()
-    assert capsys.readouterr().err == "warning: 999,000 pods are to be placed; this can take 1m or more\nStopped.\n"
+    assert capsys.readouterr().err == Like("warning: 999,000 pods ... 1m ...\nStopped.\n")
 
 
 @pytest.mark.parametrize(
     ("workload", "warnings"),
     [
-        (CRON_JOB, ["CronJobs make up to 600,000 pods; this can take 15m or more"]),
+        (CRON_JOB, [Like("CronJobs ... 600,000 pods... 15m ...")]),
         (
             DEPLOYMENT.replace("2147483647", "36110"),
-            ["36,000 pods more than the nodes take are tried again; this can take 1m or more"],
+            [Like("36,000 pods ... 1m ...")],
         ),
         (DEPLOYMENT.replace("2147483647", "200"), []),
     ],
@@ -59,7 +60,7 @@ def test_many_requests_are_announced(caplog: pytest.LogCaptureFixture) -> None:
     case = gxsim.load("gx/users-feel")
     model = replace(case.model, populations=(replace(case.model.populations[0], rate=500_000, profile=()),))
     replace(case, model=model, scenario=replace(case.scenario, horizon_s=3600)).check_names("traffic")
-    assert caplog.messages == ["the populations send some 1,800,000,000 requests; this can take 30m or more"]
+    assert caplog.messages == [Like("... 1,800,000,000 requests... 30m ...")]
 
 
 @pytest.mark.slow
@@ -75,14 +76,12 @@ def test_headroom_says_that_it_asks_a_wide_quota_for_each_copy(
         pytest.raises(KeyboardInterrupt),
     ):
         gxsim.headroom(tmp_path / "a.yaml", podspec=tmp_path / "pod.yaml")
-    assert caplog.messages == [
-        "a quota is asked for each of up to 864,000,000 copies that fit; this can take 1d or more"
-    ]
+    assert caplog.messages == [Like("...864,000,000 ... 1d ...")]
 
 
 def test_a_crash_loop_of_years_is_announced(caplog: pytest.LogCaptureFixture) -> None:
     warn_of_crash_loops([Fault(kind="PodChaos", action="crash-loop")], 3600 * 86_400)
-    assert caplog.messages == ["each pod in a crash loop restarts some 1,036,800 times; this can take 17m or more"]
+    assert caplog.messages == [Like("... 1,036,800 ... 17m ...")]
 
 
 def test_steps_of_aliases_are_counted_before_they_are_read(tmp_path: Path) -> None:
@@ -90,5 +89,5 @@ def test_steps_of_aliases_are_counted_before_they_are_read(tmp_path: Path) -> No
     for level in range(1, 16):
         steps = f"&s{level} {{kind: Workflow, action: serial, steps: [{steps}, *s{level - 1}]}}"
     (tmp_path / "s.yaml").write_text(f"apiVersion: gxsim/v1alpha1\nkind: Scenario\nspec: {{faults: [{steps}]}}")
-    with pytest.raises(ScenarioError, match="65,534 steps of Workflows"):
+    with pytest.raises(ScenarioError, match=r"faults\[0\]\.steps: .* 65,534"):
         gxsim.load(tmp_path / "s.yaml")

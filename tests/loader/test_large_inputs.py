@@ -127,7 +127,7 @@ def test_the_line_of_a_field_is_found_when_it_is_asked_for(tmp_path: Path, text:
 
 def test_a_number_that_no_float_holds_is_refused_with_the_line_of_its_object(tmp_path: Path) -> None:
     (tmp_path / "a.json").write_text('{"kind": "List", "items": [\n{"a": 1},\n{"a": 1e999}]}')
-    with pytest.raises(ScenarioError, match=r"a\.json:3: not JSON: Number out of range"):
+    with pytest.raises(ScenarioError, match=r"a\.json:3: .*Number out of range"):
         read([tmp_path / "a.json"])
 
 

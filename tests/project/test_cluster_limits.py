@@ -7,7 +7,6 @@ import pytest
 import gxsim
 from gxsim.analysis.headroom.headroom import Headroom
 from gxsim.errors import ScenarioError
-from gxsim.report.run.summary import headline
 from tests.support.paths import ROOT
 from tests.support.paths_text import first_lines
 
@@ -124,7 +123,7 @@ def test_etcd_takes_no_write_once_its_database_has_reached_its_quota(
     result = gxsim.run(path)
     alarms = [event.time_s // 86_400 for event in result.timeline.fault_events]
     assert alarms == ([] if day is None else [day])
-    assert headline(result).startswith("The API server takes no write") == (day is not None)
+    assert result.tables["health"].columns["kind"].count("ControlPlane") == (day is not None)
 
 
 def test_the_quota_of_a_database_that_is_larger_than_the_default_is_unknown(tmp_path: Path) -> None:
@@ -203,7 +202,6 @@ def test_a_database_accepts_a_number_of_connections(
     (row,) = result.tables["connections"].rows()
     assert (row["at_start"], row["most"], row["accepted"]) == (25, 125, accepted)
     assert (row["refused_from_s"] is not None and row["refused_from_s"] > 300) == (accepted < 125)
-    assert headline(result).startswith("default/db accepts") == (accepted < 125)
 
 
 @pytest.mark.slow

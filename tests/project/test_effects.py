@@ -29,6 +29,7 @@ from gxsim.model.k8s.control_plane import POD_BACKOFF
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
+from gxsim.simulation.faults.degradations import INDEPENDENT
 from gxsim.simulation.faults.kinds import FAULTS
 from tests.support.small_world import small_world
 
@@ -161,7 +162,7 @@ def test_parameters_of_faults_without_effect_are_listed_wherever_the_scenario_is
         "faults[2].steps[0].parameters.buffer",
         "faults[3].duration",
     ]
-    assert listed[0].reason == "each message is drawn by itself"
+    assert listed[0].reason == INDEPENDENT
 
 
 @pytest.mark.parametrize(

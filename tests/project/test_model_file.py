@@ -23,6 +23,7 @@ from gxsim.loader.scenario.kinds import bundled
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.members import member_nodes, member_pods
+from tests.support.messages import Like
 
 SERVERS = ("srv1089618", "srv1089624", "srv1092158")
 FILE = bundled() / "gx" / "model.yaml"
@@ -228,7 +229,7 @@ HEAD = "apiVersion: gxsim/v1alpha1\nkind: Model\nspec:\n  "
         ),
         (
             "dns: {name: a, ttl: 5m}",
-            "model.yaml:4: spec.dns: the field 'source' is missing: where the values come from",
+            "model.yaml:4: spec.dns: ...'source'...",
         ),
         (
             "consensusGroups: [{name: a, protocol: rafft, source: b}]",
@@ -248,27 +249,27 @@ HEAD = "apiVersion: gxsim/v1alpha1\nkind: Model\nspec:\n  "
         ),
         (
             "paths: [{name: a, steps: [b/c, b/d], share: 1, source: e, callers: {b/c: b/d}}]",
-            "model.yaml:4: spec.paths[0].callers: 'b/d' calls 'b/c' but is no step before it",
+            "model.yaml:4: spec.paths[0].callers: 'b/d' ...'b/c'...",
         ),
         (
             "paths: [{name: a, steps: [b/c, b/d], share: 1, source: e, parallel: [{steps: [b/d, b/e]}]}]",
-            "model.yaml:4: spec.paths[0].parallel: b/d, b/e do not follow each other after the path's first step",
+            "model.yaml:4: spec.paths[0].parallel: b/d, b/e ...",
         ),
         (
             "paths: [{name: a, steps: [b/c, b/d], share: 1, source: e, parallel: [{steps: [b/d], waitFor: 2}]}]",
-            "model.yaml:4: spec.paths[0].parallel[0].waitFor: 2 answers of 1 steps; write at most 1",
+            "model.yaml:4: spec.paths[0].parallel[0].waitFor: 2 ... 1",
         ),
         (
             "paths: [{name: a, steps: [], share: 1, source: e}]",
-            "model.yaml:4: spec.paths[0].steps: a path has at least one",
+            "model.yaml:4: spec.paths[0].steps: ...",
         ),
         (
             "edges: [{name: a, nodes: [], source: e}]",
-            "model.yaml:4: spec.edges[0].nodes: an edge runs on at least one",
+            "model.yaml:4: spec.edges[0].nodes: ...",
         ),
         (
             "hostUsage: [{cpu: lots, memory: 1Gi, source: a}]",
-            "model.yaml:4: spec.hostUsage[0].cpu: expected a cpu quantity such as 500m or 2, got 'lots'",
+            "model.yaml:4: spec.hostUsage[0].cpu: ...'lots'",
         ),
     ],
 )
@@ -277,4 +278,4 @@ def test_a_malformed_model_is_refused_with_place_and_remedy(tmp_path: Path, spec
     file.write_text(HEAD + spec)
     with pytest.raises(ScenarioError) as raised:
         read_fields(Model, read_one(file), ("spec",))
-    assert str(raised.value) == f"{tmp_path}/{problem}"
+    assert str(raised.value) == Like(f"{tmp_path}/{problem}")

@@ -24,7 +24,7 @@ def test_snapshot_versions(tmp_path: Path, suffix: str) -> None:
     assert gxsim.load(write(format=2)).cluster.nodes
     with pytest.raises(gxsim.ScenarioError, match=f"cluster.{suffix}:1: snapshot format 3 .* newer"):
         gxsim.load(write(format=3))
-    with pytest.raises(gxsim.ScenarioError, match="whole number"):
+    with pytest.raises(gxsim.ScenarioError, match=r"snapshot format.*'v3'"):
         gxsim.load(write(format="v3"))
 
 

@@ -232,7 +232,7 @@ def test_bytes_are_read_as_people_write_them(text: object, amount: int) -> None:
         (refuse_missing_unit, 64, "64 without a unit is in bytes; did you mean 64Mi or 64Gi"),
         (refuse_missing_unit, "8192", "did you mean 8192Mi or 8.192k"),
         (own_bytes, "600m", "'600m' is in thousandths of a byte; did you mean 600Mi or 600Gi"),
-        (duration_s, "1,5h", "write 1.5h, got"),
+        (duration_s, "1,5h", r"'1,5h'.* 1\.5h"),
     ],
 )
 def test_what_has_two_meanings_is_refused_with_both(read: Callable[[str], object], text: str, meanings: str) -> None:

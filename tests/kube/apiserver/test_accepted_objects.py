@@ -11,7 +11,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.schema import structs
 from gxsim.kube.apiserver.versions import in_current_version
 from gxsim.kube.decode import structs as kubernetes
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED
+from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, NoteCode
 from gxsim.model.k8s.cluster import Cluster
 from tests.support.loading import load_cluster
 
@@ -138,7 +138,7 @@ def test_an_object_given_twice_with_other_content_is_named(tmp_path: Path) -> No
     other = obj("v1", "Service", {"ports": [{"port": 81}]}, namespace="default")
     (note,) = loaded(tmp_path, service, other).notes
     assert (note.category, note.subject) == (NO_EFFECT, "Service web")
-    assert note.reason.startswith("given twice with different content")
+    assert note.code is NoteCode.DUPLICATE
 
 
 def test_a_namespace_that_nobody_declares_has_the_label_of_its_name(tmp_path: Path) -> None:

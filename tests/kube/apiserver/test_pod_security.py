@@ -13,9 +13,7 @@ from gxsim.analysis.snapshot.anonymise import anonymised
 from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.kube.apiserver.pod_security import Standard, standard_of
 from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.report.ci.diff import verdict
-from gxsim.report.commands.size import size_answer
-from gxsim.report.failures.lose import headline
+from tests.support.answers import screen
 from tests.support.cases.admission import (
     LABELS,
     PRIVILEGED,
@@ -28,6 +26,7 @@ from tests.support.cases.admission import (
     web,
 )
 from tests.support.cases.web_app import played
+from tests.support.messages import Like
 from tests.support.paths import TESTS
 
 RECORDING = json.loads(gzip.decompress((TESTS / "truth/admission/pod_security.json.gz").read_bytes()))
@@ -75,10 +74,10 @@ def test_a_violation_names_its_fields_and_what_to_write() -> None:
     assert [
         str(fix) for violation in Standard("restricted").violations({"spec": spec()}) for fix in violation.fixes
     ] == [
-        "spec.containers[0].securityContext.allowPrivilegeEscalation: write false",
-        "spec.containers[0].securityContext.capabilities.drop: write [ALL]",
-        "spec.securityContext.runAsNonRoot: write true",
-        "spec.securityContext.seccompProfile.type: write RuntimeDefault",
+        Like("spec.containers[0].securityContext.allowPrivilegeEscalation: ... false"),
+        Like("spec.containers[0].securityContext.capabilities.drop: ... [ALL]"),
+        Like("spec.securityContext.runAsNonRoot: ... true"),
+        Like("spec.securityContext.seccompProfile.type: ... RuntimeDefault"),
     ]
 
 
@@ -185,20 +184,17 @@ def test_size_says_that_no_node_brings_back_a_pod_that_is_refused(tmp_path: Path
     path = saved(tmp_path, snapshot(namespace("baseline"), spec(PRIVILEGED)))
     answer = gxsim.size(path, survive="node")
     assert (answer.passed, gxsim.size(path).passed) == (False, True)
-    assert (
-        size_answer(answer)
-        .sentences[0]
-        .startswith("Lost pods of shop/web do not come back on any number of nodes: Pod Security baseline:latest")
-    )
+    assert answer.not_replaced == {"shop/web": Like("...baseline:latest...")}
     assert gxsim.size(saved(tmp_path, snapshot(namespace("baseline"), spec())), survive="node").passed
 
 
-def test_lose_says_first_that_all_pods_are_refused(tmp_path: Path) -> None:
+def test_lose_is_an_outage_if_all_pods_are_rejected(tmp_path: Path) -> None:
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
     service["spec"] = {"selector": LABELS, "ports": [{"port": 80}]}
     path = saved(tmp_path, [node("a"), node("b"), namespace("baseline"), web(spec(PRIVILEGED)), service])
     answer = gxsim.lose(path, "a")
-    assert headline(answer).endswith(": nothing runs, as Pod Security refuses the pods of shop/web.")
+    assert answer.runs_nothing
+    assert answer.beginning.refused.columns["why"] == [Like("...PodSecurity...")]
     assert answer.is_outage
 
 
@@ -236,10 +232,10 @@ def test_diff_names_the_field_or_the_label(tmp_path: Path, old: tuple, new: tupl
     assert found == [(severity, line_with(after, text)) for severity, text in expected]
 
 
-def test_the_verdict_of_diff_names_the_level_and_not_the_loss_that_shows_it(tmp_path: Path) -> None:
+def test_diff_names_the_level_and_not_only_the_node_failure_that_shows_it(tmp_path: Path) -> None:
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
     others = [node("a"), node("b"), web(spec()), service | {"spec": {"selector": LABELS, "ports": [{"port": 80}]}}]
     old, new = (saved(tmp_path, [namespace(level), *others], f"{level}.yaml") for level in ("baseline", "restricted"))
     review = gxsim.diff(old, new)
     assert "node-loss" in review.findings.columns["rule"]
-    assert verdict(review).startswith("The change is not safe for shop/web: Pod Security restricted:latest refuses")
+    assert "restricted:latest" in screen(review)

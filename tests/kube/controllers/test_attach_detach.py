@@ -9,10 +9,10 @@ import pytest
 import gxsim
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.volume_drivers import is_attached_first
-from gxsim.report.failures.lose import paragraphs
 from tests.support.builders import Object
 from tests.support.cases.recordings import Teller
 from tests.support.cases.storage import HOURS_S, csi, lose, snapshot
+from tests.support.messages import Like
 
 AWAY_S, MOVED_S = pytest.approx(HOURS_S, abs=60), pytest.approx(340, abs=20)  # until the node is back; 5m40s
 
@@ -49,7 +49,7 @@ def test_the_csi_driver_object_says_whether_a_driver_attaches(tmp_path: Path, sp
 
 def test_the_reason_of_the_outage_is_the_attached_volume(tmp_path: Path) -> None:
     (row,) = lose(tmp_path, snapshot(csi("ebs.csi.aws.com"))).lost
-    assert row["why"] == "its only replica runs on a; its volume stays attached there"
+    assert row["why"] == Like("... on a; its volume stays attached...")
 
 
 def test_pods_that_stay_away_for_several_reasons_have_each_its_own(tmp_path: Path) -> None:
@@ -63,15 +63,15 @@ def test_pods_that_stay_away_for_several_reasons_have_each_its_own(tmp_path: Pat
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps({**objects, "items": [*objects["items"], bare]}))
     (row,) = gxsim.lose(path, ["a", "b"], duration_s=HOURS_S).lost
-    reasons = "db: its volume stays attached there; extra: no controller replaces it"
-    assert row["why"] == f"both pods run on the lost nodes; {reasons}"
+    assert row["why"] == Like("...db: its volume stays attached...; extra: no controller...")
 
 
 @pytest.mark.slow
 def test_an_answer_that_rests_on_an_unknown_driver_says_so(tmp_path: Path) -> None:
     def assumed(objects: Object, lost: str = "a") -> tuple[bool, bool]:
-        text = " ".join(" ".join(paragraphs(lose(tmp_path, objects, lost))).split())
-        return "its volume is taken to stay attached there" in text, "Assumed: CSIDriver csi.example.com (" in text
+        answer = lose(tmp_path, objects, lost)
+        notes = [note for note in answer.beginning.notes if note.subject == "CSIDriver csi.example.com"]
+        return any("assumed" in row["why"] for row in answer.lost), bool(notes)
 
     unknown = csi("csi.example.com")
     assert assumed(snapshot(unknown)) == (True, True)

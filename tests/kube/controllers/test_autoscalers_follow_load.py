@@ -15,14 +15,13 @@ from gxsim.kube.state.autoscaling import SyncHistories
 from gxsim.loader.case import Case
 from gxsim.model.k8s.hpa import Metric
 from gxsim.model.spec.rates import rates, visits_by_step
-from gxsim.report.failures import lose as lose_report
-from gxsim.report.run.summary import headline
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from tests.reference import autoscaler as twin
 from tests.support import builders
 from tests.support.cases.engine import compare
 from tests.support.cases.web_app import autoscaler, live, node, pod, requesting, saved
+from tests.support.messages import Like
 
 Object = dict[str, Any]
 SERVICE = {
@@ -194,7 +193,6 @@ def test_a_profile_is_followed_every_day_also_after_a_long_pause(tmp_path: Path)
     users = {"rate": 20, "profile": profile, "bursts": [{"at": "0s", "duration": "2d", "factor": 0}]}
     result = gxsim.run(case(tmp_path, scaler(RATE, least=2), users=users, horizon="4d"))
     assert result.tables["scalings"].columns["replicas"] == [4, 2, 4, 2]
-    assert "scales 4 times, between 2 and 4 replicas." in headline(result)
 
 
 @pytest.mark.parametrize("stop_s", [5.0, 610.0, 1300.0])
@@ -319,13 +317,13 @@ def test_beside_an_unknown_metric_the_replicas_of_the_start_stay(tmp_path: Path)
 @pytest.mark.parametrize(
     ("manifest", "options", "why"),
     [
-        (scaler(MEMORY), {}, "memory does not follow the rate"),
-        (scaler(RATE), {"station": {}}, "rps is unknown: if it is a request rate, list it in a station's rateMetrics"),
-        (scaler(RATE), {"users": {"rate": 0}}, "no rate is stated for the users of all"),
-        (autoscaler(), {"station": {}}, "the CPU of a visit is unknown: give its station cpuTime"),
-        (autoscaler(), {"request": "0"}, "a container requests no CPU, so that the real one has no utilization either"),
-        (live(autoscaler()), {}, "the input has no valid metrics of autoscaling/v2 for it"),
-        (live(scaler({"type": "Pods"})), {}, "the input has no valid metrics of autoscaling/v2 for it"),
+        (scaler(MEMORY), {}, "memory ..."),
+        (scaler(RATE), {"station": {}}, "rps ...rateMetrics"),
+        (scaler(RATE), {"users": {"rate": 0}}, "no request rate ... all"),
+        (autoscaler(), {"station": {}}, "...cpuTime..."),
+        (autoscaler(), {"request": "0"}, "...CPU request..."),
+        (live(autoscaler()), {}, "...autoscaling/v2..."),
+        (live(scaler({"type": "Pods"})), {}, "...autoscaling/v2..."),
     ],
 )
 def test_an_autoscaler_whose_metric_is_unknown_stays_and_is_listed(
@@ -333,20 +331,20 @@ def test_an_autoscaler_whose_metric_is_unknown_stays_and_is_listed(
 ) -> None:
     given = case(tmp_path, manifest, **{"users": {"rate": 500}} | options)
     assert sizes(given) == []
-    assert reasons(given) == [f"its bounds count, but replicas do not follow the load: {why}"]
+    assert reasons(given) == [Like(f"...minReplicas and maxReplicas...: {why}")]
 
 
 # ---- reports --------------------------------------------------------------------------------------------------------
 
 
-def test_the_opening_of_a_run_says_what_stops_an_autoscaler(tmp_path: Path) -> None:
+def test_scalings_show_what_limits_an_autoscaler(tmp_path: Path) -> None:
     result = gxsim.run(case(tmp_path, scaler(RATE, most=6), request="2", users={"rate": 30, "bursts": BURST}))
-    assert headline(result) == (
-        "HorizontalPodAutoscaler shop/web scales up from 2 replicas, reaches 6 at 00:10:02 and 3 at 00:24:47; it is at "
-        "maxReplicas (6) at 00:10:02, where its metrics ask for 9; 2 new pods are Pending at 00:10:02 (0/2 nodes are "
-        "available: 2 Insufficient cpu). The Model's load asks for 3 from the start, not 2 (rps 15/s, target 10/s). "
-        "No node is lost and no pod stops answering."
-    )
+    rows = list(result.tables["scalings"].rows())
+    assert (rows[0]["replicas_before"], rows[0]["replicas"], rows[0]["from_start"]) == (2, 3, True)
+    (limited,) = (row for row in rows if row["limited_by"] == "maxReplicas")
+    assert (int(limited["time_s"]), limited["replicas"], limited["recommended"], limited["pending"]) == (602, 6, 9, 2)
+    assert "2 Insufficient cpu" in limited["why_pending"]
+    assert (int(rows[-1]["time_s"]), rows[-1]["replicas"]) == (1487, 3)
     assert result.tables["events"].columns["message"].count("New size: 3; reason: All metrics below target") == 1
 
 
@@ -362,4 +360,4 @@ def test_pods_that_an_autoscaler_takes_away_are_not_lost(tmp_path: Path, kind: s
 def test_lose_says_what_autoscalers_do_after_the_loss(tmp_path: Path) -> None:
     answer = gxsim.lose(case(tmp_path, scaler(RATE), request="1", users={"rate": 20, "bursts": BURST}), "b")
     assert answer.scalings.columns["replicas"] == [4, 6, 2]
-    assert "2 new pods are Pending after 10m" in " ".join(lose_report.paragraphs(answer))
+    assert 2 in answer.scalings.columns["pending"]

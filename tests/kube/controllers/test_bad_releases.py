@@ -139,7 +139,7 @@ def test_evictions_without_end_are_bounded(tmp_path, monkeypatch):
     monkeypatch.setattr("gxsim.simulation.engine.rejections.PODS_PER_LOOK", 20)
     monkeypatch.setattr("gxsim.simulation.engine.rejections.MOST_PODS", 50)
     tainted = node("n1") | {"spec": {"taints": [{"key": "own", "effect": "NoExecute"}]}}
-    with pytest.raises(ScenarioError, match="replaced, the last of default/web"):
+    with pytest.raises(ScenarioError, match=r"spec\.horizon: .* default/web; .* 50"):
         run(tmp_path, [tainted, *app("web", 1, nodeName="n1")], [], "5m")
 
 
@@ -150,7 +150,7 @@ def test_pods_that_node_name_brings_back_after_each_preemption_are_refused(tmp_p
     affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
     db = app("db", 1, priorityClassName="high", affinity=affinity)
     stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n2"]}, "at": "1m"}
-    with pytest.raises(ScenarioError, match="default/web: its pods are preempted without end"):
+    with pytest.raises(ScenarioError, match=r"default/web: .*nodeName"):
         run(tmp_path, [node("n1"), node("n2"), high, *app("web", 1, nodeName="n1"), *db], [stop], "15m")
 
 

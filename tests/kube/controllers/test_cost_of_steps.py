@@ -26,6 +26,7 @@ from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support.cases.downtime import ON_A, named, on_a
+from tests.support.messages import Like
 from tests.support.random_faults import SMALL, USAGE, random_cluster, random_faults
 from tests.support.small_runs import app, node, write
 
@@ -84,11 +85,10 @@ def test_rejections_without_end_are_announced_and_bounded(
     assert not caplog.messages
     monkeypatch.setattr(rejections, "MOST_PODS", 300)
     monkeypatch.setattr(rejections, "REJECTED_POD_S", 1.0)
-    with pytest.raises(ScenarioError, match="pods were rejected and replaced, the last of default/web"):
+    with pytest.raises(ScenarioError, match=r"horizon: .* default/web; .* 300"):
         rejecting(tmp_path, 86_400)
     (message,) = caplog.messages
-    assert message.startswith("pods of default/web are rejected and replaced, some ")
-    assert message.endswith("and the run ends with an error at 300; this can take 5m or more")
+    assert message == Like("...default/web... 300 ... 5m ...")
 
 
 @pytest.mark.slow

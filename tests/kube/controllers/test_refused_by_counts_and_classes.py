@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.report.capacity.placement import placed_sentences
+from tests.support.messages import Like
 
 IMAGE = "deploy/web:spec.template.spec.containers[0].image=i:2"
 
@@ -82,10 +82,10 @@ def test_a_volume_in_use_gives_no_room_at_peak_or_after_a_loss(tmp_path: Path) -
     assert (fits["now"], fits["peak"], fits["n-1"]) == (0, 0, 0)
 
 
-def test_place_opens_with_pods_whose_volume_is_elsewhere(tmp_path: Path) -> None:
+def test_place_flags_pods_whose_volume_is_elsewhere(tmp_path: Path) -> None:
     placed = gxsim.place(with_volume(tmp_path, "3", 2))
-    note = placed_sentences(placed, placed.notes)[0]
-    assert note == "2 pods, 1 does not start as its volume is attached to another node."
+    assert len(placed.pods()) == 2
+    assert [note.reason for note in placed.notes if note.first] == [Like("...ReadWriteOnce...attached...")]
 
 
 @pytest.mark.parametrize(

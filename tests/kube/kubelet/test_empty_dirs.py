@@ -8,7 +8,6 @@ import gxsim
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.lose.lose import LossAnswer
-from gxsim.report.failures.lose import paragraphs
 from tests.support.cases.shop import NODES, deployment
 
 REBOOT_S, HOUR_S = 120.0, 3600.0
@@ -37,9 +36,7 @@ def test_a_reboot_empties_memory_and_a_new_pod_starts_without_either(
     """kubernetes.io/docs/concepts/storage/volumes: an emptyDir is deleted with its pod, and a tmpfs with the node."""
     answer = gxsim.lose(cluster(tmp_path, "data", "/data", medium=medium), "node-0", duration_s=duration_s)
     assert (answer.emptied, directories(answer)) == ((1, ["/data"]) if lost else (0, []))
-    text = " ".join(paragraphs(answer))
-    assert ("No data is lost." in text) != lost
-    assert ("Start empty afterwards: shop/db (/data)." in text) == lost
+    assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
 
 
 @pytest.mark.parametrize(
@@ -93,9 +90,8 @@ def test_a_store_without_a_volume_starts_empty_even_after_a_reboot(
     """kubernetes.io/docs/concepts/storage/volumes: a container restarts with a clean state."""
     file = store(tmp_path, image, args=args)
     for duration_s in (REBOOT_S, HOUR_S):
-        text = " ".join(paragraphs(gxsim.lose(file, "node-0", duration_s=duration_s)))
-        assert ("No data is lost." in text) != lost
-        assert ("Start empty afterwards: shop/db (no persistent volume)." in text) == lost
+        answer = gxsim.lose(file, "node-0", duration_s=duration_s)
+        assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
     assert drain(case_of(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if lost else [])
 
 

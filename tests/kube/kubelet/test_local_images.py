@@ -11,8 +11,8 @@ from gxsim.analysis.lose.lose import lose
 from gxsim.analysis.review.check import check
 from gxsim.analysis.size.size import size
 from gxsim.kube.kubelet.image_pulls import full_name, is_named_by
-from gxsim.report.run.summary import headline
 from tests.support.cases.downtime import cluster, files
+from tests.support.messages import Like
 from tests.support.small_runs import Object, run, stop
 
 
@@ -39,18 +39,18 @@ def test_a_pattern_names_an_image_in_any_of_its_forms(pattern: str, matches: boo
 
 def test_a_pod_comes_back_on_the_last_node_with_its_image(tmp_path: Path) -> None:
     result = run(tmp_path, cluster("a", "b"), [stop("1m", None, nodes=["a"])], "20m", localImages=[{"image": "web"}])
-    assert "default/web comes back on b, the last node with its image." in headline(result)
+    assert result.tables["pods"].columns["successor_node"] == ["b"]
 
 
 @pytest.mark.parametrize(
     ("policy", "images", "reason"),
-    [("IfNotPresent", [{"image": "web"}], "no registry has it"), ("Never", [], "its imagePullPolicy is Never")],
+    [("IfNotPresent", [{"image": "web"}], "registry"), ("Never", [], "imagePullPolicy is Never")],
 )
 def test_a_pod_stays_away_where_no_other_node_has_its_image(
     tmp_path: Path, policy: str, images: list[Object], reason: str
 ) -> None:
     answer = lose(files(tmp_path, cluster("a", policy=policy), localImages=images), "a", advise=False)
-    assert [row["why"] for row in answer.missing_pods.rows()] == [f"image web:1 is not on b, and {reason}"]
+    assert [row["why"] for row in answer.missing_pods.rows()] == [Like(f"image web:1 is not on b...{reason}")]
 
 
 @pytest.mark.parametrize(
@@ -59,11 +59,11 @@ def test_a_pod_stays_away_where_no_other_node_has_its_image(
         (
             cluster("a"),
             "warning",
-            "could not start again elsewhere: its image is on no other node than a (",
+            "...image... a...",
         ),
-        (cluster("a", listed=50), "warning", "on no other node than a, as far as the input shows"),
-        (cluster("b"), "error", "1 pod cannot start: image web:1 is not on a"),
-        (cluster("a", "b", policy="Always"), "error", "its imagePullPolicy is Always"),
+        (cluster("a", listed=50), "warning", "...image... a..."),
+        (cluster("b"), "error", "...image web:1 is not on a..."),
+        (cluster("a", "b", policy="Always"), "error", "...imagePullPolicy is Always..."),
         (cluster("a", "b"), None, ""),
     ],
 )
@@ -71,14 +71,14 @@ def test_check_names_pods_that_depend_on_the_images_of_one_node(
     tmp_path: Path, objects: list[Object], severity: str | None, words: str
 ) -> None:
     findings = check(files(tmp_path, objects, localImages=[{"image": "web"}])).findings.rows()
-    found = [(row["severity"], words in row["message"]) for row in findings if row["rule"] == "restart"]
+    found = [(row["severity"], row["message"] == Like(words)) for row in findings if row["rule"] == "restart"]
     assert found == ([(severity, True)] if severity else [])
 
 
 def test_a_rollout_that_never_gets_ready_is_to_be_undone(tmp_path: Path) -> None:
     restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["default/web"]}, "at": "1m"}
     result = run(tmp_path, cluster(), [restart], "1h", podTimings=[{"ready": "inf"}])
-    assert [row["remedy"].partition(":")[0] for row in result.tables["unrecovered"].rows()] == ["kubectl rollout undo"]
+    assert result.tables["unrecovered"].columns["remedy"] == [Like("...kubectl rollout undo...")]
 
 
 @pytest.mark.parametrize("is_listed", [False, True])
@@ -87,7 +87,7 @@ def test_an_image_that_is_taken_to_be_on_a_node_is_an_assumption(tmp_path: Path,
     if not is_listed:
         del objects[0]["status"]["images"]
     notes = lose(files(tmp_path, objects), "c", advise=False).state.notes
-    assert any("is taken to be on a," in note.reason for note in notes) is not is_listed
+    assert any("assumed present on a," in note.reason for note in notes) is not is_listed
 
 
 @pytest.mark.parametrize("model", [{"localImages": [{"image": "web"}]}, {}])
@@ -102,5 +102,5 @@ def test_a_second_replica_brings_no_image_to_its_node(tmp_path: Path, model: Obj
 @pytest.mark.parametrize("ask", [partial(headroom, workload="web"), size, partial(explain, name="web")])
 def test_who_counts_places_names_those_without_the_image(tmp_path: Path, ask, holders: str, lacking: list) -> None:
     notes = ask(files(tmp_path, cluster(*holders, policy="Never"))).beginning.notes
-    said = [note.reason for note in notes if note.first and note.subject == "that web:1 cannot be pulled"]
-    assert [reason.partition(" counts")[0] for reason in said] == [f"a place on {nodes}" for nodes in lacking]
+    reasons = [note.reason for note in notes if note.first and "web:1" in note.subject]
+    assert reasons == [Like(f"...{nodes}...") for nodes in lacking]

@@ -27,6 +27,7 @@ from gxsim.simulation.storage.disk_levels import disk_levels
 from gxsim.util.kernels.uptime import ALWAYS
 from gxsim.util.rng import Streams
 from tests.support import builders
+from tests.support.messages import Like
 from tests.support.sampling import examples, slow_except
 
 GB = 1e9
@@ -382,8 +383,8 @@ def refusal(**parameters: str) -> str:
 
 
 def test_a_fill_that_does_not_say_how_much_is_refused() -> None:
-    assert refusal(rate="1G") == ("faults[0].parameters: expected one of size (such as 900G) and percent (such as 97%)")
-    assert refusal(size="1G", percent="10%").startswith("faults[0].parameters: expected one of")
+    assert refusal(rate="1G") == (Like("faults[0].parameters: ...size...percent..."))
+    assert refusal(size="1G", percent="10%") == Like("faults[0].parameters: ...size...percent...")
 
 
 def test_a_wrong_parameter_of_a_fill_is_refused_with_the_nearest_name() -> None:

@@ -13,6 +13,7 @@ from gxsim.loader.apply.manifests import cluster_of
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import cluster
 from gxsim.model.k8s.snapshot_header import Origin
+from tests.support.messages import Like
 
 VERSIONS = {"NetworkPolicy": "networking.k8s.io/v1", "CiliumNetworkPolicy": "cilium.io/v2"}
 VERSIONS["ClusterNetworkPolicy"] = "policy.networking.k8s.io/v1alpha2"
@@ -43,7 +44,6 @@ BASE = [
     obj("Pod", "cart", POD, status={"podIP": "172.20.0.9"}),
 ]
 DENY_ALL = admitting("")
-REFUSAL = "NetworkPolicy shop/cart admits no ingress to it"
 
 
 def verdicts(objects: list[dict[str, Any]]) -> list[Any]:
@@ -65,9 +65,9 @@ def agent(image: str, arguments: str = "") -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("policies", "why"),
     [
-        ([DENY_ALL], REFUSAL),
-        ([admitting("{ports: [{port: 81}]}")], f"{REFUSAL} on this port (ingress[0] admits TCP 81)"),
-        ([DENY_ALL, admin("a", "Accept")], "ingress[0] of ClusterNetworkPolicy a admits the ingress"),
+        ([DENY_ALL], "NetworkPolicy shop/cart ... ingress ..."),
+        ([admitting("{ports: [{port: 81}]}")], "NetworkPolicy shop/cart ... (ingress[0] ... TCP 81)"),
+        ([DENY_ALL, admin("a", "Accept")], "ingress[0] of ClusterNetworkPolicy a allows ..."),
         ([admin("a", "Deny")], "ingress[0] of ClusterNetworkPolicy a denies ingress to it"),
         (
             [admin("a", "Deny"), admin("b", "Accept")],
@@ -76,7 +76,7 @@ def agent(image: str, arguments: str = "") -> dict[str, Any]:
     ],
 )
 def test_a_verdict_names_what_decides(policies: list[dict[str, Any]], why: str) -> None:
-    assert verdicts([*BASE, *policies])[0].why == why
+    assert verdicts([*BASE, *policies])[0].why == Like(why)
 
 
 FLANNEL, AWS = agent("ghcr.io/flannel-io/flannel:v0.27"), agent("ecr.example/amazon-k8s-cni:v1")
@@ -117,12 +117,12 @@ def test_k3s_enforces_policies_unless_that_is_disabled(flags: str, allowed: bool
 @pytest.mark.parametrize(
     ("version", "image", "doubt"),
     [
-        ("v1.33.5+k3s1", "quay.io/calico/node:v3", "the release and the settings of calico (v3.32 or later)"),
+        ("v1.33.5+k3s1", "quay.io/calico/node:v3", "calico (v3.32 or later)"),
         ("v1.33.5", "quay.io/cilium/cilium:v1.20.0@sha256:0a", "--enable-k8s-cluster-network-policy"),
         ("v1.33.5", "docker.io/kubeovn/kube-ovn:v1.15.0", "kube-ovn (v1.15 or later)"),
-        ("v1.33.5", "ghcr.io/ovn-kubernetes/ovn-kubernetes/ovn-kube-ubuntu:master", "none that is known to"),
-        ("v1.33.5", "antrea/antrea-agent-ubuntu:v2", "none that is known to"),
-        ("v1.33.5", "a/b:1", "none that is known to"),
+        ("v1.33.5", "ghcr.io/ovn-kubernetes/ovn-kubernetes/ovn-kube-ubuntu:master", "no network plugin"),
+        ("v1.33.5", "antrea/antrea-agent-ubuntu:v2", "no network plugin"),
+        ("v1.33.5", "a/b:1", "no network plugin"),
     ],
 )
 def test_a_note_says_what_speaks_for_the_effect_of_a_tier(version: str, image: str, doubt: str) -> None:

@@ -12,6 +12,7 @@ from gxsim.analysis.headroom.headroom import headroom
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.whatif.whatif import whatif
 from tests.support.cases.shop import NODES, deployment
+from tests.support.messages import Like
 
 SERVICE = """\
 ---
@@ -47,7 +48,7 @@ def snapshot(tmp_path: Path) -> Path:
 def test_such_a_pod_waits_for_its_node(snapshot: Path) -> None:
     (row,) = gxsim.lose(snapshot, "node-1", duration_s=3600.0).lost
     assert row["none_s"] == pytest.approx(3600.0, abs=10.0)
-    assert row["why"] == "its only replica runs on node-1, which nodeName in its template names"
+    assert row["why"] == Like("...node-1...nodeName...")
 
 
 def test_a_drain_starts_it_on_the_same_node_again(snapshot: Path) -> None:

@@ -57,7 +57,7 @@ def test_a_new_volume_is_made_where_its_driver_has_room(
     file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     found = gxsim.place(file)
     assert found.pods().columns["node"] == on
-    assert [note.subject for note in found.case.notes if "room" in note.reason] == unknown
+    assert [note.subject for note in found.case.notes if "CSIStorageCapacity" in note.missing] == unknown
 
 
 def test_new_volumes_use_up_the_capacity(tmp_path: Path) -> None:

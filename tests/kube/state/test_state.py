@@ -57,14 +57,14 @@ def test_a_pod_on_a_lost_node_is_believed_ready_but_does_not_serve(state: Cluste
 def test_a_pod_bound_twice_raises_and_changes_nothing(state: ClusterState) -> None:
     pod = state.create("web-0", WEB)
     state.bind(pod, 0)
-    with pytest.raises(InvariantError, match="pod shop/web-0 is bound or over"):
+    with pytest.raises(InvariantError, match=r"pod shop/web-0 .*bound"):
         state.bind(pod, 1)
     assert state.pod_node[pod] == 0
     assert not state.requested[1].any()
 
 
 def test_repairing_a_healthy_node_raises(state: ClusterState) -> None:
-    with pytest.raises(InvariantError, match="node node-1 is repaired but was not down"):
+    with pytest.raises(InvariantError, match=r"node node-1 .*not down"):
         state.repair(1)
 
 

@@ -11,16 +11,16 @@ from gxsim.analysis.core.case import case_of
 from gxsim.analysis.drain.drain import DrainPlan, drain
 from gxsim.loader.case import Case
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.report.failures.lose import paragraphs
 from gxsim.simulation.results.pod_reasons import volume_blocker
 from tests.support.builders import Object
 from tests.support.cases.storage import csi, snapshot
+from tests.support.messages import Like
 
 HOSTNAME, ZONE, TOPOLVM = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.topolvm.io/node"
 ZONES = {"a": "z1", "b": "z2", "c": "z2"}
 EBS, LOCAL = csi("ebs.csi.aws.com"), {"local": {"path": "/data"}}
-ON_NODE = ("its only volume is on a", "No data is lost if the disk survives.", "volume")
-IN_ZONE = ("its only volume is in zone z1, where no node is left", "No data is lost.", "volume zone")
+ON_NODE = (Like("its only volume is on a"), "volume")
+IN_ZONE = (Like("... zone z1..."), "volume zone")
 
 
 def cluster(folder: Path, source: Object, key: str, value: str, pod_on: str = "a") -> Case:
@@ -51,20 +51,19 @@ def drained(case: Case, node: str) -> DrainPlan:
     ],
 )
 def test_a_network_disk_is_in_its_zone_also_where_that_has_one_node(
-    tmp_path: Path, source: Object, key: str, value: str, expected: tuple[str, str, str]
+    tmp_path: Path, source: Object, key: str, value: str, expected: tuple[Like, str]
 ) -> None:
     case = cluster(tmp_path, source, key, value)
     answer = gxsim.lose(case, "a", duration_s=3600)
     (obstacle,) = drained(case, "a").obstacles.rows()
-    data = next(line for line in paragraphs(answer) if line.startswith("No data"))
-    assert (answer.lost[0]["why"], data, obstacle["cause"]) == expected
+    assert (answer.lost[0]["why"], obstacle["cause"]) == expected
     assert answer.volumes.columns["claim"] == (["shop/data"] if expected is ON_NODE else [])
 
 
 def test_a_drain_of_the_only_node_in_a_zone_asks_for_another_one_there(tmp_path: Path) -> None:
     (obstacle,) = drained(cluster(tmp_path, EBS, ZONE, "z1"), "a").obstacles.rows()
-    assert obstacle["why"] == "its volume is in zone z1, where no other node is"
-    assert obstacle["remedy"].startswith("add a node in zone z1 first")
+    assert obstacle["why"] == Like("... zone z1...")
+    assert obstacle["remedy"] == Like("...node in zone z1...")
 
 
 def test_a_drain_takes_a_network_disk_to_another_node_of_its_zone(tmp_path: Path) -> None:

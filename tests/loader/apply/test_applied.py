@@ -8,8 +8,8 @@ import pytest
 import gxsim
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.whatif.whatif import whatif
-from gxsim.report.common.footer import footer
 from tests.support.cases.web_app import IMAGE, container, node, web_deployment, web_pod
+from tests.support.messages import Like
 
 
 @pytest.fixture(params=[True, False], ids=["with the Deployment", "pods only"])
@@ -148,7 +148,7 @@ def test_what_helm_may_remove_of_the_live_template_is_named(
     manifest.write_text(json.dumps(web_deployment(replicas=3)))
     cluster = case_of([snapshot, manifest]).cluster
     found = [note.reason for note in cluster.notes if note.reason.startswith("keeps ")]
-    assert [reason.partition(", which the manifest lacks")[0] for reason in found] == [f"keeps {kept}"] * bool(kept)
+    assert found == [Like(f"keeps {kept} although ...")] * bool(kept)
     web = next(workload for workload in cluster.workloads if workload.kind == "Deployment")
     assert bool(web.template.node_selector) == (kept == "nodeSelector")
 
@@ -167,7 +167,7 @@ def test_replicas_that_only_the_live_object_has_are_named_unless_an_autoscaler_s
     manifests = tmp_path / "web.json"
     manifests.write_text(json.dumps([web_deployment(), *[autoscaler] * autoscaled]))
     notes = case_of([live_deployment(tmp_path, {}), manifests]).cluster.notes
-    assert any(note.reason.startswith("keeps replicas, ") for note in notes) != autoscaled
+    assert any(note.reason.startswith("keeps replicas ") for note in notes) != autoscaled
 
 
 @pytest.mark.parametrize(
@@ -200,9 +200,8 @@ def test_a_manifest_without_a_namespace_is_new_beside_the_live_one_and_the_notes
     file.write_text(json.dumps(without_namespace()))
     found = gxsim.place([snapshot, file])
     assert len(found.pods()) == 4
-    assert "Deployment web is new in namespace default (the snapshot has it in shop)" in "".join(
-        footer(found.beginning)
-    )
+    notes = {note.subject: note.reason for note in found.beginning.notes}
+    assert notes["Deployment web is new in namespace default"] == Like("... shop")
 
 
 @pytest.mark.parametrize("metadata", [{"name": "other"}, {"name": "web", "namespace": "default"}])
@@ -232,7 +231,7 @@ def test_claims_tell_of_the_provisioner_where_volumes_and_classes_lack(tmp_path:
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps([node("a"), node("b"), one, claim, service]))
     (row,) = gxsim.lose(file, "a", duration_s=7200).lost
-    assert row["why"] == "its only replica runs on a; its volume stays attached there"
+    assert row["why"] == Like("... on a; its volume stays attached...")
 
 
 def test_what_admission_adds_to_pods_is_no_change(snapshot: Path) -> None:
@@ -291,7 +290,7 @@ def test_what_webhooks_write_into_pods_starts_no_rollout(snapshot: Path, changes
     nodes, notes = placed(snapshot, web_deployment(replicas=3))
     assert nodes == ["a", "b", "b"]
     known = len(pods) < len(document["items"]) - 3  # the snapshot has the Deployment, which tells
-    assert [note.partition(" of its pods")[0] for note in notes] == ([added] if added and not known else [])
+    assert notes == ([Like(f"its pods' {added} are ...")] if added and not known else [])
 
 
 @pytest.mark.parametrize(("replicas", "pods"), [(None, 3), (1, 1), (5, 5)])

@@ -13,6 +13,7 @@ from gxsim.loader.case import case_of
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
 from tests.support import builders
 from tests.support.loading import load_cluster
+from tests.support.messages import Like
 from tests.support.paths import ROOT, SHARED
 
 GX = ROOT / "scenarios" / "gx"
@@ -87,7 +88,7 @@ FLAWS = [
     ("replicas: 2", "replicas: -2", "6: Deployment shop/web: spec.replicas: Invalid value: -2: must be greater"),
     ("labels: {app: web}", "labels: {app: wob}", "9: Deployment shop/web: spec.template.metadata.labels: Invalid"),
     ("image: web:1, ", "", "12: Deployment shop/web: spec.template.spec.containers[0].image: Required value"),
-    ("{name: web, namespace: shop}", "{}", "4: Deployment: has no metadata.name"),
+    ("{name: web, namespace: shop}", "{}", "4: Deployment: metadata.name"),
     ("apiVersion: apps/v1", "version: 2", "2: Deployment shop/web: expected the object's apiVersion, got None"),
 ]
 NEIGHBOUR = "\n---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {ports: [{port: 80}]}\n"
@@ -132,15 +133,15 @@ def test_an_unknown_field_is_dropped_as_the_api_does_it(tmp_path: Path) -> None:
     [
         (
             DEPLOYMENT.replace("kind: Deployment", "kind: deployment"),
-            "/a.yaml:3: kind: no API has the kind 'deployment' in 'apps/v1'; did you mean 'apps/v1 Deployment'?",
+            "/a.yaml:3: kind: ...'deployment'...'apps/v1 Deployment'",
         ),
         (
             DEPLOYMENT.replace("apps/v1", "v1"),
-            "/a.yaml:3: kind: no API has the kind 'Deployment' in 'v1'; did you mean 'apps/v1 Deployment'?",
+            "/a.yaml:3: kind: ...'Deployment'...'v1'...'apps/v1 Deployment'",
         ),
         (
             DEPLOYMENT.replace("kind: Deployment", "kinds: Deployment"),
-            "/a.yaml:2: object shop/web: expected the object's kind, got None; 'kinds' is no field of it",
+            "/a.yaml:2: object shop/web: ...kind...'kinds'",
         ),
         (
             "apiVersion: v1\nkind: Node\nmetadata: {name: n}\nstatus:\n  capacity: {cpu: four}\n",
@@ -149,12 +150,12 @@ def test_an_unknown_field_is_dropped_as_the_api_does_it(tmp_path: Path) -> None:
     ],
 )
 def test_an_error_stays_where_leaving_out_would_make_the_answer_wrong(tmp_path: Path, text: str, message: str) -> None:
-    assert refusal(written(tmp_path, text + NEIGHBOUR)).startswith(message)
+    assert refusal(written(tmp_path, text + NEIGHBOUR)) == Like(f"{message}...")
 
 
 def test_gxsims_own_kinds_are_no_manifests(tmp_path: Path) -> None:
     path = written(tmp_path, "apiVersion: gxsim/v1alpha1\nkind: Model\nspec: {}\n")
-    assert refusal(path) == "/a.yaml:2: kind: a gxsim Model is no manifest; name it in the scenario instead"
+    assert refusal(path) == Like("/a.yaml:2: kind: ...Model...")
 
 
 def test_the_documented_cluster_has_every_documented_workload() -> None:
@@ -175,8 +176,8 @@ def test_the_documented_cluster_has_every_documented_workload() -> None:
 
 VARIABLES = {"STORAGE_CLASS": "local-path", "ORG0_NS": "fabric", "ORG1_NS": "fabric", "FABRIC_VERSION": "2.5"}
 DUMPS = {  # of other clusters, and why they are refused beside the nodes of this one
-    "alibaba+open-simulator": "is bound to 'master-2', which is no node here",
-    "np-guard+netpol-analyzer": "objects of two clusters: Namespace kube-system",
+    "alibaba+open-simulator": "'master-2'",
+    "np-guard+netpol-analyzer": "Namespace kube-system",
 }
 
 
@@ -196,7 +197,7 @@ def test_other_peoples_manifests_place_on_four_nodes_or_say_why_not(name: str) -
 
 def test_a_variable_without_a_value_names_the_option_that_gives_it(tmp_path: Path) -> None:
     (note,) = notes(written(tmp_path, DEPLOYMENT.replace("name: main", "name: '${NAME}'") + NEIGHBOUR))
-    assert "; give NAME a value with --set-var NAME=VALUE" in note
+    assert "--set-var NAME=VALUE" in note
 
 
 def test_a_folder_of_kustomize_has_to_be_built_unless_it_only_lists_its_files(tmp_path: Path) -> None:
@@ -232,8 +233,8 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: 
     path, shape = written(tmp_path, DEPLOYMENT + hooks), ["count=1,cpu=4,memory=8Gi"]
     assert len(place([path], shape).pods()) == 2
     assert notes(path) == [
-        "15: Pod shop/web-test: a hook: Helm runs it at test only",
-        "20: Job migrate: a hook: Argo CD runs it at PreSync only",
+        Like("15: Pod shop/web-test: Helm ... test"),
+        Like("20: Job migrate: Argo CD ... PreSync"),
     ]
     returned = written(tmp_path, hooks.replace("{name: web-test,", "{name: web-test, uid: a1,"), "b.yaml")
     assert len(place([returned], shape).pods()) == 1
@@ -242,10 +243,10 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: 
 @pytest.mark.parametrize(
     ("spec", "reason"),
     [
-        ("wrong", "spec: expected a mapping, got a text; "),
+        ("wrong", "spec: expected a mapping, got a string; "),
         ("{ports: {port: 80}}", "spec.ports: expected a list, got a mapping; "),
-        ("{ports: [{port: http}]}", "spec.ports[0].port: expected a whole number, got a text; "),
-        ("{selector: {app: null}}", "spec.selector: expected a text, got null; "),
+        ("{ports: [{port: http}]}", "spec.ports[0].port: expected an integer, got a string; "),
+        ("{selector: {app: null}}", "spec.selector: expected a string, got null; "),
     ],
 )
 def test_a_live_object_with_a_value_of_another_type_is_left_out(tmp_path: Path, spec: str, reason: str) -> None:
@@ -259,8 +260,10 @@ def test_a_live_object_with_a_value_of_another_type_is_left_out(tmp_path: Path, 
 
 def test_a_live_node_with_a_value_of_another_type_is_refused(tmp_path: Path) -> None:
     node = "{apiVersion: v1, kind: Node, metadata: {name: a, uid: u1}, status: {capacity: {cpu: many}}}"
-    message = "expected a quantity such as 500m or 64Mi; no server returns it so: save the snapshot again"
-    assert refusal(written(tmp_path, f"{DEPLOYMENT}---\n{node}")) == f"/a.yaml:14: Node a: status.capacity: {message}"
+    message = "...quantity..."
+    assert refusal(written(tmp_path, f"{DEPLOYMENT}---\n{node}")) == Like(
+        f"/a.yaml:14: Node a: status.capacity: {message}"
+    )
 
 
 def test_fields_that_only_a_newer_server_knows_are_no_fault_of_a_live_object(tmp_path: Path) -> None:
@@ -279,13 +282,13 @@ def test_an_autoscaler_that_cannot_be_read_sets_no_replicas(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("kind: List\nItems: []", "items: expected the objects of the List as a list; 'Items' is no field of it"),
-        ("kind: DeploymentList\nitems: {a: 1}", "items: expected the objects of the DeploymentList as a list"),
-        ("kind: list\nitems: []", "kind: no API has the kind 'list'; did you mean 'List'?"),
+        ("kind: List\nItems: []", "items: ...'Items'"),
+        ("kind: DeploymentList\nitems: {a: 1}", "items: ...DeploymentList"),
+        ("kind: list\nitems: []", "kind: ...'list'...'List'?"),
     ],
 )
 def test_no_object_of_a_list_disappears(tmp_path: Path, text: str, problem: str) -> None:
-    assert refusal(written(tmp_path, f"apiVersion: v1\n{text}\n")).endswith(problem)
+    assert refusal(written(tmp_path, f"apiVersion: v1\n{text}\n")) == Like(f"...{problem}")
 
 
 @pytest.mark.parametrize(

@@ -87,7 +87,7 @@ def test_a_loss_says_that_the_place_of_the_volume_is_assumed(tmp_path: Path) -> 
     (node,) = nodes(place(path))
     answer = lose(path, [node, "zone/a"], duration_s=3600.0)
     (why,) = (row["why"] for row in answer.workloads.rows() if row["workload"] == "shop/wiki")
-    assert "taken to" in why
+    assert "assumed" in why
     assert answer.unknown_volumes == 1
 
 

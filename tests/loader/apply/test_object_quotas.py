@@ -8,7 +8,6 @@ import pytest
 
 import gxsim
 from gxsim.model.base.notes import LEFT_OUT
-from gxsim.report.capacity.placement import placed_sentences
 from tests.support import builders
 from tests.support.cases.web_app import node, web_deployment, web_pod
 from tests.support.loading import load_cluster
@@ -99,9 +98,7 @@ def test_a_refused_canary_keeps_no_service_up(tmp_path: Path) -> None:
     assert not gxsim.lose(files(tmp_path, snapshot, canary()), "a", duration_s=3600).is_outage
 
 
-@pytest.mark.parametrize(
-    ("most", "note"), [("1", "1 pod, 2 more refused by admission."), ("3", "3 pods, none Pending.")]
-)
-def test_a_placement_opens_with_the_pods_that_are_refused(tmp_path: Path, most: str, note: str) -> None:
-    placed = gxsim.place(files(tmp_path, [node("a"), quota(pods=most)], web_deployment(replicas=3)))
-    assert placed_sentences(placed, placed.notes)[0] == note
+@pytest.mark.parametrize(("limit", "pods", "rejected"), [("1", 1, 2), ("3", 3, 0)])
+def test_a_placement_counts_the_rejected_pods(tmp_path: Path, limit: str, pods: int, rejected: int) -> None:
+    placed = gxsim.place(files(tmp_path, [node("a"), quota(pods=limit)], web_deployment(replicas=3)))
+    assert (len(placed.pods()), sum(placed.refused().columns["missing"])) == (pods, rejected)

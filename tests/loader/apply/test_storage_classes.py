@@ -8,7 +8,6 @@ from gxsim.analysis.core.case import load
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.loader.apply.storage_classes import NO_CLASS
-from gxsim.report.common.footer import missing_kinds
 from tests.support.builders import Object
 from tests.support.cases.storage import database, manifest, written
 from tests.support.cases.web_app import node
@@ -99,6 +98,6 @@ def test_a_live_claim_waits_for_its_pod_where_the_snapshot_has_no_storage_class(
     answer = whatif(path, add_node="count=1,cpu=8,memory=32Gi")
     assert answer.before.waiting == 1
     assert answer.after.waiting == waiting
-    assert any("StorageClass fast" in line for line in missing_kinds(answer.beginning)) == (not waiting)
+    assert any(note.subject == "StorageClass fast" and note.missing for note in answer.beginning.notes) == (not waiting)
     diagnoses = answer.beginning.pending.columns["diagnosis"]
     assert ["Insufficient cpu" in diagnosis for diagnosis in diagnoses] == [not waiting]

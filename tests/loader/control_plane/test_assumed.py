@@ -9,6 +9,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane import defaults as assumed
 from gxsim.loader.control_plane.defaults import with_assumed
+from gxsim.loader.control_plane.releases import UNNAMED
 from gxsim.loader.control_plane.version_concerns import Question, answers_about
 from gxsim.loader.control_plane.versions import RULES, Rule
 from gxsim.model.base.notes import ABOUT_NODE_LOSS, ASSUMED, Note
@@ -17,6 +18,7 @@ from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import DISTRIBUTIONS, Release
 from gxsim.model.spec.model import Model
+from tests.support.messages import Like
 
 NODE = """\
 apiVersion: v1
@@ -92,7 +94,7 @@ def test_the_version_of_servers_counts_before_that_of_other_nodes(tmp_path: Path
 def test_a_version_in_the_model_counts_before_that_of_nodes(tmp_path: Path) -> None:
     found = case(tmp_path, {"cp-1": "v1.31.9"}, "kubernetes: v1.33.5+k3s1")
     assert found.model.control_plane == ControlPlane(pod_level_resources=False)
-    with pytest.raises(ScenarioError, match=r"expected a version of Kubernetes such as v1\.33"):
+    with pytest.raises(ScenarioError, match=r"spec\.kubernetes: .*'newest'"):
         case(tmp_path, {"cp-1": "v1.31.9"}, "kubernetes: newest")
 
 
@@ -125,7 +127,7 @@ def test_nodes_that_offer_all_their_memory_have_no_threshold_for_it() -> None:
 def test_without_a_version_the_defaults_stay_and_are_listed() -> None:
     model, notes = with_assumed(Model(), of_nodes(Node(name="a"), Node(name="b", kubelet_version="fake")))
     assert model == Model()
-    assert {note.reason.split("; ")[1] for note in notes if note.value} == {"no node says which version it runs"}
+    assert {note.reason.split("; ")[1] for note in notes if note.value} == {UNNAMED.reason}
 
 
 def test_each_setting_has_one_default_in_every_release() -> None:
@@ -187,7 +189,7 @@ def test_flags_that_static_pods_show_count_before_defaults(tmp_path: Path) -> No
     assert found.model.control_plane.node_monitor_grace_period_s == 16
     said = note(found, "--node-monitor-grace-period")
     assert said is not None
-    assert (said.value, said.reason) == ("16s", "a flag of Pod kube-system/kube-controller-manager-cp-1")
+    assert (said.value, said.reason) == ("16s", Like("...Pod kube-system/kube-controller-manager-cp-1"))
     assert note(found, "controlPlane.nodeMonitorGracePeriod") is None
     stated = with_flags(tmp_path, pods, "controlPlane: {nodeMonitorGracePeriod: 1m}")
     assert stated.model.control_plane.node_monitor_grace_period_s == 60

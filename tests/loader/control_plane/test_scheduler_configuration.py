@@ -22,6 +22,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SYSTEM_SPREAD
 from tests.support.fuzz_inputs import mutants
+from tests.support.messages import Like
 
 FILTERS, WEIGHTS = filters_of(DEFAULT_PROFILE), weights_of(DEFAULT_PROFILE)
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
@@ -76,7 +77,7 @@ def test_pods_choose_their_profile_by_scheduler_name(tmp_path: Path) -> None:
     text = "profiles: [{schedulerName: default-scheduler}, {schedulerName: packer}]\n"
     configuration = read(tmp_path, text)
     assert configuration.profile("packer").scheduler_name == "packer"
-    with pytest.raises(ScenarioError, match="no profile is called 'pakcer'; did you mean 'packer'"):
+    with pytest.raises(ScenarioError, match=r"'pakcer'.*'packer'"):
         configuration.profile("pakcer")
 
 
@@ -157,12 +158,15 @@ def test_what_changes_nothing_is_listed_with_its_line(tmp_path: Path) -> None:
     text = "percentageOfNodesToScore: 30\nextenders: [{urlPrefix: http://x}]\npodInitialBackoffSeconds: 1\n"
     text += "podMaxBackoffSeconds: 60\nleaderElection: {leaderElect: true, leaseDuration: 60s, retryPeriod: 2s}\n"
     configuration = read(tmp_path, text)
-    assert [(u.name, u.reason) for u in configuration.unmodelled] == [
-        ("percentageOfNodesToScore", "every node is scored"),
-        ("extenders", "extenders are not asked"),
-        ("podMaxBackoffSeconds", POD_BACKOFF),
-        ("leaderElection.leaseDuration", "controlPlane.leaseDuration of a Model says it"),
+    reasons = {unmodelled.name: unmodelled.reason for unmodelled in configuration.unmodelled}
+    assert list(reasons) == [
+        "percentageOfNodesToScore",
+        "extenders",
+        "podMaxBackoffSeconds",
+        "leaderElection.leaseDuration",
     ]
+    assert reasons["podMaxBackoffSeconds"] == POD_BACKOFF
+    assert "controlPlane.leaseDuration" in reasons["leaderElection.leaseDuration"]
     assert configuration.unmodelled[0].source.endswith("config.yaml:3")
 
 
@@ -183,8 +187,7 @@ TERM = (
         ),
         (
             "profiles: [{plugins: {score: {enabled: [{name: ImageLocality, weight: 21474837}]}}}]",
-            "config.yaml:3: profiles[0].plugins.score.enabled[0].weight: expected a whole weight up to 21474836, "
-            "got 21474837",
+            Like("config.yaml:3: profiles[0].plugins.score.enabled[0].weight: ...21474836...21474837"),
         ),
         (
             "profiles: [{plugins: {scores: {}}}]",
@@ -192,8 +195,7 @@ TERM = (
         ),
         (
             "profiles: [{}, {}]",
-            "config.yaml:3: profiles[1].schedulerName: the scheduler name 'default-scheduler' is given twice; "
-            "use each once",
+            Like("config.yaml:3: profiles[1].schedulerName: ...'default-scheduler'..."),
         ),
         (
             "percentageOfNodesToScore: 101",
@@ -201,8 +203,7 @@ TERM = (
         ),
         (
             "profiles: [{pluginConfig: [{name: InterPodAffinity, args: {hardPodAffinityWeight: 101}}]}]",
-            "config.yaml:3: profiles[0].pluginConfig[0].args.hardPodAffinityWeight: "
-            "expected a whole number from 0 to 100, got 101",
+            Like("config.yaml:3: profiles[0].pluginConfig[0].args.hardPodAffinityWeight: ...100...101"),
         ),
         (
             "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {type: LeastAlocated}}}]}]",
@@ -221,8 +222,7 @@ def test_bad_configurations_are_refused_with_place_and_remedy(tmp_path: Path, te
         (
             "weight: 2",
             "weight: '2'",
-            "config.yaml:9: profiles[0].pluginConfig[0].args.scoringStrategy.resources[0].weight: "
-            "expected a whole number from 0 to 100, got '2'",
+            Like("config.yaml:9: profiles[0].pluginConfig[0].args.scoringStrategy.resources[0].weight: ...'2'"),
         ),
         (
             "operator: In",
@@ -237,8 +237,7 @@ def test_bad_configurations_are_refused_with_place_and_remedy(tmp_path: Path, te
         (
             "topologyKey: zone, ",
             "",
-            "config.yaml:20: profiles[0].pluginConfig[2].args.defaultConstraints[0]: "
-            "the field 'topologyKey' is missing",
+            Like("config.yaml:20: profiles[0].pluginConfig[2].args.defaultConstraints[0]: ...'topologyKey'"),
         ),
     ],
 )

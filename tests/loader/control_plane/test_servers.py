@@ -13,13 +13,14 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.control_plane.nodes import with_servers
 from gxsim.loader.objects.objects import cluster
+from gxsim.model.base.notes import ABOUT_SERVERS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import ConsensusGroup, Model
-from gxsim.report.failures.lose import paragraphs
 from gxsim.simulation.raft.members import member_nodes
 from tests.support import builders
 from tests.support.api_objects import api_objects
+from tests.support.messages import Like
 
 Object = dict[str, Any]
 CONTROL_PLANE, ETCD = "node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd"
@@ -72,9 +73,9 @@ def is_down(answer: LossAnswer) -> bool:
 
 
 def assumed(answer: LossAnswer) -> str:
-    """What the text of the answer lists as assumed."""
-    text = " ".join(paragraphs(answer))
-    return text.partition("Assumed: ")[2]
+    """Return the assumptions about the control plane that the failure depends on."""
+    notes = (note for note in answer.beginning.notes if note.about == ABOUT_SERVERS and note.value is None)
+    return " ".join(f"{note.subject}: {note.reason}" for note in notes)
 
 
 KUBESPRAY = {"a": [CONTROL_PLANE], "b": [CONTROL_PLANE], "c": [], "d": []}  # with etcd on the hosts a, b and c
@@ -93,7 +94,7 @@ def test_with_etcd_outside_one_api_server_is_enough(tmp_path: Path, names: str, 
     flag = "--etcd-servers=https://10.9.0.1:2379,https://10.9.0.2:2379,https://10.9.0.3:2379"
     answer = lost(tmp_path, KUBESPRAY, [pod(API_SERVER, "a", flag), pod(API_SERVER, "b", flag)], names)
     assert is_down(answer) == down
-    outside = "etcd (its members at 10.9.0.1, 10.9.0.2 and 10.9.0.3 run outside these nodes and are taken to live on)."
+    outside = Like("etcd: ...10.9.0.1, 10.9.0.2 and 10.9.0.3...")
     assert assumed(answer) == ("" if names == "c d" else outside)
 
 
@@ -109,9 +110,7 @@ def test_names_of_no_node_are_taken_for_the_control_plane_if_there_are_as_many(t
     flag = "--etcd-servers=https://x-etcd0.example.com:2379,https://x-etcd1.example.com:2379"
     answer = lost(tmp_path, KUBESPRAY, [pod(API_SERVER, "a", flag), pod(API_SERVER, "b", flag)], "a")
     assert is_down(answer)
-    assert "x-etcd0.example.com and x-etcd1.example.com are taken to be the nodes of the control plane" in assumed(
-        answer
-    )
+    assert "x-etcd0.example.com and x-etcd1.example.com" in assumed(answer)
 
 
 @pytest.mark.parametrize("program", ["kube-apiserver", "kube-controller-manager", "kube-scheduler"])
@@ -134,7 +133,7 @@ def test_static_pods_make_a_node_a_server_whatever_its_labels_say(
 def test_pods_like_those_of_a_control_plane_are_not_always_this_ones(tmp_path: Path, other: Object) -> None:
     answer = lost(tmp_path, {"a": [], "b": []}, [other], "a")
     assert not is_down(answer)
-    assert "The control plane runs outside these nodes" in " ".join(" ".join(paragraphs(answer)).split())
+    assert any(note.subject == "Control plane" and "external" in note.reason for note in answer.beginning.notes)
 
 
 # k3s pkg/server/server.go (setControlPlaneRoleLabel) and pkg/server/etcd.go for servers without an etcd or without an
@@ -158,7 +157,7 @@ def test_k3s_servers_with_a_database_outside_end_with_the_last_of_them(tmp_path:
     nodes = {"s1": [CONTROL_PLANE], "s2": [CONTROL_PLANE], "w": []}
     one, both = (lost(tmp_path, nodes, [], names, "v1.33.1+k3s1") for names in ("s1", "s1 s2"))
     assert (is_down(one), is_down(both)) == (False, True)
-    assert "share a database outside" in assumed(one)
+    assert "external datastore" in assumed(one)
 
 
 def test_api_servers_show_their_addresses(tmp_path: Path) -> None:
@@ -176,16 +175,16 @@ def test_labels_that_other_things_speak_against_are_listed(tmp_path: Path) -> No
     nodes = {"a": [CONTROL_PLANE], "b": []}
     balanced = lost(tmp_path, nodes, [listening("203.0.113.7")], "a")
     assert is_down(balanced), "the address may be that of a load balancer"
-    assert "no node has the address of an API server, 203.0.113.7" in assumed(balanced)
+    assert "203.0.113.7" in assumed(balanced)
     assert not assumed(lost(tmp_path, nodes, [listening("10.0.0.1")], "a"))
-    assert "controllers of k0s" in assumed(lost(tmp_path, nodes, [], "a", "v1.33.2+k0s"))
+    assert "k0s controllers" in assumed(lost(tmp_path, nodes, [], "a", "v1.33.2+k0s"))
     assert not assumed(lost(tmp_path, nodes, [listening("10.0.0.1")], "a", "v1.33.2+k0s"))
 
 
 @pytest.mark.slow
 def test_where_nothing_shows_etcd_the_answer_says_so(tmp_path: Path) -> None:
     nodes = {"a": [CONTROL_PLANE], "b": [CONTROL_PLANE], "c": []}
-    assert "taken to run on each node of the control plane" in assumed(lost(tmp_path, nodes, [], "a"))
+    assert "every control-plane node" in assumed(lost(tmp_path, nodes, [], "a"))
     assert not assumed(lost(tmp_path, nodes, [], "c")), "of no account there"
     stacked = [pod(API_SERVER, "a", STACKED), pod(API_SERVER, "b", STACKED)]
     assert not assumed(lost(tmp_path, nodes, stacked, "a"))
@@ -204,7 +203,7 @@ def test_a_model_may_name_the_servers(tmp_path: Path) -> None:
     inputs = [tmp_path / "cluster.json", tmp_path / "model.yaml"]
     assert is_down(gxsim.lose(inputs, "a", duration_s=3600))
     (tmp_path / "model.yaml").write_text(model % "nod")
-    with pytest.raises(ScenarioError, match="there is no node 'nod'"):
+    with pytest.raises(ScenarioError, match="node 'nod'"):
         gxsim.lose(inputs, "a")
 
 

@@ -17,11 +17,17 @@ from gxsim.analysis.whatif.whatif import whatif
 from gxsim.kube.state import READY
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.versions import NEVER, NO_CHANGE, RULES, Rule
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN
+from gxsim.model.base.notes import (
+    ABOUT_OUTAGES,
+    ABOUT_RUN_TIMES,
+    ABOUT_SERVERS,
+    ASSUMED,
+    NO_EFFECT,
+    NOT_MODELLED,
+    UNKNOWN,
+)
 from gxsim.model.k8s.release import Release
 from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.report.common.footer import footer
-from gxsim.report.failures.lose import ABOUT_LOSSES
 from tests.support.builders import Object, resource
 from tests.support.cases.versions import Site, cron_job, event_times_s, fault, job, live, pod_spec, workload
 
@@ -80,7 +86,7 @@ def finished_pods_kept(site: Site) -> int:
 
 def time_zone_of_host(site: Site) -> bool:
     notes = site.run(cron_job(), faults=[]).beginning.notes
-    return "of the host" in next(note.reason for note in notes if note.subject == "controlPlane.timeZone")
+    return "K3s host" in next(note.reason for note in notes if note.subject == "controlPlane.timeZone")
 
 
 def stateful_set(most: int | str = 2, policy: str = "Parallel") -> Object:
@@ -241,16 +247,16 @@ EKS, GKE, AKS = "v1.34.1-eks-113cf36", "v1.34.1-gke.1080000", "v1.34.1-aks"
 KUBEADM, K3S, RKE2 = "v1.34.1", "v1.34.1+k3s1", "v1.34.1+rke2r1"
 OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
     "tolerations for extended resources": (gpu_pod_runs, {KUBEADM: False, EKS: True, GKE: True, AKS: True}),
-    "silence of a node": (seconds_until_noticed, {"v1.31.9": 40, "v1.32.0": 50}),
-    "processes of a server": (api_outlives_kubelet, {K3S: False, KUBEADM: True, RKE2: True}),
-    "place of the control plane": (api_outlives_node, {KUBEADM: False, EKS: True, GKE: True, AKS: True}),
-    "store of the control plane": (api_outlives_one_of_two_servers, {K3S: True, KUBEADM: False}),
+    "node monitor grace period": (seconds_until_noticed, {"v1.31.9": 40, "v1.32.0": 50}),
+    "control-plane processes": (api_outlives_kubelet, {K3S: False, KUBEADM: True, RKE2: True}),
+    "control-plane location": (api_outlives_node, {KUBEADM: False, EKS: True, GKE: True, AKS: True}),
+    "control-plane datastore": (api_outlives_one_of_two_servers, {K3S: True, KUBEADM: False}),
     "Node of a terminated instance": (node_stays, {KUBEADM: True, EKS: False}),
-    "finished pods": (finished_pods_kept, {RKE2: 1000, K3S: 1003}),
-    "time zone of CronJobs": (time_zone_of_host, {K3S: True, KUBEADM: False}),
-    "end of a Job": (job_fails_on_lost_node, {"v1.30.9": True, "v1.31.0": False}),
+    "terminated pod garbage collection": (finished_pods_kept, {RKE2: 1000, K3S: 1003}),
+    "CronJob time zone": (time_zone_of_host, {K3S: True, KUBEADM: False}),
+    "Job completion": (job_fails_on_lost_node, {"v1.30.9": True, "v1.31.0": False}),
     "failed pods during a back-off": (seconds_until_drained_of_job, {"v1.31.9": 1, "v1.36.2": 11}),
-    "failed pods during a back-off, repaired": (seconds_until_drained_of_job, {"v1.36.2": 11, "v1.37.0": 1}),
+    "failed pods during a back-off, fixed": (seconds_until_drained_of_job, {"v1.36.2": 11, "v1.37.0": 1}),
     "podReplacementPolicy of Jobs": (
         listed_of(job(podReplacementPolicy="Failed")),
         {"v1.28.9": [NO_EFFECT, UNKNOWN], "v1.29.0": [UNKNOWN]},
@@ -269,11 +275,11 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
     ),
     "stuck rollouts of StatefulSets": (listed_of_parallel_rollout, {"v1.35.3": [NOT_MODELLED], "v1.37.0": []}),
     "stale node leases": (listed_of_server_that_returns, {"v1.36.2": [], "v1.37.0": [NOT_MODELLED]}),
-    "back-off of pods without a node": (seconds_from_room_to_binding, {"v1.32.9": 0.75, "v1.33.0": 0.0}),
+    "scheduler back-off": (seconds_from_room_to_binding, {"v1.32.9": 0.75, "v1.33.0": 0.0}),
     "pod-level resources": (pod_too_large_as_a_whole, {"v1.33.5": ("a", [NO_EFFECT]), "v1.34.0": ("", [])}),
-    "score for balance": (node_for_pod_that_improves_balance, {"v1.35.4": "b", "v1.36.0": "a"}),
-    "score for storage": (node_for_new_volume, {"v1.36.2": "a", "v1.37.0": "c"}),
-    "features that nodes declare": (listed_with_older_node, {"v1.35.4": 1, "v1.36.0": 2}),
+    "balanced allocation score": (node_for_pod_that_improves_balance, {"v1.35.4": "b", "v1.36.0": "a"}),
+    "storage capacity score": (node_for_new_volume, {"v1.36.2": "a", "v1.37.0": "c"}),
+    "node declared features": (listed_with_older_node, {"v1.35.4": 1, "v1.36.0": 2}),
     "dynamic resource allocation": (listed_of(CLAIMING), {"v1.33.5": [NO_EFFECT], "v1.34.0": [NOT_MODELLED]}),
     "gang scheduling": (listed_of_gang, {"v1.37.0": ([NO_EFFECT], [NOT_MODELLED])}),
     "eviction thresholds": (
@@ -286,13 +292,13 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
             "v1.29.0-aks": ["8 % of disk"],
         },
     ),
-    "restart of a kubelet": (fewest_ready_after_restart, {"v1.34.3": 1, "v1.35.0": 2}),
+    "kubelet restart": (fewest_ready_after_restart, {"v1.34.3": 1, "v1.35.0": 2}),
     "graceful node shutdown": (
         replaced_at_reboot,
         {"v1.33.5-eks-113cf36": [False, False], EKS: [True, True], GKE: [False, True], AKS: [False, False]},
     ),
-    "resize in place": (listed_of(RESIZING), {"v1.32.9": [], "v1.33.0": [NOT_MODELLED]}),
-    "restart rules of containers": (listed_of(RESTARTING), {"v1.34.3": [NO_EFFECT], "v1.35.0": [NOT_MODELLED]}),
+    "in-place pod resize": (listed_of(RESIZING), {"v1.32.9": [], "v1.33.0": [NOT_MODELLED]}),
+    "container restart rules": (listed_of(RESTARTING), {"v1.34.3": [NO_EFFECT], "v1.35.0": [NOT_MODELLED]}),
     "traffic distribution": (listed_of(NEAR), {"v1.30.9": [NO_EFFECT], "v1.31.0": [NOT_MODELLED]}),
 }
 
@@ -324,10 +330,8 @@ def test_a_row_that_changes_no_answer_sets_and_lists_nothing() -> None:
 def test_answers_list_no_rule_that_their_input_does_not_concern(tmp_path: Path, version: str) -> None:
     objects = [workload("Deployment", "web"), stateful_set(1), cron_job("*/5 * * * *")]
     started = Site(tmp_path, version).run(*objects, faults=[fault("node-crash", "b")]).beginning
-    assert footer(started, about=ABOUT_LOSSES, without=[UNKNOWN]) == [
-        "One run (seed 1): times hang on chance; gxsim run --runs 24 gives ranges.",
-        "6 pods placed by gxsim: the input has no pods. Not modelled: nothing in this input.",
-    ]
+    relevant = ("", *ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS)
+    assert not [note for note in started.notes if note.about in relevant and note.category != UNKNOWN]
 
 
 def test_cron_jobs_without_a_time_zone_start_by_that_of_the_model(tmp_path: Path) -> None:

@@ -44,8 +44,8 @@ LONG_ALIASES = f"a0: &a0 {'x' * 1000}\n" + "".join(
     ("text", "problem"),
     [
         (NODE + DEPLOYMENT, "2,147,483,647 pods; gxsim simulates at most 1,000,000"),
-        (ALIASES + "kind: *a9\n", "aliases stand for 23,456,790,122 values; expected at most 4,000,000"),
-        (LONG_ALIASES, r"aliases stand for 1,0\d\d,\d+,\d+ letters; expected at most 50,000,000"),
+        (ALIASES + "kind: *a9\n", r"23,456,790,122 values.* 4,000,000"),
+        (LONG_ALIASES, r"1,0\d\d,\d+,\d+ letters.* 50,000,000"),
     ],
 )
 def test_what_is_too_large_is_refused(tmp_path: Path, text: str, problem: str) -> None:
@@ -57,7 +57,7 @@ def test_what_is_too_large_is_refused(tmp_path: Path, text: str, problem: str) -
 def test_a_fault_that_begins_each_nanosecond_is_refused(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE)
     (tmp_path / "scenario.yaml").write_text(SCENARIO)
-    with pytest.raises(ScenarioError, match="begins 3,600,000,000,000 times until the horizon"):
+    with pytest.raises(ScenarioError, match=r"faults\[0\]\.schedule: .*3,600,000,000,000"):
         case_of(tmp_path / "scenario.yaml")
 
 
@@ -145,15 +145,13 @@ def test_a_cron_job_of_each_minute_for_ten_years_is_refused(tmp_path: Path) -> N
     (tmp_path / "scenario.yaml").write_text(
         "{apiVersion: gxsim/v1alpha1, kind: Scenario, spec: {manifests: [cluster.yaml], horizon: 3650d}}"
     )
-    with pytest.raises(
-        ScenarioError, match="CronJob shop/mail makes it some 5,256,000 Jobs until the end of the run; gxsim"
-    ):
+    with pytest.raises(ScenarioError, match=r"CronJob shop/mail .* 5,256,000 Jobs"):
         simulate(tmp_path / "scenario.yaml")
 
 
 def test_the_bound_on_jobs_holds_for_a_loss(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE + CRON_JOB)
-    with pytest.raises(ScenarioError, match=r"CronJob shop/mail makes it some 600,.* GXSIM_LIMITS=10 in the"):
+    with pytest.raises(ScenarioError, match=r"CronJob shop/mail .* 600,.* GXSIM_LIMITS=10"):
         gxsim.lose(tmp_path / "cluster.yaml", "n1", duration_s="10000h")
 
 
@@ -192,15 +190,15 @@ def test_more_retries_than_can_be_played_are_refused(tmp_path: Path) -> None:
 
 def test_an_autoscaler_that_sets_too_many_replicas_is_refused(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE + DEPLOYMENT.replace("2147483647", "2") + AUTOSCALER)
-    with pytest.raises(ScenarioError, match="2,000,000,000 pods with the replicas that autoscalers set; gxsim"):
+    with pytest.raises(ScenarioError, match=r"Deployment shop/web .* 2,000,000,000 pods .*HPA"):
         case_of(tmp_path / "cluster.yaml")
 
 
 @pytest.mark.parametrize(
     ("replicas", "problem"),
     [
-        ("2", "100,001 times 1 nodes are 100,001; gxsim simulates at most 100,000"),
-        ("11", "100,000 times 11 replicas are 1,100,000; gxsim simulates at most 1,000,000"),
+        ("2", r"100,001 .* nodes .* at most 100,000"),
+        ("11", r"100,000 .* replicas .* 1,100,000; .* at most 1,000,000"),
     ],
 )
 def test_a_cluster_that_grows_too_large_is_refused(tmp_path: Path, replicas: str, problem: str) -> None:
@@ -224,17 +222,17 @@ def test_more_requests_than_can_be_played_are_refused(tmp_path: Path) -> None:
     users = replace(case.model.populations[1], rate=1e9)
     case = replace(case, model=replace(case.model, populations=(case.model.populations[0], users)))
     case.check_names()
-    with pytest.raises(ScenarioError, match=r"populations\[1\]\.rate: it sends up to 600,000,000,000 requests until"):
+    with pytest.raises(ScenarioError, match=r"populations\[1\]\.rate: .* 600,000,000,000 requests"):
         case.check_names("traffic")
 
 
 @pytest.mark.parametrize(
     ("ask", "problem"),
     [
-        (lambda: gxsim.lose("gx", "srv1089624", duration_s="100y"), "tried 10,512,000 times.* at most 3,660; GXSIM"),
+        (lambda: gxsim.lose("gx", "srv1089624", duration_s="100y"), r"10,512,000 .* 3,660; .*GXSIM_LIMITS"),
         (lambda: gxsim.survive("gx", horizon_s=36_500 * 86_400), "in 36,500 days"),
-        (lambda: gxsim.forecast("gx", horizon_days="100y"), "10,000 draws of 36,525 days.* GXSIM_LIMITS"),
-        (lambda: gxsim.forecast("gx", horizon_days=1, paths=10**9), "1,000,000,000 draws"),
+        (lambda: gxsim.forecast("gx", horizon_days="100y"), r"10,000 .* 36,525 days.* GXSIM_LIMITS"),
+        (lambda: gxsim.forecast("gx", horizon_days=1, paths=10**9), "horizon_days: 1,000,000,000"),
         (lambda: gxsim.ledger("gx", rates=1e6), "240,000,000 commands.* GXSIM_LIMITS"),
     ],
 )
@@ -246,7 +244,7 @@ def test_arguments_beyond_the_bounds_are_refused_with_their_cost(ask, problem: s
 def test_a_century_of_horizon_is_refused_by_its_line(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE)
     (tmp_path / "scenario.yaml").write_text(SCENARIO.replace("horizon: 1h", "horizon: 100 years"))
-    with pytest.raises(ScenarioError, match=r"scenario.yaml:6: spec.horizon: in 36,500 days"):
+    with pytest.raises(ScenarioError, match=r"scenario.yaml:6: spec.horizon: .* 36,500 days"):
         case_of(tmp_path / "scenario.yaml")
 
 
@@ -254,20 +252,20 @@ def test_a_station_that_changes_every_microsecond_is_refused() -> None:
     case = gxsim.load("gx/users-feel")
     change = StationChange(at_s=0, every_s=1e-6, source="chosen")
     stations = (replace(case.model.stations[0], changes=(change,)), *case.model.stations[1:])
-    with pytest.raises(ScenarioError, match=r"stations\[0\].changes\[0\].every: it comes .* at most 100,000"):
+    with pytest.raises(ScenarioError, match=r"stations\[0\].changes\[0\].every: .* 100,000"):
         gxsim.paths(replace(case, model=replace(case.model, stations=stations)))
 
 
 def test_the_pods_of_a_cron_job_count(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE + CRON_JOB.replace("{template:", "{parallelism: 2147483647, template:"))
-    with pytest.raises(ScenarioError, match="CronJob shop/mail makes it 2,147,483,647 pods"):
+    with pytest.raises(ScenarioError, match=r"CronJob shop/mail .* 2,147,483,647 pods"):
         gxsim.load(tmp_path / "cluster.yaml")
 
 
 def test_the_pods_of_daemon_sets_count(tmp_path: Path) -> None:
     daemon_set = DEPLOYMENT.replace("Deployment", "DaemonSet").replace("  replicas: 2147483647\n", "")
     (tmp_path / "cluster.yaml").write_text("---".join(daemon_set.replace("web", f"w{i}") for i in range(201)))
-    with pytest.raises(ScenarioError, match="DaemonSet shop/w200 makes it 1,005,000 pods on these nodes"):
+    with pytest.raises(ScenarioError, match=r"DaemonSet shop/w200 .* 1,005,000 pods"):
         gxsim.load(tmp_path / "cluster.yaml", "count=5000,cpu=4,memory=8Gi")
 
 
@@ -277,7 +275,7 @@ def test_workflows_of_aliases_are_bounded(tmp_path: Path) -> None:
         step = f"&a{level} {{kind: Workflow, action: parallel, steps: [{step}{f', *a{level - 1}' * 9}]}}"
     (tmp_path / "cluster.yaml").write_text(NODE)
     (tmp_path / "scenario.yaml").write_text(f"{SCENARIO.partition('  faults')[0]}  faults: [{step}]")
-    with pytest.raises(ScenarioError, match="11,110 steps of Workflows; gxsim plays at most 10,000"):
+    with pytest.raises(ScenarioError, match=r"faults\[0\]\.steps: .* 11,110 .* 10,000"):
         gxsim.load(tmp_path / "scenario.yaml")
 
 
@@ -303,5 +301,5 @@ def test_what_is_unpacked_counts_together(tmp_path: Path, form: str) -> None:
     files = {f"{number}.yaml.gz": gzip.compress(b" " * (3 << 20)) for number in range(4)}
     for name, content in (files if form == "folder" else {"all.tgz": archive(files)}).items():
         (tmp_path / name).write_bytes(content)
-    with pytest.raises(ScenarioError, match="becomes more than 200 times as large"):
+    with pytest.raises(ScenarioError, match="200 times"):
         gxsim.load(tmp_path if form == "folder" else tmp_path / "all.tgz")

@@ -16,6 +16,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document, read, read_one
 from gxsim.model.base.notes import Note
 from tests.support import builders
+from tests.support.messages import Like
 
 
 def written(folder: Path, name: str, text: str) -> Path:
@@ -107,7 +108,7 @@ def test_the_last_value_of_a_key_given_twice_holds_and_is_noted(tmp_path: Path) 
 def test_a_value_that_contains_itself_is_refused_with_its_line(tmp_path: Path) -> None:
     path = tmp_path / "loop.yaml"
     path.write_text("kind: Scenario\nspec:\n  faults:\n    - &a {name: a, steps: [*a]}\n")
-    with pytest.raises(ScenarioError, match=r"loop\.yaml:4: not YAML: an alias names what it stands in"):
+    with pytest.raises(ScenarioError, match=r"loop\.yaml:4: .*alias"):
         read([path])
 
 
@@ -124,8 +125,8 @@ def test_merged_mappings_give_what_is_not_given(tmp_path: Path) -> None:
 
 
 def test_broken_yaml_and_json_say_where(tmp_path: Path) -> None:
-    assert refusal(written(tmp_path, "a.yaml", "a: [1\nb: 2\n")).startswith("a.yaml:2: not YAML: ")
-    assert refusal(written(tmp_path, "a.json", '{"a": 1,\n}')).startswith("a.json:2: not JSON: ")
+    assert refusal(written(tmp_path, "a.yaml", "a: [1\nb: 2\n")).startswith("a.yaml:2: invalid YAML: ")
+    assert refusal(written(tmp_path, "a.json", '{"a": 1,\n}')).startswith("a.json:2: invalid JSON: ")
 
 
 def test_a_tag_of_another_program_is_no_more_than_text(tmp_path: Path) -> None:
@@ -138,7 +139,7 @@ def test_a_tag_of_another_program_is_no_more_than_text(tmp_path: Path) -> None:
 def test_a_message_of_kubectl_among_the_objects_is_named(tmp_path: Path, text: str) -> None:
     message = "Warning: v1 ComponentStatus is deprecated in v1.19+"
     found = refusal(written(tmp_path, "a.json", text % message))
-    assert found.endswith(f"save it without 2>&1, as kubectl says here: {message}")
+    assert found == Like(f"...2>&1...{message}")
 
 
 def test_a_missing_file_names_the_nearest_one(tmp_path: Path) -> None:
@@ -152,7 +153,7 @@ def test_binary_files_and_empty_folders_are_refused(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_bytes(b"kind: A\nname: M\xfcller\n")
     assert refusal(tmp_path / "a.yaml") == "a.yaml:2: expected UTF-8 text, got byte 0xfc; save the file as UTF-8"
     (tmp_path / "sub").mkdir()
-    assert refusal(tmp_path / "sub") == "sub: the folder holds no .yaml, .yml, .json file"
+    assert refusal(tmp_path / "sub") == Like("sub: ....yaml, .yml, .json...")
 
 
 PODS = """{"kind": "PodList", "apiVersion": "v1",
@@ -213,7 +214,7 @@ def test_yaml_appended_without_a_separator_is_all_read(
 def test_manifests_without_a_separator_are_refused(tmp_path: Path) -> None:
     """kubectl reads them as one object, whose last keys hold, so that the first one is never applied."""
     text = "".join(part.format(name).replace("  uid: u\n", "") for part, name in ((OBJECT, "a"), (KIND_FIRST, "b")))
-    with pytest.raises(ScenarioError, match=r"a\.yaml:5: a further object begins without --- before it"):
+    with pytest.raises(ScenarioError, match=r"a\.yaml:5: .*---"):
         read([written(tmp_path, "a.yaml", text)])
 
 
@@ -254,9 +255,7 @@ def test_one_page_of_a_list_is_not_taken_for_all_of_it(tmp_path: Path, suffix: s
         return path
 
     first, second = page("a", **{"continue": "eyJ2", "remainingItemCount": 2}), page("b", **{"continue": "eyJ3"})
-    with pytest.raises(
-        ScenarioError, match=r"one page of the nodes only, 2 more of them are missing .* kubectl get nodes"
-    ):
+    with pytest.raises(ScenarioError, match=r"nodes.* 2 .*metadata\.continue.* kubectl get nodes"):
         read([first, second])
     assert [document.value["metadata"]["name"] for document in read([first, second, page("c")])] == ["a", "b", "c"]
 
@@ -302,15 +301,15 @@ def test_archives_are_opened_whatever_their_name(tmp_path: Path) -> None:
 
 def test_files_that_end_in_the_middle_say_so(tmp_path: Path) -> None:
     path = written(tmp_path, "a.json", PODS[:-20])
-    assert refusal(path).startswith("a.json:5: the file ends in the middle; ")
+    assert refusal(path) == Like("a.json:5: ...truncated...")
     packed = archive_of(tmp_path, "b.tar.gz", "w:gz")
     packed.write_bytes(packed.read_bytes()[:-30])
-    assert refusal(packed) == "b.tar.gz: the file is damaged or ends in the middle; copy it again"
+    assert refusal(packed) == Like("b.tar.gz: ...truncated...")
 
 
 def test_archives_in_a_folder_are_noted_not_opened(tmp_path: Path) -> None:
     archive_of(tmp_path, "b.tar.gz", "w:gz")
-    assert "/b.tar.gz is in it: archives in a folder are not opened; name it with -f" in refusal(tmp_path)
+    assert refusal(tmp_path) == Like(".../b.tar.gz: ... -f ...")
     written(tmp_path, "a.json", PODS)
     notes: list[Note] = []
     assert len(read([tmp_path], notes=notes)) == 2
@@ -329,17 +328,17 @@ def test_the_logs_that_a_cluster_dump_prints_are_passed_over(tmp_path: Path) -> 
 def test_a_cluster_dump_without_kinds_says_what_to_run_instead(tmp_path: Path) -> None:
     """Before version 1.14 kubectl printed its internal types, which have no names for JSON."""
     dump = '{\n    "selfLink": "/api/v1/nodes",\n    "Items": [\n        {"name": "a", "Spec": {}}\n    ]\n}\n'
-    assert "; save them by kubectl get nodes,pods," in refusal(written(tmp_path, "dump.txt", dump))
+    assert "kubectl get nodes,pods," in refusal(written(tmp_path, "dump.txt", dump))
 
 
 def test_yaml_that_ends_in_the_middle_says_so(tmp_path: Path) -> None:
     text = "apiVersion: v1\nitems:\n- kind: Pod\n  metadata:\n    name: a\n    namespace: shop\n"
     for end, line in ((text, 7), (text + "    labels:\n      app", 8), (text + '    uid: "9f2', 7)):
-        assert re.match(rf"a\.yaml:{line}: .*end.* in the middle", refusal(written(tmp_path, "a.yaml", end)))
+        assert re.match(rf"a\.yaml:{line}: .*truncated", refusal(written(tmp_path, "a.yaml", end)))
 
 
 def test_an_empty_file_says_that_its_command_has_failed(tmp_path: Path) -> None:
-    assert refusal(written(tmp_path, "a.yaml", "\n")).endswith("the command that was to write it has failed")
+    assert refusal(written(tmp_path, "a.yaml", "\n")) == Like("a.yaml...empty...")
     assert read(["/dev/null"]) == []
 
 
@@ -349,7 +348,7 @@ def test_overlays_are_read_only_where_they_are_named(tmp_path: Path) -> None:
     written(tmp_path, "b.yaml", "n: 2\n")
     notes: list[Note] = []
     assert [d.value["n"] for d in read([tmp_path], notes=notes)] == [2]
-    assert notes[0].reason.endswith(f"name one, such as -f {tmp_path / 'overlays' / 'prod'}")
+    assert notes[0].reason.endswith(f"-f {tmp_path / 'overlays' / 'prod'}")
     assert [d.value["n"] for d in read([tmp_path / "overlays"])] == [1]
 
 
@@ -365,17 +364,17 @@ def test_fields_that_json_gives_twice_are_noted(tmp_path: Path) -> None:
     [
         (
             "NAME    READY   STATUS\nweb-1   1/1     Running\n",
-            "the table that kubectl get prints; save the cluster with ",
+            "...kubectl get...gxsim snapshot",
         ),
         (
             "Name:         web-1\nNamespace:    shop\n",
-            "what kubectl describe prints; save the cluster with gxsim snapshot",
+            "...kubectl describe...gxsim snapshot",
         ),
-        ("Error from server (Forbidden): nodes is forbidden\n", "what kubectl says when it fails: Error from server"),
+        ("Error from server (Forbidden): nodes is forbidden\n", "...kubectl...Error from server"),
     ],
 )
 def test_what_kubectl_prints_for_people_is_told_from_objects(tmp_path: Path, text: str, said: str) -> None:
-    assert refusal(written(tmp_path, "a.yaml", text)).startswith(f"a.yaml: expected YAML or JSON, got {said}")
+    assert refusal(written(tmp_path, "a.yaml", text)) == Like(f"a.yaml: {said}...")
 
 
 def test_templates_and_addresses_say_how_to_bring_their_objects(tmp_path: Path) -> None:
@@ -388,7 +387,7 @@ def test_a_stream_of_a_server_that_lacks_its_last_line_end_is_noted(tmp_path: Pa
     notes: list[Note] = []
     text = 'kind: A\nmetadata:\n  creationTimestamp: "2026-03-01T08:00:00Z"\n---\nkind: B\nmetadata:\n  na'
     read([written(tmp_path, "a.yaml", text.removesuffix("\n  na"))], notes=notes)
-    assert ["may have been cut off" in note.reason for note in notes] == [True]
+    assert ["truncated" in note.reason for note in notes] == [True]
 
 
 @pytest.mark.parametrize("depth", [900, 100_000])

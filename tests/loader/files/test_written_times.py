@@ -15,6 +15,7 @@ from gxsim.loader.files.fields import read_fields
 from gxsim.model.spec.users import RateChange
 from gxsim.util.units import day
 from tests.support.cases.diffs import DEPLOYMENT, NODE
+from tests.support.messages import Like
 
 
 def scenario(folder: Path, times: str, clock: str = "") -> Path:
@@ -42,8 +43,8 @@ def test_a_fault_begins_when_the_clock_first_shows_its_time_of_day(tmp_path: Pat
 @pytest.mark.parametrize(
     ("at", "problem"),
     [
-        ("2:30 pm", "'2:30 pm' is a time of day, and the scenario has no clock; add one"),
-        ("2:30", "'2:30' has two meanings: write 2h30m or 2m30s"),
+        ("2:30 pm", r"'2:30 pm' .*clock"),
+        ("2:30", r"'2:30' .*2h30m or 2m30s"),
         ("010", "expected a duration such as 250ms, 5m or 2h, got 010$"),
     ],
 )
@@ -54,8 +55,8 @@ def test_a_time_without_one_meaning_is_refused_as_it_was_written(tmp_path: Path,
 
 def test_a_run_says_that_at_has_no_effect_beside_a_trace(tmp_path: Path) -> None:
     file = scenario(tmp_path, "at: 5m\n    trace: [[1, 2]]", "horizon: 10m")
-    printed = CliRunner().invoke(app, ["run", str(file), "--no-report", "--out", str(tmp_path / "out")]).stdout
-    assert "faults[0].at (trace says when it happens" in " ".join(printed.split())
+    notes = gxsim.run(file).notes
+    assert [note.reason for note in notes if note.subject == "faults[0].at"] == [Like("trace ...")]
 
 
 @pytest.mark.parametrize(("at", "at_s"), [("14:30", 52_200), ("2:30 pm", 52_200), ("14h30m", 52_200), (0, 0)])

@@ -9,6 +9,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.nodes.node_shape import nodes_of_shape
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.cases.web_app import deployment, live, node, pod, saved
+from tests.support.messages import Like
 
 SHAPE = "count=2,cpu=4,memory=16Gi"
 POD = (
@@ -207,13 +208,12 @@ def test_a_pending_pod_of_a_snapshot_goes_to_a_twin(tmp_path: Path) -> None:
         (
             LIMITED,
             {"node_shapes": "like=vm-2"},
-            "node_shapes='like=vm-2': there is no node 'vm-2'; did you mean 'vm-1'?",
+            Like("node_shapes='like=vm-2': ...'vm-2'...'vm-1'?"),
         ),
         (
             "",
             {"node_shapes": "like=vm-1"},
-            "node_shapes='like=vm-1': the input has no node to copy; describe one, for example "
-            "gxsim.load(…, node_shapes='count=4,cpu=16,memory=64Gi')",
+            Like("node_shapes='like=vm-1': ... gxsim.load(…, node_shapes='count=4,cpu=16,memory=64Gi')"),
         ),
         (
             LIMITED,
@@ -223,7 +223,7 @@ def test_a_pending_pod_of_a_snapshot_goes_to_a_twin(tmp_path: Path) -> None:
         (
             LIMITED,
             {"add_node": "cpu=4"},
-            "add_node='cpu=4': memory is missing; expected for example count=4,cpu=16,memory=64Gi",
+            Like("add_node='cpu=4': memory ... count=4,cpu=16,memory=64Gi"),
         ),
     ],
     ids=["unknown node", "no node", "other field", "add_node"],

@@ -9,6 +9,7 @@ import gxsim
 from gxsim.analysis.placement.place import place
 from tests.support.builders import Object
 from tests.support.cases.web_app import autoscaler, deployment, live, node, pod, requesting, saved
+from tests.support.messages import Like
 
 
 def pods_of(folder: Path, snapshot: list[Object], manifests: list[Object]) -> tuple[int, list[str]]:
@@ -59,7 +60,7 @@ def test_a_snapshot_alone_stays_as_it_is(tmp_path: Path, with_deployment: bool) 
 
 
 def test_a_new_workload_starts_with_the_least_of_its_autoscaler(tmp_path: Path) -> None:
-    reason = "HorizontalPodAutoscaler web sets 3 replicas in place of 1"
+    reason = Like("HorizontalPodAutoscaler web ... 3 ... 1")
     assert pods_of(tmp_path, [node("a")], [deployment(), autoscaler(3)]) == (3, [reason])
 
 

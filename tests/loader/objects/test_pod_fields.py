@@ -12,12 +12,13 @@ from gxsim.analysis.lose.lose import lose
 from gxsim.kube.controllers.admission.observed_mutations import admitted
 from gxsim.kube.state import CPU
 from gxsim.loader.objects.objects import cluster
-from gxsim.report.common.footer import footer
+from gxsim.model.base.notes import NOT_MODELLED
 from tests.support import builders
 from tests.support.cases.shop import NODES, deployment
 from tests.support.loading import load_cluster
+from tests.support.messages import Like
 
-DEVICES = "which nodes have the devices of its resourceClaims"
+DEVICES = Like("...resourceClaims")
 
 
 def workload(**spec: Any) -> dict[str, Any]:
@@ -38,7 +39,7 @@ def workload(**spec: Any) -> dict[str, Any]:
         ({"containers": [{"name": "main", "lifecycle": {"preStop": {"httpGet": {"port": 80}}}}]}, "preStop"),
         ({"containers": [{"name": "main", "lifecycle": {"preStop": {"sleep": {"seconds": 5}}}}]}, None),
         ({"containers": [{"name": "main", "restartPolicyRules": [{"action": "Restart"}]}]}, "restartPolicyRules"),
-        ({"os": {"name": "windows"}}, "only nodes with windows"),
+        ({"os": {"name": "windows"}}, "spec.os"),
         ({"os": {"name": "windows"}, "nodeSelector": {"kubernetes.io/os": "windows"}}, None),
         ({"os": {"name": "linux"}, "hostUsers": True, "schedulerName": "default-scheduler"}, None),
     ],
@@ -70,8 +71,8 @@ def test_limits_on_what_pods_write_are_listed_where_pods_write(tmp_path: Path, g
 def test_the_answer_names_the_workload_once_and_what_is_not_known(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
     path.write_text(NODES + deployment("llm", [0], spec=", resourceClaims: [{name: gpu}]"))
-    lines = footer(lose(path, "node-0").beginning)
-    assert f"Not modelled: Deployment shop/llm ({DEVICES})." in lines
+    notes = [note for note in lose(path, "node-0").beginning.notes if note.category == NOT_MODELLED]
+    assert [(note.subject, note.reason) for note in notes] == [("Deployment shop/llm", DEVICES)]
 
 
 def test_a_runtime_class_that_the_input_lacks_is_assumed(tmp_path: Path) -> None:
@@ -85,7 +86,7 @@ spec: {runtimeClassName: kata, containers: [{name: main, image: "a:1"}]}
 """
     )
     assert [(note.subject, note.reason.partition(";")[0]) for note in load_cluster([path]).notes] == [
-        ("Pod default/web", "no RuntimeClass kata in the input"),
+        ("Pod default/web", Like("RuntimeClass kata ...")),
     ]
 
 

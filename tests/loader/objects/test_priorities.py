@@ -12,6 +12,7 @@ from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.model.base.notes import LEFT_OUT, UNKNOWN, Note
 from tests.support.cases.web_app import container, node, web_deployment, web_pod
+from tests.support.messages import Like
 
 SYSTEM = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}  # in every cluster
 
@@ -80,7 +81,7 @@ def test_pods_of_templates_without_a_class_show_the_global_default(tmp_path: Pat
 
 def test_the_value_of_a_class_that_nothing_shows_is_unknown(tmp_path: Path) -> None:
     found = placed(tmp_path, with_class(web_deployment(replicas=1), "prod"))
-    assert unknown_classes(found) == {"PriorityClass prod": "its value is taken as 0"}
+    assert unknown_classes(found) == {"PriorityClass prod": Like("... 0")}
 
 
 def test_a_class_that_the_cluster_lacks_keeps_new_pods_out(tmp_path: Path) -> None:
@@ -91,7 +92,7 @@ def test_a_class_that_the_cluster_lacks_keeps_new_pods_out(tmp_path: Path) -> No
     found = placed(tmp_path, with_class(web_deployment(replicas=1), "gold"), *classes, live, web_pod(1, "a"))
     assert found.pods().columns["node"] == ["a"]
     reason = next(one.reason for one in found.case.notes if one.subject == "Deployment shop/web")
-    assert reason.endswith("new ones are refused: no PriorityClass with name gold was found")
+    assert reason.endswith("no PriorityClass with name gold was found")
 
 
 def test_a_single_pod_of_a_class_that_the_cluster_lacks_is_left_out(tmp_path: Path) -> None:
@@ -119,7 +120,7 @@ def refusals(notes: Iterable[Note]) -> list[str]:
 @pytest.mark.parametrize(
     ("stated", "said"),
     [
-        ({"priority": 5}, "unless a default class gives the same: the integer value of priority (5) must not"),
+        ({"priority": 5}, "default PriorityClass has the same value: the integer value of priority (5) must not"),
         ({"priority": 5, "priorityClassName": "high"}, "its pods: the integer value of priority (5) must not"),
         ({"priority": 0, "priorityClassName": "high"}, "computed 9 from the given PriorityClass name"),
         ({"preemptionPolicy": "Never", "priorityClassName": "high"}, "the string value of PreemptionPolicy (Never)"),

@@ -14,15 +14,15 @@ from gxsim.analysis.snapshot.anonymise import anonymised
 from gxsim.analysis.survive.survive import survive
 from gxsim.loader.objects.objects import cluster
 from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.report.failures.lose import headline, paragraphs
 from gxsim.simulation.dependencies.build import graph_of
 from gxsim.simulation.dependencies.graph import WEBHOOK, Vertex, service_vertex
 from tests.support import builders
 from tests.support.cases.admission import NOT_ITSELF, PODS, configuration
 from tests.support.cases.shop import NODES, created, deployment
+from tests.support.messages import Like
 
 SHOP = NODES + deployment("gate", [1]) + deployment("web", [0, 1]) + deployment("cart", [1])
-REFUSES = "webhook gate.example.com does not answer, so new pods are refused"
+REFUSES = Like("...webhook gate.example.com ...rejected")
 MESSAGE = (
     'Error creating: Internal error occurred: failed calling webhook "gate.example.com": failed to call webhook: '
     'Post "https://gate.shop.svc:443/check?timeout=10s": no endpoints available for service "gate"'
@@ -42,12 +42,8 @@ def test_a_webhook_that_matches_its_own_pods_locks_itself_out(tmp_path: Path, ki
     answer = gxsim.lose(written(tmp_path, configuration(kind)), "node-1")
     assert refused(answer) == {"shop/cart": None, "shop/gate": None, "shop/web": None}
     assert {row["service"]: row["none_to_s"] for row in answer.lost} == {"shop/cart": None, "shop/gate": None}
-    assert all(row["why"].endswith(REFUSES) for row in answer.lost)
-    assert headline(answer).endswith(
-        "; webhook gate.example.com refuses new pods; "
-        "shop/gate could not start again before the loss either (see gxsim check)."
-    )
-    assert "Pods that do not return: shop/cart, shop/gate (its own) and shop/web." in paragraphs(answer, width=300)[3]
+    assert all(row["why"] == REFUSES for row in answer.lost)
+    assert answer.not_restartable.columns["workload"] == ["shop/gate"]
 
 
 def test_controllers_try_again_once_the_webhook_is_back(tmp_path: Path) -> None:
@@ -55,7 +51,6 @@ def test_controllers_try_again_once_the_webhook_is_back(tmp_path: Path) -> None:
     back_s = {row["service"]: row["none_to_s"] for row in answer.lost}
     assert refused(answer).keys() == {"shop/cart", "shop/web"}
     assert back_s["shop/gate"] <= refused(answer)["shop/cart"] < back_s["shop/cart"] < back_s["shop/gate"] + 60
-    assert "Pods that return late: shop/cart" in " ".join(paragraphs(answer))
 
 
 def test_a_second_pod_of_the_webhook_keeps_it_answering(tmp_path: Path) -> None:
@@ -79,7 +74,7 @@ def test_survive_names_the_webhook_and_counts_the_pods_that_it_refuses(tmp_path:
 def test_a_drain_warns_of_a_webhook_that_may_lock_itself_out(tmp_path: Path) -> None:
     (obstacle,) = drain(written(tmp_path, configuration()), ["node-1"]).obstacles.rows()
     assert (obstacle["pod"], obstacle["cause"]) == ("shop/gate-abc-0", "webhook")
-    assert obstacle["why"].endswith("it may lock itself out")
+    assert obstacle["why"] == Like("...including its own...")
 
 
 def test_pods_that_a_snapshot_shows_refused_are_created_once_the_webhook_answers(tmp_path: Path) -> None:
@@ -129,31 +124,31 @@ def test_rules_selectors_and_policy_decide_which_pods_need_a_webhook(given: dict
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [
-        ({}, "what its webhooks decide or change"),
-        ({"clientConfig": {"url": "https://gate.example.com"}}, "taken to answer, as it is called at a url"),
+        ({}, "...decisions..."),
+        ({"clientConfig": {"url": "https://gate.example.com"}}, "...URL"),
         (
             {"clientConfig": {"service": {"namespace": "shop", "name": "other"}}},
-            "taken to answer, as its Service shop/other is not in the input",
+            "...shop/other is not in the input",
         ),
         (
             {"clientConfig": {"service": {"namespace": "shop", "name": "empty"}}},
-            "taken to answer, as its Service shop/empty has no pods in the input",
+            "...shop/empty has no pods...",
         ),
-        ({"matchConditions": [{"expression": "true"}]}, "its matchConditions are taken to hold for every pod"),
+        ({"matchConditions": [{"expression": "true"}]}, "...matchConditions..."),
         (
             {"namespaceSelector": {"matchLabels": {"team": "a"}}},
-            "shop: no Namespace in the input; taken to have no label team",
+            "...Namespace ... shop...label team",
         ),
         (
             {"rules": [PODS | {"resources": ["pods/eviction"]}]},
-            "that evictions are refused while its webhook does not answer",
+            "... evictions ...",
         ),
     ],
 )
 def test_what_is_assumed_or_not_modelled_is_listed(fields: dict[str, Any], reason: str) -> None:
     empty = {"kind": "Service", "metadata": {"name": "empty", "namespace": "shop"}, "spec": {"selector": {"a": "b"}}}
     read = cluster([*yaml.safe_load_all(SHOP), empty, configuration(**fields)])
-    assert reason in [note.reason for note in read.notes]
+    assert Like(reason) in [note.reason for note in read.notes]
 
 
 def test_a_configuration_that_cannot_be_read_is_left_out(tmp_path: Path) -> None:

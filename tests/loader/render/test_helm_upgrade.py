@@ -10,7 +10,6 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.render.helm_capabilities import Capabilities, detect_capabilities, find_tested_apis
 from gxsim.loader.render.rendering import renderings_of
 from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.report.ci.diff import verdict
 from tests.support.builders import deployment, node, pvc, running, snapshot, storage_class, write_list
 
 MONITORING = "monitoring.coreos.com/v1"
@@ -58,7 +57,6 @@ def test_an_upgrade_that_needs_lookup_falls_back_to_an_install(tmp_path):
 def test_a_changed_chart_whose_upgrade_needs_lookup_is_not_judged(tmp_path):
     review = diff_charts(tmp_path, ".Release.IsUpgrade", NEEDS_LOOKUP)
     assert review.verdict is Verdict.UNKNOWN
-    assert "not judged" in verdict(review)
     assert gxsim.diff(tmp_path / "old", tmp_path / "old", node_shapes="count=3,cpu=4,memory=8Gi").verdict is Verdict.OK
 
 

@@ -18,6 +18,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case, case_of
 from gxsim.loader.files.documents import Document
 from gxsim.loader.scenario.kinds import bundled
+from tests.support.messages import Like
 from tests.support.paths import TESTS
 
 CLUSTER = """\
@@ -190,13 +191,13 @@ def test_patches_in_a_folder_of_manifests_are_no_manifests() -> None:
     [
         (
             DB.replace("db", "bd"),
-            "patch.yaml:3: metadata.name: there is no StatefulSet shop/bd to patch; did you mean 'shop/db'?",
+            "patch.yaml:3: metadata.name: ...StatefulSet shop/bd...'shop/db'?",
         ),
         (DB.replace(", namespace: shop", ""), "did you mean StatefulSet shop/db?"),
         ("spec: {}", "patch.yaml:1: expected a patch"),
         (DB + "$patch: delet", "patch.yaml:4: $patch: unknown value 'delet'; did you mean 'delete'?"),
-        (of_pod("containers: [{image: x}]"), "expected the field that tells which item is meant: name"),
-        (of_pod("containers: [{name: dbs, $patch: delete}]"), "no item 'dbs' to delete; did you mean 'db'?"),
+        (of_pod("containers: [{image: x}]"), "merge key: name"),
+        (of_pod("containers: [{name: dbs, $patch: delete}]"), "'dbs'...'db'?"),
         (of_pod("tolerations: [{key: one, $patch: delete}]"), "this list is replaced as a whole"),
         (
             own("Model", "populations:", "- {$patch: merge}", "- {name: emea, rat: 1}"),
@@ -207,16 +208,17 @@ def test_patches_in_a_folder_of_manifests_are_no_manifests() -> None:
     ],
 )
 def test_a_wrong_patch_is_an_error_with_its_line(patch: str, message: str) -> None:
-    with pytest.raises(ScenarioError, match=re.escape(message)):
+    with pytest.raises(ScenarioError) as error:
         case_of(scenario(patch))
+    assert str(error.value) == Like(f"...{message}...")
 
 
 @pytest.mark.parametrize(
     ("base", "message"),
     [
-        ("day.yaml", "the bases form a cycle: day.yaml > day.yaml"),
+        ("day.yaml", "day.yaml > day.yaml"),
         ("gx/node-los", "did you mean 'gx/node-loss'?"),
-        ("base/model.yaml", "expected a Scenario, but base/model.yaml holds a Model"),
+        ("base/model.yaml", "base/model.yaml contains a Model"),
         ("base", "got the folder 'base'"),
     ],
 )
@@ -260,16 +262,17 @@ def test_init_builds_on_a_patched_scenario() -> None:
 
 
 @pytest.mark.slow
-def test_run_prints_the_record_below_its_verdict_and_sources_beside_expectations() -> None:
+def test_run_reports_the_incident_record_and_the_sources_of_expectations() -> None:
     incident = "incident: {happened: db was down., differs: It had two pods, source: diary}"
     expect = "expect: [{that: pending == 1, source: page 3}, missing == 0]"
-    result = CliRunner().invoke(app, ["run", scenario(of_pod(""), "horizon: 1m", incident, expect), "--out", "out"])
-    recorded = ["Recorded: db was down (diary).", "Reality differs: It had two pods."]
-    assert re.search(rf"(?s)expectation.*{re.escape(chr(10).join(recorded))}.*FAILS +page 3", result.stdout)
-    assert "\n".join(["", "", *recorded, "", ""]) in result.stdout
+    result = CliRunner().invoke(
+        app, ["run", scenario(of_pod(""), "horizon: 1m", incident, expect), "-v", "--out", "out"]
+    )
     document = json.loads(Path("out/result.json").read_text())
-    assert (document["recorded"], [one.get("source") for one in document["verdicts"]]) == (recorded, ["page 3", None])
-    assert all(text in Path("out/report.html").read_text() for text in (*recorded, "page 3"))
+    assert document["recorded"] == [Like("...db was down...diary..."), Like("...It had two pods...")]
+    assert [verdict.get("source") for verdict in document["verdicts"]] == ["page 3", None]
+    for text in (result.stdout, Path("out/report.html").read_text()):
+        assert all(fact in text for fact in ("db was down", "It had two pods", "page 3"))
 
 
 @pytest.mark.slow

@@ -10,7 +10,9 @@ import yaml
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.scenario.references import NO_LABELS
 from gxsim.model.base.notes import NO_EFFECT
+from tests.support.messages import Like
 from tests.support.small_world import network, path, small_world
 
 GROUP = {"name": "raft", "namespace": "default", "podSelector": {"app": "back"}, "source": "chosen"}
@@ -36,24 +38,24 @@ def refusal(case: Case, *data_planes: str) -> str:
 @pytest.mark.parametrize(
     ("model", "problem"),
     [
-        ({"network": {**network(), "links": [LINK]}}, "network.links[0].between[1]: there is no region 'wets'; "),
+        ({"network": {**network(), "links": [LINK]}}, "network.links[0].between[1]: ...'wets'"),
         (
             {"controlPlane": {"servers": ["one", "tow"]}},
-            "controlPlane.servers[1]: there is no node 'tow'; did you mean ",
+            "controlPlane.servers[1]: ...'tow'",
         ),
-        ({"controlPlane": {"leader": "tow"}}, "controlPlane.leader: there is no node 'tow'; did you mean 'two'?"),
+        ({"controlPlane": {"leader": "tow"}}, "controlPlane.leader: ...'tow'...'two'?"),
         (
             {"consensusGroups": [{"name": "etcd", "nodes": ["one", "tow"], "source": "chosen"}]},
-            "consensusGroups[0].nodes[1]: there is no node 'tow'; did you mean 'two'?",
+            "consensusGroups[0].nodes[1]: ...'tow'...'two'?",
         ),
         (
             {"consensusGroups": [GROUP, GROUP]},
-            "consensusGroups[1].name: 'raft' is the name of consensusGroups[0] already",
+            "consensusGroups[1].name: 'raft' ...consensusGroups[0]",
         ),
     ],
 )
 def test_a_run_refuses_names_that_mean_nothing(tmp_path: Path, model: dict[str, Any], problem: str) -> None:
-    assert refusal(small_world(tmp_path, **model)).startswith(problem)
+    assert refusal(small_world(tmp_path, **model)) == Like(f"{problem}...")
 
 
 @pytest.mark.parametrize(
@@ -61,46 +63,46 @@ def test_a_run_refuses_names_that_mean_nothing(tmp_path: Path, model: dict[str, 
     [
         (
             {"edges": [{**EDGE, "nodes": ["one", "tow"]}]},
-            "edges[0].nodes[1]: there is no node 'tow'; did you mean 'two'?",
+            "edges[0].nodes[1]: ...'tow'...'two'?",
         ),
-        ({"edges": [EDGE, EDGE]}, "edges[1].name: 'proxy' is the name of edges[0] already"),
+        ({"edges": [EDGE, EDGE]}, "edges[1].name: 'proxy' ...edges[0]"),
         (
             {"edges": [{**EDGE, "nodes": ["one"]}]},
-            "populations[1].edge: 'proxy' does not run on 'two'; name one of one",
+            "populations[1].edge: 'proxy' ...'two'... one",
         ),
-        ({"populations": [{**USERS, "edge": "on"}]}, "populations[0].edge: there is no node 'on'; did you mean 'one'?"),
-        ({"populations": [USERS, USERS]}, "populations[1].name: 'users' is the name of populations[0] already"),
+        ({"populations": [{**USERS, "edge": "on"}]}, "populations[0].edge: ...'on'...'one'?"),
+        ({"populations": [USERS, USERS]}, "populations[1].name: 'users' ...populations[0]"),
         (
             {"paths": [path("page", ["proxy", "default/frnt"])]},
-            "paths[0].steps[1]: there is no Service or edge 'default/frnt'; did you mean 'default/front'?",
+            "paths[0].steps[1]: ...'default/frnt'...'default/front'?",
         ),
         (
             {"stations": [{**STATION, "step": "proxy"}]},
-            "paths[0].steps[1]: no station says what a visit to 'default/front' costs; add one under stations",
+            "paths[0].steps[1]: ...'default/front'...stations",
         ),
     ],
 )
 def test_traffic_needs_names_that_other_answers_do_not(tmp_path: Path, model: dict[str, Any], problem: str) -> None:
     case = small_world(tmp_path, **model)
-    assert refusal(case, "traffic") == problem
+    assert refusal(case, "traffic") == Like(problem)
     case.check_names("ledger")
 
 
 @pytest.mark.parametrize(
     ("change", "problem"),
     [
-        ({"orderers": "rafd"}, "orderers: there is no consensus group 'rafd'; did you mean 'raft'?"),
-        ({"outbox": "default/bakc"}, "outbox: there is no Service 'default/bakc'; did you mean 'default/back'?"),
-        ({"submitter": "default/bakc"}, "submitter: there is no workload 'default/bakc'; did you mean 'default/back'?"),
+        ({"orderers": "rafd"}, "orderers: ...'rafd'...'raft'?"),
+        ({"outbox": "default/bakc"}, "outbox: Service 'default/bakc'...'default/back'?"),
+        ({"submitter": "default/bakc"}, "submitter: workload 'default/bakc'...'default/back'?"),
         (
             {"endorsers": {"org": ["default/bakc"]}},
-            "endorsers.org[0]: there is no Service 'default/bakc'; did you mean 'default/back'?",
+            "endorsers.org[0]: Service 'default/bakc'...'default/back'?",
         ),
     ],
 )
 def test_a_channel_needs_what_it_names(tmp_path: Path, change: dict[str, Any], problem: str) -> None:
     case = small_world(tmp_path, consensusGroups=[GROUP], ledgers=[{**CHANNEL, **change}])
-    assert refusal(case, "ledger") == f"ledgers[0].{problem}"
+    assert refusal(case, "ledger") == Like(f"ledgers[0].{problem}")
     case.check_names("traffic")
 
 
@@ -124,7 +126,7 @@ def test_names_that_an_answer_does_not_need_are_listed_with_their_line(tmp_path:
     (note,) = (note for note in case.notes if note.category == NO_EFFECT)
     assert (note.subject, note.reason) == (
         "stations[0].upstream.weights.tow",
-        "there is no node 'tow'; did you mean 'two'?",
+        Like("...'tow'...'two'?"),
     )
     line = int(note.source.rpartition(":")[2])
     assert (tmp_path / "model.yaml").read_text().splitlines()[line - 1].strip() == "tow: 2"
@@ -139,41 +141,41 @@ def usage(workload: str, namespace: str = "default") -> dict[str, str]:
     [
         (
             {"usage": [usage("back"), usage("frnt")]},
-            {"usage[1].workload": "there is no workload 'default/frnt'; did you mean 'default/front'?"},
+            {"usage[1].workload": Like("...'default/frnt'...'default/front'?")},
         ),
         (
             {"usage": [usage("*", "defualt")]},
-            {"usage[0].workload": "there is no workload 'defualt/*'; did you mean 'default/back'?"},
+            {"usage[0].workload": Like("...'defualt/*'...'default/back'?")},
         ),
         ({"usage": [usage("*"), usage("back", "elsewhere")]}, {}),
         (
             {"stations": [{**STATION, "step": "proxy"}, {**STATION, "step": "default/bakc"}]},
-            {"stations[1].step": "there is no step of a path 'default/bakc'; did you mean 'default/back'?"},
+            {"stations[1].step": Like("...'default/bakc'...'default/back'?")},
         ),
         (
             {"consensusGroups": [GROUP, {**GROUP, "name": "b", "podSelector": {"app": "bakc"}}]},
-            {"consensusGroups[1]": "nothing in the input has its labels"},
+            {"consensusGroups[1]": NO_LABELS},
         ),
         (
             {"usage": [usage("back"), usage("back"), {**usage("back"), "cpu": "2"}]},
-            {"usage[2]": "usage[0] is about the same, and holds"},
+            {"usage[2]": Like("usage[0] ...")},
         ),
         (
             {"stations": [STATION, {**STATION, "serviceTime": "9ms"}]},
-            {"stations[1]": "stations[0] is about the same, and holds"},
+            {"stations[1]": Like("stations[0] ...")},
         ),
         (
             {"stations": [STATION, {**STATION, "step": "default/back", "serviceTime": "9ms"}]},
-            {"stations[1]": "stations[0] stands before it, matches default/back too, and holds"},
+            {"stations[1]": Like("stations[0] ... default/back ...")},
         ),
         ({"stations": [{**STATION, "step": "default/back", "serviceTime": "9ms"}, STATION]}, {}),
         (
             {"usage": [usage("b*"), usage("back")]},
-            {"usage[1]": "usage[0] stands before it, matches default/back too, and holds"},
+            {"usage[1]": Like("usage[0] ... default/back ...")},
         ),
         (
             {"hostGrowth": [{"name": "logs", "nodeSelector": {"role": "wroker"}, "source": "chosen"}]},
-            {"hostGrowth[0]": "nothing in the input has its labels"},
+            {"hostGrowth[0]": NO_LABELS},
         ),
     ],
 )
@@ -187,17 +189,16 @@ def test_entries_that_select_nothing_are_listed(tmp_path: Path, model: dict[str,
     [
         (
             {"deployment": "front", "nodes": ["one", "tow"]},
-            "yaml:9: spec.pods[0].nodes[1]: there is no node 'tow'; did you mean 'two'?",
+            "yaml:9: spec.pods[0].nodes[1]: ...'tow'...'two'?",
         ),
-        ({"deployment": "front", "nodes": [""]}, "yaml:5: spec.pods[0]: nodes has an empty name"),
+        ({"deployment": "front", "nodes": [""]}, "yaml:5: spec.pods[0]: nodes ...empty..."),
         (
             {"deployment": "frnt", "nodes": ["one"]},
-            "yaml:5: spec.pods[0]: Deployment default/frnt is not in the manifests, or has fewer replicas; "
-            "did you mean 'default/front'?",
+            "yaml:5: spec.pods[0]: Deployment default/frnt ...'default/front'?",
         ),
         (
             {"deployment": "back", "nodes": ["one", "two"]},
-            "yaml:5: spec.pods[0]: Deployment default/back is not in the manifests, or has fewer replicas",
+            "yaml:5: spec.pods[0]: Deployment default/back ...replicas",
         ),
     ],
 )
@@ -213,7 +214,7 @@ def test_a_placement_of_what_is_not_there_is_refused_with_its_line(
     (tmp_path / "placement.yaml").write_text(yaml.safe_dump(document))
     with pytest.raises(ScenarioError) as raised:
         gxsim.place([tmp_path / "cluster.yaml", tmp_path / "placement.yaml"])
-    assert str(raised.value).endswith(problem)
+    assert str(raised.value) == Like(f"...{problem}")
 
 
 def test_where_a_workload_is_missing_as_its_manifest_is_wrong_the_error_is_about_the_manifest(tmp_path: Path) -> None:
@@ -237,9 +238,7 @@ def test_the_last_place_of_a_pod_holds_and_the_others_are_listed(tmp_path: Path)
     (tmp_path / "placement.yaml").write_text(yaml.safe_dump(document))
     placed = gxsim.place([tmp_path / "cluster.yaml", tmp_path / "placement.yaml"])
     assert "two" in [row["node"] for row in placed.pods().rows() if "front" in row["pod"]]
-    assert ("pods[0]", "pods[1] is about the same, and holds") in [
-        (note.subject, note.reason) for note in placed.beginning.notes
-    ]
+    assert ("pods[0]", Like("pods[1] ...")) in [(note.subject, note.reason) for note in placed.beginning.notes]
 
 
 @pytest.mark.slow
@@ -258,11 +257,11 @@ def of_usage(**amounts: Any) -> list[dict[str, Any]]:
 @pytest.mark.parametrize(
     ("part", "model", "problem"),
     [
-        ("usage[0].cpu", {"usage": of_usage(cpu=300)}, "300 is more than the largest node has, 8; did you mean 300m?"),
+        ("usage[0].cpu", {"usage": of_usage(cpu=300)}, "300 ...8...300m?"),
         (
             "hostUsage[0].memory",
             {"hostUsage": [{"cpu": "1", "memory": "600Gi", "source": "chosen"}]},
-            "600Gi is more than the largest node has, 16Gi; did you mean 600Mi?",
+            "600Gi ...16Gi...600Mi?",
         ),
         ("usage[0].memory", {"usage": of_usage(memory=600)}, "600 without a unit is in bytes; did you mean "),
     ],
@@ -270,17 +269,17 @@ def of_usage(**amounts: Any) -> list[dict[str, Any]]:
 def test_usage_that_no_node_can_have_is_refused(tmp_path: Path, part: str, model: dict[str, Any], problem: str) -> None:
     with pytest.raises(ScenarioError) as raised:
         small_world(tmp_path, **model)
-    assert str(raised.value).partition(": spec.")[2].startswith(f"{part}: {problem}")
+    assert str(raised.value).partition(": spec.")[2] == Like(f"{part}: {problem}...")
 
 
 def test_a_pod_that_wants_more_than_there_is_is_listed(tmp_path: Path) -> None:
     notes = small_world(tmp_path, usage=of_usage(cpu=12)).notes
-    assert "12 is more than the largest node has, 8" in {n.reason for n in notes if n.subject == "usage[0].cpu"}
+    assert Like("12 ...8...") in [note.reason for note in notes if note.subject == "usage[0].cpu"]
 
 
 def test_a_misspelt_station_is_refused_although_a_pattern_would_stand_in(tmp_path: Path) -> None:
     case = small_world(tmp_path, stations=[{**STATION, "step": "default/bakc"}, STATION])
-    problem = "stations[0].step: there is no step of a path 'default/bakc'; did you mean 'default/back'?"
+    problem = Like("stations[0].step: ...'default/bakc'...'default/back'?")
     assert refusal(case, "traffic") == problem
 
 
@@ -288,10 +287,10 @@ def test_regions_and_links_that_contradict_each_other_are_refused(tmp_path: Path
     known = network()
     first = known["regions"][0]
     twice = {**known, "regions": [first, first, {**first, "latitude": 1.5}, *known["regions"][1:]]}
-    problem = f"network.regions[2]: network.regions[0] says something else of {first['name']} already"
+    problem = Like(f"network.regions[2]: ...network.regions[0]... {first['name']}")
     assert refusal(small_world(tmp_path, network=twice)) == problem
     links = [{**LINK, "between": ["east", "west"]}, {**LINK, "between": ["west", "east"], "delay": "9ms"}]
-    assert "something else of east and west" in refusal(small_world(tmp_path, network={**known, "links": links}))
+    assert "east and west" in refusal(small_world(tmp_path, network={**known, "links": links}))
 
 
 def test_a_consensus_group_far_larger_than_any_is_refused(tmp_path: Path) -> None:

@@ -99,7 +99,7 @@ def test_of_two_snapshots_the_newer_one_holds_whatever_their_order(tmp_path: Pat
     assert pods_of(tmp_path, a=newer, b=CLUSTER) == {"api-c on w2", "api-d on w3"}
     case = case_of([tmp_path / "a.json", tmp_path / "b.json"])
     assert {one.name for one in case.cluster.nodes} == {"w2", "w3"}
-    (note,) = (note for note in case.notes if "older" in note.reason)
+    (note,) = (note for note in case.notes if "superseded" in note.reason)
     assert note.subject.endswith("b.json")
 
 
@@ -135,7 +135,7 @@ def nodes_of(folder: Path, **files: list[Object]) -> tuple[set[str], list[str]]:
 
 def test_an_idle_node_that_a_newer_export_of_nodes_lacks_does_not_exist(tmp_path: Path) -> None:
     found = nodes_of(tmp_path, cluster=[*CLUSTER, W3], nodes=LATER_NODES)
-    assert found == ({"w1", "w2"}, ["Node w3: taken as deleted"])
+    assert found == ({"w1", "w2"}, ["Node w3: assumed deleted"])
 
 
 def test_so_it_is_with_a_node_of_another_pool_whose_pods_are_gone(tmp_path: Path) -> None:
@@ -144,11 +144,11 @@ def test_so_it_is_with_a_node_of_another_pool_whose_pods_are_gone(tmp_path: Path
     cluster = [*CLUSTER, W3, pod("web", "b", "w3")]
     pods = [pod("api", "a", "w1"), pod("api", "b", "w2"), pod("web", "a", "w1"), pod("web", "c", "w2", TUESDAY)]
     found = nodes_of(tmp_path, cluster=cluster, nodes=later, pods=pods)
-    assert found == ({"w1", "w2"}, ["Node w3: taken as deleted"])
+    assert found == ({"w1", "w2"}, ["Node w3: assumed deleted"])
 
 
 def test_a_node_that_still_has_pods_or_was_not_selected_stays_and_is_named(tmp_path: Path) -> None:
-    kept = ({"w1", "w2", "w3"}, ["Node w3: taken as still there"])
+    kept = ({"w1", "w2", "w3"}, ["Node w3: assumed to still exist"])
     assert nodes_of(tmp_path, cluster=[*CLUSTER, W3, pod("web", "b", "w3")], nodes=LATER_NODES) == kept
     later = [{**one, "metadata": {**one["metadata"], "labels": {"pool": "a"}}} for one in LATER_NODES]
     assert nodes_of(tmp_path, cluster=[*CLUSTER, W3], nodes=later) == kept
@@ -167,7 +167,7 @@ def test_a_workload_whose_pods_are_all_gone_gets_no_new_ones(tmp_path: Path) -> 
     pods_of(tmp_path, cluster=cluster, pods=pods)
     case = case_of([tmp_path / "cluster.json", tmp_path / "pods.json"])
     assert [one.name for one in case.cluster.workloads] == ["api"]
-    found = [note.subject for note in case.notes if note.reason.endswith("taken as deleted")]
+    found = [note.subject for note in case.notes if note.reason.endswith("assumed deleted")]
     assert found == ["Pod shop/old-5d9c-a", "Deployment shop/old"]
 
 
@@ -222,7 +222,7 @@ def test_so_are_other_objects_beside_its_pods(tmp_path: Path) -> None:
     pods_of(tmp_path, now=now, before=before)
     case = case_of([tmp_path / "now.json", tmp_path / "before.json"])
     assert not [note for note in case.notes if "edited" in note.subject]
-    (note,) = (note for note in case.notes if "older state" in note.reason)
+    (note,) = (note for note in case.notes if "superseded" in note.reason)
     assert "Deployment shop/api and Service shop/api in" in note.subject
 
 

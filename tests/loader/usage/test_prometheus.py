@@ -1,5 +1,7 @@
 """Usage from a server: a real Prometheus on loopback, and small servers that answer as proxies in front of one do."""
 
+import csv
+import io
 import json
 import re
 import shutil
@@ -106,13 +108,13 @@ def test_the_documented_queries_give_the_answer_that_the_server_gives(prometheus
     files = [snapshot.with_name(f"{name}.json") for name in build_queries()]
     for file, query in zip(files, build_queries().values(), strict=True):
         file.write_bytes(range_query(prometheus, query, 7 * DAY_S))
-    words = ["headroom", "-f", str(snapshot), "--workload", "web", "--usage", "-q"]
+    words = ["headroom", "-f", str(snapshot), "--workload", "web", "--usage", "-o", "csv"]
     saved, asked = (
         CliRunner().invoke(app, [*words, *more]).stdout
         for more in ([word for file in files for word in ("-f", str(file))], ["--prometheus", prometheus])
     )
     assert saved == asked
-    assert "If requests followed the 95th percentile, 14 fit" in " ".join(asked.split())
+    assert any(row["counting"] == "p95" and row["fits"] == "14" for row in csv.DictReader(io.StringIO(asked))), asked
 
 
 @pytest.mark.parametrize("period_s", [60, 7 * DAY_S, 366 * DAY_S])
@@ -156,8 +158,8 @@ def serving(status, body, headers=(), wait=None):
     [
         (401, "", f"check the credentials in {TOKEN}"),
         (200, "<html>Sign in</html>", "with a web page"),
-        (422, json.dumps({"status": "error", "error": "s3cret may not"}), "rejects the query: … may not"),
-        (302, "", "redirects to '/login', which is not followed"),
+        (422, json.dumps({"status": "error", "error": "s3cret may not"}), ": … may not"),
+        (302, "", "'/login'"),
     ],
 )
 def test_a_refusal_is_said_without_the_token(monkeypatch, status, body, problem):
@@ -171,7 +173,10 @@ def test_a_refusal_is_said_without_the_token(monkeypatch, status, body, problem)
 
 def test_a_server_that_does_not_answer_is_given_up(monkeypatch):
     monkeypatch.setenv(TIMEOUT, "0.05s")
-    with serving(200, "", wait=threading.Event()) as (address, _), pytest.raises(ScenarioError, match="no answer"):
+    with (
+        serving(200, "", wait=threading.Event()) as (address, _),
+        pytest.raises(ScenarioError, match="GXSIM_PROMETHEUS_TIMEOUT"),
+    ):
         queried_usage(address)
 
 
@@ -179,9 +184,9 @@ def test_a_server_that_does_not_answer_is_given_up(monkeypatch):
     ("form", "since", "problem"),
     [
         ("ftp://{}", "", "expected an address such as"),
-        ("http://{}?token=s3cret", "", "without a query"),
-        ("http://{}", "400d", "expected 1m to 366d"),
-        ("", "7d", "is the period to ask a server for"),
+        ("http://{}?token=s3cret", "", "query string"),
+        ("http://{}", "400d", "1m to 366d"),
+        ("", "7d", "requires a Prometheus server"),
     ],
 )
 def test_wrong_arguments_are_refused_before_a_request(form, since, problem):

@@ -3,14 +3,14 @@
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
 import gxsim
-from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage.pod_workloads import PodNames
 from gxsim.loader.usage_formats.prometheus import build_queries
+from tests.support.answers import screen
 from tests.support.cases.usage import GI, GONE, METRICS, answer, beside, cluster, free, history, series, written
+from tests.support.messages import Like
 from tests.support.paths import ROOT
 
 TOP = "NAMESPACE NAME CPU(cores) MEMORY(bytes)\nshop web-5d9c-0 200m 5120Mi\nshop web-5d9c-1 100m 3072Mi\n"
@@ -96,7 +96,7 @@ def test_without_namespaces_the_other_pods_tell_it_or_the_file_is_refused(tmp_pa
     file = workloads(tmp_path, "StatefulSet a db", "StatefulSet b db", "Deployment b web")
     case = gxsim.load([file, beside(file, f"db-0 1m 1Mi\n{GONE} 1m 1Mi")])
     assert [*case.cluster.measured.workloads] == ["b/db", "b/web"]
-    with pytest.raises(ScenarioError, match="db-0 may be in the namespaces a and b"):
+    with pytest.raises(ScenarioError, match=r"db-0 .*namespaces a and b"):
         gxsim.load([file, beside(file, "db-0 1m 1Mi")])
 
 
@@ -132,7 +132,10 @@ def test_requests_at_the_percentile_give_what_a_cluster_with_such_requests_gives
 
 def test_pods_that_no_node_holds_at_the_percentile_are_pending(snapshot: Path) -> None:
     reply = gxsim.cluster(history(snapshot, [0.1] * 20, [5 * GI] * 20)).scale("shop/web", 3).headroom(usage=True)
-    assert "1 pod would be Pending; the loss of a node would leave up to 2 pods Pending" in str(reply)
+    assert {row["situation"]: row["pending"] for row in reply.answer.fits.rows() if row["counting"] == "p95"} == {
+        "now": 1,
+        "n-1": 2,
+    }
 
 
 def test_pods_that_are_pending_by_requests_take_their_usage_first(snapshot: Path) -> None:
@@ -143,7 +146,7 @@ def test_pods_that_are_pending_by_requests_take_their_usage_first(snapshot: Path
 
 def test_usage_of_nodes_alone_is_said_to_stay_with_them(snapshot: Path) -> None:
     notes = gxsim.load([snapshot, beside(snapshot, NODES)]).notes
-    assert [note.first for note in notes if "does not move when a node is lost" in note.reason] == [True]
+    assert [note.first for note in notes if "host overhead" in note.reason] == [True]
 
 
 def test_usage_survives_changes(snapshot: Path) -> None:
@@ -169,17 +172,13 @@ def test_a_pod_with_a_container_without_measurement_is_unknown(tmp_path: Path, r
     snapshot = written(tmp_path, objects)
     case = gxsim.load([snapshot, beside(snapshot, f"shop web-5d9c-0 proxy 10m 20Mi\n{row}")])
     assert not case.cluster.measured.workloads
-    assert any("a container has no measurement in shop/web-5d9c-0" in note.reason for note in case.notes)
+    assert any(note.reason == Like("...no samples...shop/web-5d9c-0") for note in case.notes)
 
 
-def test_the_first_sentences_have_both_answers_and_a_moment_has_no_percentile(snapshot: Path) -> None:
-    words = ["headroom", "-f", str(snapshot), "-f", str(beside(snapshot, TOP)), "--workload", "web", "--usage", "-q"]
-    assert " ".join(CliRunner().invoke(app, words).stdout.split()).startswith(
-        "By usage, 1 more replica of Deployment shop/web fits, limited by memory. "
-    )
-    reply = gxsim.cluster(snapshot, snapshot.parent / "usage").headroom("web", usage=True)
-    assert "By requests, 6 fit, and 2 with one node less." in str(reply)
-    assert "Requests are below usage in shop/web" in str(reply)
+def test_headroom_has_both_answers_and_a_single_sample_has_no_percentile(snapshot: Path) -> None:
+    reply = gxsim.cluster(snapshot, beside(snapshot, TOP)).headroom("web", usage=True)
+    assert fits(reply.answer, "requests") == {"now": 6, "peak": 5, "n-1": 2}
+    assert fits(reply.answer, "usage")["now"] == 1
     assert fits(reply.answer, "p95") == {"now": None, "n-1": None}
 
 
@@ -188,23 +187,24 @@ def test_twenty_calls_of_kubectl_top_have_a_percentile(snapshot: Path) -> None:
 
 
 def test_without_usage_the_answer_is_unknown(snapshot: Path) -> None:
-    text = str(gxsim.cluster(snapshot).headroom(usage=True))
-    assert ("unknown" in text, "kubectl top" in text, any(map(str.isdigit, text))) == (True, True, False)
+    reply = gxsim.cluster(snapshot).headroom(usage=True)
+    assert set(fits(reply.answer, "usage").values()) == {None}
+    assert screen(reply.answer).startswith("UNKNOWN")
 
 
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        (f"{TOP}shop web-5d9c-2 100m 30", "usage:4: expected a row of kubectl top"),
-        ("pod,cpu,memory\nweb-5d9c-0,250,1Gi", "uses 250 CPU, and the largest node has 4"),
-        ("pod,cpu,memory\nweb-5d9c-0,1,512", "too little to be bytes"),
-        ("pod,cpu,memory\nweb-5d9c-0,-1,1Gi", "usage:2: expected an amount"),
+        (f"{TOP}shop web-5d9c-2 100m 30", r"usage:4: .*kubectl top"),
+        ("pod,cpu,memory\nweb-5d9c-0,250,1Gi", r"250 CPU.* 4"),
+        ("pod,cpu,memory\nweb-5d9c-0,1,512", "memory_mib"),
+        ("pod,cpu,memory\nweb-5d9c-0,-1,1Gi", r"usage:2: .*'-1'"),
         ("time,pod,cpu,memory\nMonday,web-5d9c-0,1,1Gi", "usage:2: expected a time"),
-        ("pod,cpu_percent\nweb-5d9c-0,1", "expected one column for CPU"),
-        ('{"status":"error","errorType":"bad_data","error":"exceeded maximum"}', "refused the query: exceeded"),
-        (answer(series([1]))[:-9], "expected one whole answer"),
+        ("pod,cpu_percent\nweb-5d9c-0,1", "CPU column"),
+        ('{"status":"error","errorType":"bad_data","error":"exceeded maximum"}', "query: exceeded"),
+        (answer(series([1]))[:-9], "complete Prometheus response"),
         (answer(series([1], __name__="up")), "got up"),
-        (answer(series([1], "")), "no series has the label pod"),
+        (answer(series([1], "")), "pod or node label"),
     ],
 )
 def test_what_cannot_be_usage_is_refused(snapshot: Path, text: str, problem: str) -> None:
@@ -214,7 +214,7 @@ def test_what_cannot_be_usage_is_refused(snapshot: Path, text: str, problem: str
 
 def test_a_table_in_a_folder_is_named_as_not_read(snapshot: Path) -> None:
     beside(snapshot, TOP, "top.txt", "utf-16")
-    assert any("measured usage in a folder" in note.reason for note in gxsim.load(snapshot.parent).notes)
+    assert any("usage data inside a folder" in note.reason for note in gxsim.load(snapshot.parent).notes)
 
 
 def test_the_documented_queries_are_those_that_a_server_is_asked() -> None:

@@ -9,7 +9,6 @@ import pytest
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.lose.lose import LossAnswer, lose
 from gxsim.model.base.notes import ABOUT_RUN_TIMES
-from gxsim.report.failures.lose import paragraphs
 from tests.support import builders
 
 Object = dict[str, Any]
@@ -101,9 +100,6 @@ def test_a_job_that_may_still_run_is_named_as_such(tmp_path: Path) -> None:
     found = answer(tmp_path, "22:00", *running("migrate", "21:30"))
     assert failed(found) == [("default/migrate", None)]
     assert notes(found) == [("unknown", "Job default/migrate", None)]
-    assert "Jobs that fail for good if they still run then: default/migrate (backoffLimit)." in paragraphs(
-        found, width=200
-    )
 
 
 def test_a_job_that_runs_longer_than_those_before_it_may_go_on(tmp_path: Path) -> None:

@@ -6,8 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.summary import headline
 from tests.support.cases.dependencies import PROBE, application, intervals, need, node, own, scenario, shop, stop
 from tests.support.cases.web_app import saved
 
@@ -63,13 +61,15 @@ def test_a_cut_is_seen_through_an_external_name(tmp_path: Path, kind: str) -> No
 
 def test_lose_names_the_caller_of_a_store_without_its_majority(tmp_path: Path) -> None:
     answer = gxsim.lose(ensemble(tmp_path, ON_GROUP, image="zookeeper:3.9"), ["a", "b"])
-    assert "1 Service fails by a dependency" in " ".join(map(str, paragraphs(answer)))
+    web = next(row for row in answer.failing_objects.rows() if row["object"] == "shop/web")
+    assert (web["state"], web["by_itself"], web["needs"]) == ("fails", False, "ConsensusGroup/ensemble")
 
 
 @pytest.mark.slow
 def test_restarts_of_one_pod_are_not_counted_as_pods(tmp_path: Path) -> None:
     files = shop(tmp_path, need("web", "db", "alive"), livenessProbe=PROBE)
-    assert " losses of 2 pods " in headline(gxsim.run(scenario(files, stop("b"))))
+    pods = gxsim.run(scenario(files, stop("b"))).tables["pods"].columns["pod"]
+    assert len(pods) > len(set(pods)) == 2
 
 
 @pytest.mark.parametrize("kind", ["ready", "alive", "start"])

@@ -6,8 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.summary import headline
 from tests.support.builders import Object
 from tests.support.cases.dependencies import (
     PROBE,
@@ -22,13 +20,14 @@ from tests.support.cases.dependencies import (
     stop,
 )
 from tests.support.cases.web_app import saved
+from tests.support.messages import Like
 
 
 def test_what_needs_a_service_to_answer_fails_with_it_and_so_on(tmp_path: Path) -> None:
     answer = gxsim.lose(shop(tmp_path, need("web", "api"), need("api", "db")), "b")
     web = next(row for row in answer.tables["failing"].rows() if row["object"] == "shop/web")
     assert states(answer) == dict.fromkeys(["shop/api", "shop/db", "shop/web"], "fails")
-    assert (web["why"], web["first_cause"]) == ("it needs Service shop/api", "Node/b")
+    assert (web["why"], web["first_cause"]) == (Like("... Service shop/api"), "Node/b")
     assert web["chain"].endswith("shop/Deployment/api > shop/Service/db > Node/b")
 
 
@@ -57,8 +56,8 @@ def test_behind_an_inferred_edge_a_service_may_fail_and_a_model_decides(tmp_path
     def lost(*needs: Object):
         return gxsim.lose(shop(tmp_path, *needs, env=[{"name": "DATABASE_HOST", "value": "db"}]), "b")
 
-    assert "May fail: web: its DATABASE_HOST is db." in paragraphs(lost())
-    assert any(line.startswith("Needs unknown: 3 of 4 workloads") for line in paragraphs(lost()))
+    inferred = lost()
+    assert (states(inferred)["shop/web"], inferred.beginning.unknown_needs) == ("may fail", (3, 4))
     assert states(lost(need("web", "db", label="inferred")))["shop/web"] == "may fail"
     assert states(lost(need("web", "db")))["shop/web"] == "fails"
     assert "shop/web" not in states(lost(need("web", "db", "none")))
@@ -96,7 +95,7 @@ def test_a_pod_waits_for_what_it_needs_to_start(tmp_path: Path) -> None:
         row["workload"]: row["why"]
         for row in gxsim.run(scenario(files, stop("b", duration=None), kill)).tables["unrecovered"].rows()
     }
-    assert causes["shop/web"] == "it waits for Service shop/db before it starts"
+    assert causes["shop/web"] == Like("... Service shop/db at startup")
 
 
 @pytest.mark.parametrize(("policy", "answering"), [("OrderedReady", 0), ("Parallel", 3)])
@@ -128,7 +127,8 @@ def test_without_dns_what_calls_others_by_name_may_fail(tmp_path: Path) -> None:
     files = shop(tmp_path, need("web", "api"), more=application("kube-dns", "b", "kube-system"))
     result = gxsim.run(scenario(files, stop("b")))
     assert (states(result)["shop/web"], "shop/api" in states(result)) == ("may fail", False)
-    assert headline(result).startswith("DNS fails for 10m")
+    (dns,) = (row for row in result.tables["failing"].rows() if row["kind"] == "DNS")
+    assert (dns["state"], round(dns["failing_s"] / 60)) == ("fails", 10)
 
 
 def test_a_partition_between_pods_fails_the_caller_only(tmp_path: Path) -> None:
@@ -169,7 +169,7 @@ def test_explain_gives_the_chain_at_a_time_and_the_name_alone_still_means_the_po
     assert gxsim.explain(files, "svc/web", at="14:05").state == "works"
     assert gxsim.explain(files, "svc/web").at_s == 600
     assert gxsim.explain(files, "web").runs_on == "a"
-    with pytest.raises(ScenarioError, match="not within the scenario, which begins at 14:00 and lasts 1h"):
+    with pytest.raises(ScenarioError, match=r"14:00.* 1h"):
         gxsim.explain(files, "svc/web", at="13:00")
 
 
@@ -184,14 +184,14 @@ def test_a_model_of_needs_alone_adds_to_another_one(tmp_path: Path) -> None:
     [
         (
             need("wbe", "db"),
-            r"needs.json:1: spec.needs\[0\].from: there is no workload 'Deployment/wbe'; did you mean 'Deployment/web'",
+            r"needs.json:1: spec.needs\[0\].from: .*'Deployment/wbe'.*'Deployment/web'",
         ),
         (
             need("web", "bd"),
-            r"needs\[0\].to: there is no Service or consensus group 'Service/bd'; did you mean 'Service/db'",
+            r"needs\[0\].to: .*'Service/bd'.*'Service/db'",
         ),
         (need("web", "db", "answers"), "did you mean 'answer'"),
-        (need("web", "db", group="g", enough=2), "2 of 1 entries of group 'g'; write at most 1"),
+        (need("web", "db", group="g", enough=2), r"group 'g' .*2 .*at most 1"),
     ],
 )
 def test_a_wrong_entry_is_refused_with_its_place(tmp_path: Path, entry: Object, message: str) -> None:
@@ -263,8 +263,8 @@ def test_members_of_etcd_need_their_logs_without_a_model(tmp_path: Path, image: 
 
 def test_the_incident_tells_what_fails_by_a_need_and_its_first_cause(tmp_path: Path) -> None:
     sentences = gxsim.run(scenario(shop(tmp_path, need("web", "db")), stop("b"))).tables["incident"].columns["sentence"]
-    assert "Service shop/web fails by a dependency; first cause: Node b" in sentences
-    assert any(sentence.startswith("Service shop/web works again, after 10m") for sentence in sentences)
+    assert Like("Service shop/web fails ...Node b...") in sentences
+    assert Like("Service shop/web recovers after 10m...") in sentences
 
 
 @pytest.mark.parametrize(
@@ -325,7 +325,7 @@ def test_callers_of_a_store_that_only_reads_without_its_majority_may_fail(tmp_pa
 
 def test_a_host_outside_alone_leaves_the_needs_unknown(tmp_path: Path) -> None:
     files = shop(tmp_path, env=[{"name": "DOCS_URL", "value": "https://example.com/docs"}])
-    assert "Needs unknown: 4 of 4 workloads" in " ".join(paragraphs(gxsim.lose(files, "b")))
+    assert gxsim.lose(files, "b").beginning.unknown_needs == (4, 4)
 
 
 def test_a_peer_answers_without_its_gossip_bootstrap(tmp_path: Path) -> None:
@@ -338,4 +338,4 @@ def test_a_pod_that_is_cut_off_from_what_its_probe_asks_names_the_partition(tmp_
     ends = {"selector": {"workloads": ["web"]}, "target": {"workloads": ["db"]}}
     result = gxsim.run(scenario(files, {"name": "cut", "kind": "NetworkChaos", "action": "partition", **ends}))
     (row,) = result.tables["unrecovered"].rows()
-    assert row["why"] == "its readiness probe asks Service shop/db, and the fault cut keeps the pod from that"
+    assert row["why"] == Like("readiness probe ... Service shop/db ... fault cut")

@@ -19,11 +19,11 @@ from gxsim.kube.state.selection import selected
 from gxsim.loader.objects.objects import cluster
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.cluster import Service
-from gxsim.report.failures.lose import headline, paragraphs
 from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.traffic.topology.endpoints import EMPTY, SILENT, service_endpoints
 from tests.support.api_objects import api_objects
 from tests.support.cases.shop import NODES, deployment, none_s
+from tests.support.messages import Like
 
 Object = dict[str, Any]
 DATABASE = """\
@@ -149,7 +149,7 @@ def test_a_service_is_known_to_have_no_endpoints_where_others_are_in_the_input()
 def test_the_only_endpoint_is_away_until_its_pod_is_back(tmp_path: Path) -> None:
     answer = lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")}))
     assert none_s(answer) == {"shop/db": pytest.approx(3600, abs=60)}
-    assert answer.lost[0]["why"].endswith("; back earlier if its endpoints name another pod of the workload")
+    assert answer.lost[0]["why"] == Like("...endpoints ... another pod...")
     assert not answer.lost_workloads
     assert not none_s(lose(tmp_path, "node-1", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")})))
 
@@ -225,8 +225,8 @@ def test_a_service_whose_endpoints_are_not_in_the_input_keeps_none(tmp_path: Pat
     servers = {"metadata": {"name": "kubernetes", "namespace": "default"}, "spec": {"ports": [{"port": 443}]}}
     answer = lose(tmp_path, "node-0", *({"apiVersion": "v1", "kind": "Service"} | one for one in (external, servers)))
     assert unknown(answer) == ["Service shop/db"]
-    assert "kubectl get ns,endpointslices -A -o json" in " ".join(paragraphs(answer))
-    assert headline(answer) == "node-0 down for 1h: the only Service with known endpoints keeps a ready endpoint."
+    assert any("EndpointSlice" in note.missing for note in answer.beginning.notes)
+    assert (len(answer.services), answer.lost) == (1, [])
 
 
 def test_endpoints_whose_pods_are_not_in_the_input_are_unknown(tmp_path: Path) -> None:

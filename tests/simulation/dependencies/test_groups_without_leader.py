@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.run.summary import headline
+from tests.support.messages import Like
 
 GI = 2**30
 MEMBERS = {"workloads": ["sts/kv"]}
@@ -84,14 +84,14 @@ def test_a_probe_that_asks_the_group_fails_while_its_disks_are_too_slow(tmp_path
 def test_an_outage_with_another_first_cause_is_told_apart(tmp_path):
     row = failing_app(run(tmp_path, SLOW, *between_members("delay", "110s", latency="3s")))
     assert row["first_cause"] == "SlowDisk/f0"
-    assert "by Link/f2" in row["other_causes"]
+    assert "Link/f2" in row["other_causes"]
 
 
-def test_the_headline_says_that_a_slow_etcd_delays_the_api_and_leases(tmp_path):
+def test_a_slow_etcd_is_reported_with_its_effect_on_leases(tmp_path):
     etcd = {"name": "etcd", "nodes": ["w0", "w1", "w2"], "controlPlane": True, "source": "chosen"}
     slow = {**SLOW, "selector": {"nodes": etcd["nodes"]}, "parameters": {"latency": "300ms"}}
     result = run(tmp_path, slow, consensusGroups=[GROUP, etcd])
-    assert "that delays the API's writes and the renewal of leases" in headline(result)
+    assert Like("etcd writes take up to ...Lease...") in result.assumptions
 
 
 def test_a_disk_of_unknown_usage_starts_empty_by_a_named_assumption(tmp_path):
@@ -99,11 +99,11 @@ def test_a_disk_of_unknown_usage_starts_empty_by_a_named_assumption(tmp_path):
     result = run(tmp_path, fill)
     disk = next(result.tables["disks"].rows())
     assert (disk["used_start_bytes"], disk["used_most_bytes"]) == (0, 60 * GI)
-    assert any("taken to be empty" in assumption for assumption in result.assumptions)
+    assert any("hostGrowth" in assumption for assumption in result.assumptions)
 
 
 def test_a_node_without_a_region_label_is_said_to_have_none(tmp_path):
     network = {"regions": [{"name": "east", "latitude": 0, "longitude": 0, "source": "chosen"}], "source": "chosen"}
     network |= {"sameNodeDelay": "0s", "sameRegionDelay": "1ms"}
-    with pytest.raises(ScenarioError, match=r"node w0 has no label topology\.kubernetes\.io/region; give it one"):
+    with pytest.raises(ScenarioError, match=r"node w0 .*topology\.kubernetes\.io/region"):
         run(tmp_path, network=network)

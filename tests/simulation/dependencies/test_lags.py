@@ -7,12 +7,10 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.summary import answer_sentences
-from gxsim.report.sections.alert_words import sentences
 from tests.support.builders import Object
 from tests.support.cases.dependencies import PROBE, intervals, need, scenario, shop, stop
 from tests.support.cases.ledger import CUT, FRESH, channel, partition, policy
+from tests.support.messages import Like
 
 PROBES_S = 15  # within which two probes fail, or one passes, and the endpoint follows
 
@@ -105,10 +103,10 @@ def test_a_liveness_probe_restarts_its_pod_only_after_the_limit(tmp_path: Path) 
 @pytest.mark.parametrize(
     ("entry", "problem"),
     [
-        (FRESH | {"kind": "answer"}, "write kind: ready or kind: alive"),
+        (FRESH | {"kind": "answer"}, "kind: ready or kind: alive"),
         (FRESH | {"olderThan": "0s"}, "olderThan"),
         (FRESH | {"to": "Projection/trad"}, "Projection/trade"),
-        ({"from": "Deployment/api", "to": "Projection/trade", "kind": "ready"}, "write olderThan"),
+        ({"from": "Deployment/api", "to": "Projection/trade", "kind": "ready"}, "requires olderThan"),
     ],
 )
 def test_a_limit_that_means_nothing_is_refused(tmp_path: Path, entry: Object, problem: str) -> None:
@@ -136,11 +134,11 @@ def test_an_age_that_still_grows_keeps_no_bound(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_first_sentence_says_since_when_and_who_gets_unready(tmp_path: Path) -> None:
-    assert answer_sentences(gxsim.run(scenario(channel(tmp_path, FRESH), CUT)))[0] == (
-        "The projection of trade falls behind from 00:10:00 to 00:40:00, as the fault cut keeps shop/projector from "
-        "shop/gateway. At 00:30:00 shop/api, 3 of 3, gets unready."
-    )
+def test_a_lag_has_its_interval_its_cause_and_the_unready_pods(tmp_path: Path) -> None:
+    (lag,) = gxsim.run(scenario(channel(tmp_path, FRESH), CUT)).tables["lags"].rows()
+    assert [lag[name] // 60 for name in ("from_s", "limit_s", "to_s")] == [10, 30, 40]
+    assert (lag["workload"], lag["pods"], lag["replicas"]) == ("shop/api", 3, 3)
+    assert lag["cut"] == Like("fault cut ... shop/projector ... shop/gateway")
 
 
 @pytest.mark.slow
@@ -149,9 +147,9 @@ def test_run_lose_and_alerts_say_what_comes_after_their_end(tmp_path: Path) -> N
     rules = tmp_path / "rules.json"
     rules.write_text(json.dumps({"groups": [{"name": "nodes", "rules": [rule]}]}))
     files = channel(tmp_path, FRESH | {"olderThan": "24h"})
-    lost = paragraphs(gxsim.lose(files, "b"), width=1000)
-    assert lost[1] == "The projection of trade falls behind. In 1d shop/api, 3 of 3, gets unready, if that lasts."
+    lost = gxsim.lose(files, "b")
     files = scenario(files, partition("projector", "gateway", at="0s"))
-    coming = "The projection of trade is 1h old and grows. In 23h shop/api, 3 of 3, gets unready, if that lasts."
-    assert answer_sentences(gxsim.run(files))[0] == coming
-    assert next(sentences(gxsim.alerts([*files, rules]))) == f"{coming} No receiver is notified: no alert fires."
+    for table in (lost.lags, gxsim.run(files).tables["lags"], gxsim.alerts([*files, rules]).tables["lags"]):
+        (lag,) = table.rows()
+        assert (lag["workload"], lag["pods"], lag["to_s"]) == ("shop/api", 3, None)
+        assert lag["limit_s"] == pytest.approx(86_400, abs=60)

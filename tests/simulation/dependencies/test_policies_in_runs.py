@@ -5,26 +5,23 @@ import math
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.survive.survive import Survival
-from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.base.table import Table
-from gxsim.report.common.footer import input_lines
-from gxsim.report.failures.lose import short_answer
-from gxsim.report.sections.failing import first_sentences
 from gxsim.simulation.dependencies.graph import Vertex, service_vertex
 from gxsim.simulation.dependencies.refusals import Refusals
 from gxsim.simulation.dependencies.root_cause import FirstCauses
 from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES, failing_without
 from gxsim.simulation.engine.setup import Setup
 from tests.support import builders
+from tests.support.answers import screen
 from tests.support.cases.engine import compare
+from tests.support.messages import Like
 
 Object = dict
 
@@ -186,7 +183,7 @@ def test_a_run_whose_policies_change_goes_on_from_a_copy_of_its_state(tmp_path: 
 
 def test_a_policy_that_is_nowhere_cannot_be_deleted(tmp_path: Path) -> None:
     fault = {"kind": "Operation", "action": "delete-policy", "parameters": {"name": "shop/denny"}}
-    with pytest.raises(ScenarioError, match=r"name: there is no network policy 'shop/denny'; did you mean 'shop/deny'"):
+    with pytest.raises(ScenarioError, match=r"name: .*'shop/denny'.*'shop/deny'"):
         played(tmp_path, [*SHOP, policy()], [], [fault])
 
 
@@ -200,7 +197,7 @@ def test_labels_of_a_namespace_count_and_outlast_later_files_that_only_use_it(tm
 
 # ---- what fails by them ---------------------------------------------------------------------------------------------
 
-DENIED = "checkout cannot reach cart:7070: NetworkPolicy shop/deny (later.yaml:1) admits no ingress to it"
+DENIED = "checkout cannot reach cart:7070: NetworkPolicy shop/deny (later.yaml:1) does not allow ingress to it"
 
 
 def states(result: Result, name: str = "shop/checkout", kind: str = "Service") -> list[tuple[str, float, float]]:
@@ -248,7 +245,7 @@ def test_a_readiness_probe_fails_without_what_a_policy_refuses(tmp_path: Path) -
 def test_a_new_pod_waits_for_what_a_policy_refuses(tmp_path: Path) -> None:
     kill = {"kind": "PodChaos", "action": "pod-kill", "at": "2m", "selector": {"labelSelectors": {"app": "checkout"}}}
     result = played(tmp_path, SHOP, [policy(pods=CART)], [applied(), kill], [need(kind="start")])
-    assert next(result.tables["unrecovered"].rows())["why"].endswith(f"before it starts; {DENIED}")
+    assert next(result.tables["unrecovered"].rows())["why"].endswith(f"at startup; {DENIED}")
 
 
 @pytest.mark.parametrize(("protocol", "expected"), [("UDP", []), ("TCP", [("may fail", 60, 600)])])
@@ -307,8 +304,8 @@ def test_a_path_that_may_not_look_names_up_needs_dns(tmp_path: Path) -> None:
     closed = policy(egress=[{"to": [{"podSelector": {}}]}])
     stations = [{"step": "*", "serviceTime": "2ms", "servers": 50, "source": "a test"}]
     result = played(tmp_path, [*SHOP, *dns], [closed], needs=[], paths=[path], stations=stations)
-    sentence = next(first_sentences(result.tables["failing"], result.case.model))
-    assert "need DNS (which the network policy shop/deny refuses)" in sentence
+    path = next(row for row in result.tables["failing"].rows() if row["kind"] == "Path")
+    assert (path["needs"], path["first_cause"]) == (Like("...DNS..."), "shop/NetworkPolicy/deny")
 
 
 # ---- Services that change in a run ----------------------------------------------------------------------------------
@@ -343,8 +340,10 @@ def test_a_need_is_judged_with_the_service_as_it_is_at_each_time(
 
 def test_lose_says_at_once_that_a_stated_need_fails_from_the_start(tmp_path: Path) -> None:
     answer = gxsim.lose(files(tmp_path, [policy(), *SHOP]), "n3")
-    sentence = DENIED.replace("later", "cluster")
-    assert input_lines(answer.beginning)[0] == f"Fails from the start: {sentence}. So shop/checkout fails."
+    assert [(need.why, need.fails) for need in answer.beginning.refused_needs] == [
+        (DENIED.replace("later", "cluster"), True)
+    ]
+    assert answer.beginning.refused_services == ("shop/checkout",)
     assert len(answer.tables["refused_connections"]) == 0
 
 
@@ -409,10 +408,9 @@ def test_an_ip_block_of_the_pod_network_of_a_node_ends_with_that_node(tmp_path: 
 def test_what_a_policy_refuses_after_a_drain_outlasts_the_uncordon(tmp_path: Path) -> None:
     block = policy(pods=CART, ingress=[{"from": [{"ipBlock": {"cidr": "10.42.1.0/24"}}]}])
     paths = files(tmp_path, [*SHOP, block])
-    assert failing(gxsim.drain(paths, "n1", advise=False).failing)["first_cause"] == "shop/NetworkPolicy/deny"
-    output = CliRunner().invoke(app, ["drain", "n1", "-f", str(paths[0]), "-f", str(paths[1])]).output
-    assert "shop/checkout after uncordon, too" in output
-    assert "until uncordon" not in output
+    row = failing(gxsim.drain(paths, "n1", advise=False).failing)
+    assert (row["first_cause"], row["to_s"]) == ("shop/NetworkPolicy/deny", None)
+    assert "until uncordon" not in screen(gxsim.drain(paths, "n1", advise=False))
 
 
 def test_a_refused_standby_matters_until_the_uncordon_brings_the_primary_back(tmp_path: Path) -> None:
@@ -463,4 +461,4 @@ def test_an_ip_block_of_the_address_of_a_pod_does_not_admit_its_successor(tmp_pa
     assert not answer.beginning.refused_needs
     assert failing(answer.failing_objects)["to_s"] is None
     assert answer.tables["refused_connections"].columns["caller"] == ["shop/checkout"]
-    assert any(line.startswith("Newly refused: shop/checkout to shop/cart") for line in short_answer(answer))
+    assert answer.tables["refused_connections"].columns["target"] == ["shop/cart"]

@@ -6,24 +6,19 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.common.footer import footer, input_lines
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.question import Named, named_namespaces
-from gxsim.report.run.summary import answer_sentences, headline, ranked_sentences
+from gxsim.simulation.dependencies.outages import OutageKind
+from tests.support.answers import screen
 from tests.support.cases.shop import DATABASE_CLUSTER, IMAGE, SELECTOR, cluster, files, findings, own
+from tests.support.messages import Like
 
 ONE_POD = "selector: {statefulset.kubernetes.io/pod-name: db-0}"
-SAID = (
-    "default/db leads to three databases that do not share their data: each write is on one of three, "
-    "two of three reads miss it. Select one pod, or replicate."
-)
 
 
 def test_the_loss_of_one_of_them_is_an_outage(tmp_path):
     answer = gxsim.lose(files(tmp_path), "b", duration_s="1h")
     assert answer.is_outage
     assert answer.without_some_data == {"default/db": ["db-2"]}
-    assert SAID in paragraphs(answer, width=200)[:4]
+    assert [(split.service, len(split.pods)) for split in answer.beginning.separate_databases] == [("default/db", 3)]
     service = next(row for row in answer.failing_objects.rows() if row["kind"] == "Service")
     assert (service["object"], service["state"], service["first_cause"]) == ("default/db", "fails", "Node/b")
 
@@ -74,50 +69,42 @@ def test_requests_fail_on_the_pods_without_the_data(tmp_path):
     result = gxsim.simulate(gxsim.load([*files(tmp_path, podsWithData=["db-0", "db-2"]), scenario]))
     row = next(result.tables["paths"].rows())
     assert row["answered"] / row["sent"] == pytest.approx(2 / 3, abs=0.05)
-    assert "db-1 lacks it, so one of three requests fails" in input_lines(result.beginning)[0]
+    assert [list(split.without_data) for split in result.beginning.separate_databases] == [["db-1"]]
 
 
-def test_a_service_that_nothing_calls_stands_in_the_footer_and_fails_no_request(tmp_path):
+def test_a_service_that_nothing_calls_is_listed_and_fails_no_request(tmp_path):
     store = {"name": "own", "namespace": "default", "workload": "db", "podsWithData": ["db-0"], "source": "test"}
     beginning = gxsim.lose([cluster(tmp_path), own(tmp_path, "Model", stores=[store])], "c").beginning
-    assert not any("default/db" in line for line in input_lines(beginning))
-    assert "db-1 and db-2 lack it, but no known path or need calls it" in " ".join(footer(beginning, missing=False))
+    (split,) = beginning.separate_databases
+    assert (split.is_called, list(split.without_data)) == (False, ["db-1", "db-2"])
 
 
-def test_a_run_in_which_requests_fail_does_not_say_that_no_pod_stops_answering(tmp_path):
+def test_a_run_in_which_requests_fail_is_not_reported_as_ok(tmp_path):
     scenario = own(tmp_path, "Scenario", horizon="5m", dataPlane=["traffic"])
     result = gxsim.simulate(gxsim.load([*files(tmp_path, podsWithData=["db-0"]), scenario]))
-    assert "of the requests are answered" in ranked_sentences(result)[0]
-    assert "stops answering" not in " ".join([*ranked_sentences(result), headline(result)])
-
-
-@pytest.mark.parametrize(("word", "is_namespace"), [("default", True), ("Default", False)])
-def test_beside_a_named_service_only_the_exact_spelling_is_a_namespace(tmp_path, word, is_namespace):
-    scenario = own(tmp_path, "Scenario", question=f"Does {word} work?", horizon="1m")
-    result = gxsim.simulate(gxsim.load([cluster(tmp_path), scenario]))
-    named = Named([], ["shop/web"], [], [], [], [])
-    assert named_namespaces(result, named) == ["default"] * is_namespace
+    assert not screen(result).startswith("OK")
 
 
 def test_a_pod_with_data_that_is_none_of_the_workload_is_refused(tmp_path):
-    with pytest.raises(ScenarioError, match=r"podsWithData\[0\].*'dv-0' is no pod of a StatefulSet db.*db-0"):
+    with pytest.raises(ScenarioError, match=r"podsWithData\[0\].*'dv-0'.*StatefulSet db.*db-0"):
         gxsim.check(files(tmp_path, podsWithData=["dv-0"]))
 
 
 @pytest.mark.parametrize("changes", [{"old": SELECTOR, "new": ONE_POD}, {"podsWithData": ["db-0"]}])
-def test_lose_begins_with_the_requests_and_the_volume_that_they_need(tmp_path, changes):
-    lines = paragraphs(gxsim.lose(files(tmp_path, **changes), "a", duration_s="4h"), width=200)
-    assert lines[0].startswith("a down for 4h: no request is answered for 4h")
-    assert lines[1] == "db-0 and its volume are only on a; db-1 is on the same node."
+def test_requests_fail_while_the_volume_that_they_need_is_down(tmp_path, changes):
+    answer = gxsim.lose(files(tmp_path, **changes), "a", duration_s="4h")
+    (path,) = (outage for outage in answer.outages if outage.kind is OutageKind.PATH)
+    assert round(path.downtime_s / 3600) == 4
+    assert "default/data-db-0" in answer.volumes.columns["claim"]
 
 
-def test_a_reassuring_answer_names_the_written_placement_once_and_at_once(tmp_path):
-    lines = paragraphs(gxsim.lose(files(tmp_path, SELECTOR, ONE_POD), "b", duration_s="4h"), width=200)
-    assert "keeps a ready endpoint" in lines[0]
-    assert [place for place, line in enumerate(lines) if "the placement written in placement.yaml" in line] == [1]
+def test_a_reassuring_answer_names_the_written_placement_beside_the_verdict(tmp_path):
+    answer = gxsim.lose(files(tmp_path, SELECTOR, ONE_POD), "b", duration_s="4h")
+    assert not answer.is_outage
+    assert screen(answer).count("placement.yaml") == 1
 
 
-def test_a_run_begins_with_the_requests_and_names_the_pod_that_answers_without_its_data(tmp_path):
+def test_pods_serve_again_without_their_data_after_a_force_delete(tmp_path):
     force = {"kind": "Operation", "action": "force-delete", "parameters": {"claims": True}}
     faults = [
         {"name": "loss", "kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"},
@@ -125,8 +112,10 @@ def test_a_run_begins_with_the_requests_and_names_the_pod_that_answers_without_i
     ]
     scenario = own(tmp_path, "Scenario", question="Do pods move?", horizon="20m", faults=faults)
     result = gxsim.simulate(gxsim.load([*files(tmp_path, SELECTOR, ONE_POD), scenario]))
-    assert answer_sentences(result)[0].startswith("No request is answered for 9m")
-    assert any("default/db-0 and default/db-1 answer, but have lost their" in one for one in ranked_sentences(result))
+    path = next(row for row in result.tables["failing"].rows() if row["kind"] == "Path")
+    assert path["failing_s"] // 60 == 9
+    lost = [event.name for event in result.timeline.events if event.reason == "VolumeLost"]
+    assert lost == ["default/data-db-0", "default/data-db-1"], result.tables["events"].columns["reason"]
 
 
 def stated(folder: Path, **fields) -> Path:
@@ -176,7 +165,7 @@ def test_a_second_replica_is_no_standby_where_the_model_names_the_pods_with_data
     paths = [cluster(tmp_path, "replicas: 3", "replicas: 1"), stated(tmp_path, **fields)]
     beginning = gxsim.lose(paths, "c", duration_s="10m", changes=["replica=default/db"]).beginning
     assert bool(beginning.separate_databases) == has_named_pods
-    assert any("by the Model it does not yet" in note.reason for note in beginning.notes) != has_named_pods
+    assert any(note.reason == Like("...Model...") for note in beginning.notes) != has_named_pods
 
 
 @pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 1)])

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.report.run.summary import answer_sentences, ranked_sentences
 from tests.support.builders import Object
 from tests.support.cases.dependencies import application, intervals, need, scenario, shop
 from tests.support.cases.web_app import saved
+from tests.support.messages import Like
 
 CLAIM = {
     "apiVersion": "v1",
@@ -32,7 +32,7 @@ def test_a_pod_without_its_claim_needs_the_claim_and_no_further_node(tmp_path: P
     (row,) = result.tables["unrecovered"].rows()
     assert row["cause"] == "missing claim"
     assert "claimName" in row["remedy"]
-    assert answer_sentences(result)[0].endswith('1 pod does not come up: persistentvolumeclaim "files" not found.')
+    assert row["why"] == Like('...persistentvolumeclaim "files" not found...')
 
 
 def test_a_claim_that_a_quota_refuses_is_named_with_the_quota(tmp_path: Path) -> None:
@@ -43,8 +43,8 @@ def test_a_claim_that_a_quota_refuses_is_named_with_the_quota(tmp_path: Path) ->
     (row,) = result.tables["unrecovered"].rows()
     assert result.verdicts[0].holds
     assert "exceeded quota" in row["why"]
-    assert row["remedy"].startswith("raise the quota")
-    assert any(line.startswith("The claim shop/files is refused at 00:01:00") for line in ranked_sentences(result))
+    assert "ResourceQuota" in row["remedy"]
+    assert [row["first_s"] for row in result.tables["events"].rows() if row["object"] == "shop/files"] == [60]
 
 
 @pytest.mark.parametrize(
@@ -62,5 +62,5 @@ def test_a_stated_need_fails_where_its_only_address_is_in_another_namespace(
     env = [{"name": f"DB{number}_HOST", "value": f"{host}:80"} for number, host in enumerate(hosts)]
     result = gxsim.run(scenario(shop(tmp_path, *[need("web", "db")] * is_needed, env=env)))
     assert ((0, 3600, "fails") in intervals(result, "shop/web")) == fails
-    sentence = "shop/web calls db.old.svc.cluster.local, and there is no Service of this name."
-    assert (sentence in ranked_sentences(result)[:2]) == fails
+    causes = result.tables["health"].columns["first_cause"]
+    assert ("Address/db.old.svc.cluster.local" in causes) == fails

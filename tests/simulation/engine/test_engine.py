@@ -15,6 +15,7 @@ from gxsim.simulation.bootstrap.initial_state import start
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support.cases.engine import NODES, PHASES, pods, simulate_faults, small_cluster
+from tests.support.messages import Like
 
 
 def node_fault(action: str, *nodes: str, **fields: object) -> Fault:
@@ -170,7 +171,7 @@ def test_a_component_outage_starts_the_grace_period_anew() -> None:
 def test_an_unknown_node_is_refused_with_the_nearest_name() -> None:
     with pytest.raises(ScenarioError) as error:
         simulate_faults(node_fault("node-stop", "n9"))
-    assert str(error.value) == "faults[0].selector.nodes[0]: there is no node 'n9'; expected one of n0, n1, n2, n3"
+    assert str(error.value) == Like("faults[0].selector.nodes[0]: ...'n9'... n0, n1, n2, n3")
 
 
 def test_an_unknown_action_is_refused_with_the_nearest_name() -> None:

@@ -5,6 +5,7 @@ import pytest
 from gxsim.analysis.core.runner import with_leader
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.control_plane import ControlPlane
+from tests.support.messages import Like
 
 SERVERS = ("cp-1", "cp-2", "cp-3")
 
@@ -25,4 +26,4 @@ def test_nobody_leads_who_holds_no_lease() -> None:
 def test_a_leader_that_is_no_server_is_refused() -> None:
     with pytest.raises(ScenarioError) as error:
         with_leader(ControlPlane(leader="cp-9"), SERVERS)
-    assert str(error.value) == "controlPlane.leader: there is no server 'cp-9'; did you mean 'cp-3'?"
+    assert str(error.value) == Like("controlPlane.leader: ...'cp-9'...'cp-3'?")

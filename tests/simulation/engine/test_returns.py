@@ -7,8 +7,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.sections.recovery_order import returns_sentence
 from tests.support.loading import scenario_result
+from tests.support.messages import Like
 from tests.support.small_runs import app, node, run, stop, write
 
 NODES = [node("cp", server=True), node("n1", role="db"), node("n2", role="web")]
@@ -50,14 +50,14 @@ def test_workers_that_return_first_wait_for_the_api_server(tmp_path: Path) -> No
     rows = returns(run(tmp_path, CLUSTER, [stop("10m", "20m", nodes=ALL), stop("10m", "30m", nodes=["cp"])]))
     assert rows["n1"]["after_s"] == -600
     assert rows["default/db"]["after_s"] > 0
-    assert rows["default/db"]["why"] == "the API server, then the start of its pods"
+    assert rows["default/db"]["why"] == Like("the API server, then pod startup")
 
 
 def test_what_does_not_come_back_has_no_time(tmp_path: Path) -> None:
     faults = [stop("10m", "20m", nodes=ALL), stop("10m", None, nodes=["n1"])]
     rows = returns(run(tmp_path, CLUSTER, faults, needs=need()))
     assert [name for name, row in rows.items() if row["back_s"] is None] == ["n1", "default/db", "default/web"]
-    assert rows["default/web"]["why"] == "it needs Service default/db"
+    assert rows["default/web"]["why"] == Like("... Service default/db")
 
 
 def test_a_later_fault_is_no_part_of_the_return(tmp_path: Path) -> None:
@@ -70,10 +70,11 @@ def test_there_is_no_order_unless_most_nodes_fail_and_one_returns(tmp_path: Path
     assert not returns(run(tmp_path, CLUSTER, [fault]))
 
 
-def test_lose_says_the_order_in_a_sentence(tmp_path: Path) -> None:
+def test_lose_has_the_order_of_recovery(tmp_path: Path) -> None:
     write(tmp_path, CLUSTER, [], "1h")
-    sentence = returns_sentence(gxsim.lose(tmp_path / "cluster.yaml", ALL, duration_s="10m").returns)
-    assert sentence.startswith("From the return of the last node: consensus group etcd +0s, 2 Services +")
+    rows = list(gxsim.lose(tmp_path / "cluster.yaml", ALL, duration_s="10m").returns.rows())
+    assert [round(row["after_s"]) for row in rows if row["object"] == "etcd"] == [0]
+    assert [row["after_s"] > 0 for row in rows if row["kind"] == "Service"] == [True, True]
 
 
 @pytest.mark.slow
@@ -87,13 +88,3 @@ def test_no_pod_starts_before_the_api_server_has(tmp_path: Path) -> None:
     rows = returns(run(tmp_path, CLUSTER, [stop("10m", "20m", nodes=ALL)], controlPlane={"apiserverStart": "90s"}))
     assert 90 < rows["default/web"]["after_s"] < 100
     assert 107 <= rows["ControlPlane"]["after_s"] <= 110
-
-
-def test_the_sentence_leaves_out_what_was_back_before_the_last_node(tmp_path: Path) -> None:
-    write(tmp_path, CLUSTER, [], "1h")
-    table = gxsim.lose(tmp_path / "cluster.yaml", ALL, duration_s="10m").returns
-    early = table.schema.table(
-        row | {"after_s": -60.0} if row["kind"] == "Service" else row for row in table.typed_rows()
-    )
-    assert "Service" not in returns_sentence(early)
-    assert "etcd +0s" in returns_sentence(early)

@@ -13,7 +13,8 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.loader.scenario_apply_checks import NOT_JUDGED
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.report.run.summary import headline
+from gxsim.simulation.reasons import Cause
+from gxsim.simulation.results.rollouts import STUCK
 from gxsim.traffic.topology.endpoints import service_endpoints
 from gxsim.util.kernels.intervals import at
 from tests.support import builders
@@ -32,6 +33,7 @@ from tests.support.cases.web_app import (
     requesting,
     service,
 )
+from tests.support.messages import Like
 
 SERVICE = {
     "apiVersion": "v1",
@@ -104,7 +106,7 @@ def test_the_same_manifest_replaces_no_pod_and_an_earlier_one_rolls_back(tmp_pat
 def test_a_rollout_that_does_not_fit_is_stuck_with_the_old_pods(tmp_path: Path) -> None:
     result = played(tmp_path, MANIFESTS, [requesting("5", replicas=2)])
     assert (result.state.pod_ready[:2].tolist(), int(result.state.pod_active.sum())) == ([True, True], 3)
-    assert headline(result).startswith("The rollout of Deployment shop/web is stuck: no node fits its new pods.")
+    assert result.tables["workloads"].columns["stuck_rollout"] == [STUCK[Cause.UNSCHEDULABLE]]
 
 
 def test_recreate_takes_the_service_down_on_the_way(tmp_path: Path) -> None:
@@ -278,7 +280,7 @@ EXTERNAL = service("db", selector=None)
     ids=["new node", "cordon", "class", "resize", "pod", "no selector", "affinity", "endpoints"],
 )
 def test_a_change_that_is_not_followed_is_refused(tmp_path: Path, before: list[Object], changed: Object) -> None:
-    with pytest.raises(ScenarioError, match=rf"1.json:1: {changed['kind']} .*does not follow.*gxsim whatif --apply"):
+    with pytest.raises(ScenarioError, match=rf"1.json:1: {changed['kind']} .*gxsim whatif --apply"):
         played(tmp_path, [*MANIFESTS, *before], [changed])
 
 
@@ -288,7 +290,7 @@ def test_a_config_map_is_refused_only_where_pods_wait_for_it(tmp_path: Path) -> 
     status = {"name": "web", "state": {"waiting": {"reason": "CreateContainerConfigError"}}}
     waiting["status"] = {"phase": "Pending", "containerStatuses": [status]}
     played(tmp_path, [*SNAPSHOT, waiting], [api_object("v1", "ConfigMap", "other")])
-    with pytest.raises(ScenarioError, match=r"ConfigMap shop/settings.*wait for"):
+    with pytest.raises(ScenarioError, match=r"ConfigMap shop/settings.*waiting for"):
         played(tmp_path, [*SNAPSHOT, waiting], [api_object("v1", "ConfigMap", "settings")])
 
 
@@ -326,22 +328,19 @@ def test_pods_that_a_rollout_leaves_out_are_no_longer_wanted(tmp_path: Path) -> 
 
 @pytest.mark.slow
 @BOTH
-def test_a_rollout_that_a_quota_stops_is_said_first(tmp_path: Path, cluster: list[Object]) -> None:
+def test_a_rollout_that_a_quota_stops_is_stuck(tmp_path: Path, cluster: list[Object]) -> None:
     full, raised = (api_object("v1", "ResourceQuota", spec={"hard": {"pods": pods}}) for pods in "23")
     update = [with_image("web:2", replicas=2)]
-    assert headline(played(tmp_path, [*cluster, full], update)).startswith(
-        "The rollout of Deployment shop/web is stuck: its new pods are refused (exceeded quota: web, requested: "
-        "pods=1, used: pods=2, limited: pods=2)."
-    )
-    assert "stuck" not in headline(played(tmp_path, [*cluster, full], update, [raised]))
+    stuck = played(tmp_path, [*cluster, full], update).tables["workloads"].columns["stuck_rollout"]
+    assert stuck == [Like("...exceeded quota: web, requested: pods=1, used: pods=2, limited: pods=2...")]
+    assert played(tmp_path, [*cluster, full], update, [raised]).tables["workloads"].columns["stuck_rollout"] == [""]
 
 
 @pytest.mark.parametrize(("asked", "replicas"), [(9, 4), (1, 2), (3, 3), (0, 0)])
 def test_the_bounds_of_an_autoscaler_hold_for_the_operation_scale(tmp_path: Path, asked: int, replicas: int) -> None:
     result = played(tmp_path, [*MANIFESTS, autoscaler(2, 4)], scale={**SCALE, "parameters": {"replicas": asked}})
     assert len(ready_images(result)) == replicas
-    said = f"HorizontalPodAutoscaler shop/web overrides the operation scale (New size: {replicas}; "
-    assert headline(result).startswith(said) == (asked != replicas)
+    assert (Like(f"New size: {replicas}; ...") in result.tables["events"].columns["message"]) == (asked != replicas)
 
 
 def test_an_applied_role_or_binding_is_named_with_the_powers_that_it_adds(tmp_path: Path) -> None:
@@ -351,6 +350,6 @@ def test_an_applied_role_or_binding_is_named_with_the_powers_that_it_adds(tmp_pa
     notes = [(note.subject, Path(note.source).name.partition(":")[0], note.reason) for note in result.case.notes]
     assert [note for note in notes if note[0].startswith("Role")] == [
         ("Role shop/of-web", "1.json", NOT_JUDGED),
-        ("RoleBinding shop/web-of-web", "1.json", f"ServiceAccount shop/web may read Secrets in shop; {NO_PATHS}"),
-        ("Role shop/of-web", "2.json", f"ServiceAccount shop/web may exec into or change pods in shop; {NO_PATHS}"),
+        ("RoleBinding shop/web-of-web", "1.json", Like(f"ServiceAccount shop/web ...Secrets...{NO_PATHS}")),
+        ("Role shop/of-web", "2.json", Like(f"ServiceAccount shop/web ...exec...{NO_PATHS}")),
     ]

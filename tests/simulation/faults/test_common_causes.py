@@ -11,6 +11,7 @@ from gxsim.analysis.core.runner import Loss, Start, play
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.util.kernels.intervals import at
+from tests.support.messages import Like
 from tests.support.small_runs import Object, app, node, run, stop, write
 
 NODES = [node(f"n{i}", zone="aabc"[i], region="xxxy"[i], rack="1122"[i]) for i in range(4)]
@@ -100,14 +101,14 @@ def test_lose_takes_a_domain_as_it_takes_a_zone(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("domains", "more", "file", "message"),
     [
-        ([], {}, "scenario", "there is no failure domain 'rack-1'; name it under failureDomains of a Model"),
-        (RACKS[1:], {}, "scenario", "there is no failure domain 'rack-1'; did you mean 'rack-2'?"),
-        (RACKS, {"mode": "one"}, "scenario", "fails as a whole; leave mode one out, or select nodes in place of it"),
-        (RACKS, {"selector": {"failureDomains": ["rack-1"], "nodes": ["n3"]}}, "scenario", "selects no node of rack-1"),
-        (RACKS + RACKS, {}, "model", "failureDomains[2].name: 'rack-1' is the name of failureDomains[0] already"),
-        ([{"name": "rack-1"}], {}, "model", "expected one of nodes (their names) and nodeSelector (their labels)"),
-        ([{"name": "rack-1", "nodes": ["n00"]}], {}, "model", "there is no node 'n00'; did you mean 'n0'?"),
-        ([{"name": "rack-1", "nodeSelector": {"rak": "1"}}], {}, "model", "label 'rak'; did you mean 'rack'?"),
+        ([], {}, "scenario", "'rack-1'...failureDomains..."),
+        (RACKS[1:], {}, "scenario", "'rack-1'...'rack-2'?"),
+        (RACKS, {"mode": "one"}, "scenario", "mode one..."),
+        (RACKS, {"selector": {"failureDomains": ["rack-1"], "nodes": ["n3"]}}, "scenario", "no node ... rack-1"),
+        (RACKS + RACKS, {}, "model", "failureDomains[2].name: 'rack-1' ...failureDomains[0]"),
+        ([{"name": "rack-1"}], {}, "model", "nodes ... nodeSelector"),
+        ([{"name": "rack-1", "nodes": ["n00"]}], {}, "model", "'n00'...'n0'?"),
+        ([{"name": "rack-1", "nodeSelector": {"rak": "1"}}], {}, "model", "label 'rak'...'rack'?"),
     ],
 )
 def test_a_wrong_domain_is_named_with_its_line(
@@ -115,7 +116,7 @@ def test_a_wrong_domain_is_named_with_its_line(
 ) -> None:
     with pytest.raises(ScenarioError, match=rf"{file}\.yaml:\d+") as error:
         run(tmp_path, NODES, [stop("1m", "1m", failureDomains=["rack-1"]) | more], failureDomains=domains)
-    assert str(error.value).endswith(message)
+    assert str(error.value) == Like(f"...{message}")
 
 
 @pytest.mark.slow

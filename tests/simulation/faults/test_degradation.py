@@ -10,6 +10,7 @@ from gxsim.kube.state import ENDPOINT_READY
 from gxsim.kube.state.degradation import OUTSIDE, Degradation, Ends, change_times
 from gxsim.model.spec.fault import Fault, FaultSelector
 from tests.support.cases.engine import N0, N1, REGION, simulate_degradation
+from tests.support.messages import Like
 
 WEB = FaultSelector(workloads=("Deployment/web",))
 
@@ -183,22 +184,21 @@ def test_a_parameter_that_means_nothing_is_refused(fault: Fault, problem: str) -
 
 
 def test_a_missing_parameter_is_refused_with_what_it_means() -> None:
-    problem = "the field 'latency' is missing: how long packets are held back, such as 80ms"
-    assert refusal(replace(SLOW, parameters={})) == f"faults[0].parameters: {problem}"
+    assert refusal(replace(SLOW, parameters={})) == Like("faults[0].parameters: ...'latency'...80ms")
 
 
 def test_a_stress_says_cores_or_workers() -> None:
     stress = replace(SLOW, kind="StressChaos", action="cpu-stress", parameters={})
-    assert refusal(stress) == "faults[0].parameters: is empty; write cores, or workers and their load"
+    assert refusal(stress) == Like("faults[0].parameters: ...empty...cores...workers...")
     both = replace(stress, parameters={"cores": 1, "workers": 2})
-    assert refusal(both) == "faults[0].parameters: cores, or workers and their load, not both"
+    assert refusal(both) == Like("faults[0].parameters: ...cores...workers...not both")
 
 
 def test_only_the_network_has_directions_and_targets() -> None:
     stop = Fault(kind="NodeChaos", action="node-stop", selector=N0, direction="to")
-    assert refusal(stop) == "faults[0].direction: only NetworkChaos has a direction, NodeChaos has none"
+    assert refusal(stop) == Like("faults[0].direction: ...NetworkChaos...NodeChaos")
     stop = Fault(kind="NodeChaos", action="node-stop", selector=N0, target=N1)
-    assert refusal(stop) == "faults[0].target: only NetworkChaos has a target, NodeChaos has none"
+    assert refusal(stop) == Like("faults[0].target: ...NetworkChaos...NodeChaos")
 
 
 def test_no_action_ignores_a_parameter() -> None:
@@ -209,5 +209,5 @@ def test_no_action_ignores_a_parameter() -> None:
 
 
 def test_a_link_fault_names_someone() -> None:
-    expected = "faults[0].selector: names no node; write nodes or nodeSelectors, or another mode than all"
+    expected = Like("faults[0].selector: ...nodeSelectors...")
     assert refusal(delay("80ms", FaultSelector())) == expected

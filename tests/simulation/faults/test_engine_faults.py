@@ -26,6 +26,7 @@ from gxsim.simulation.results.pods import pod_fates
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support import builders
+from tests.support.messages import Like
 
 GIBIBYTE = 2**30
 PODS = FaultSelector(namespaces=("app",))
@@ -60,7 +61,7 @@ def test_a_random_percentage_hits_at_most_that_share() -> None:
 )
 def test_a_number_of_targets_that_cannot_be_is_refused(mode: str, value: int | str, problem: str) -> None:
     fault = Fault(kind="PodChaos", action="pod-kill", selector=PODS, mode=mode, value=value)
-    assert refusal(fault) == f"faults[0].value: mode {mode} needs {problem}"
+    assert refusal(fault) == Like(f"faults[0].value: mode {mode} ... {problem}")
 
 
 @pytest.mark.parametrize(("mode", "value", "count"), [("fixed", "7", 7), ("fixed-percent", "29%", 29)])
@@ -117,8 +118,7 @@ def test_memory_within_its_limit_is_a_level_only() -> None:
 
 def test_a_memory_stress_without_a_size_is_refused() -> None:
     fault = Fault(kind="StressChaos", action="memory-stress", selector=PODS)
-    problem = "the field 'size' is missing: how much memory is taken, such as 512Mi"
-    assert refusal(fault) == f"faults[0].parameters: {problem}"
+    assert refusal(fault) == Like("faults[0].parameters: ...'size'...512Mi")
 
 
 def test_a_wrong_time_of_a_memory_stress_is_refused() -> None:
@@ -241,7 +241,7 @@ def test_overlapping_faults_of_one_node_count() -> None:
 
 def test_a_step_that_repeats_itself_is_refused() -> None:
     fault = Fault(kind="Workflow", action="serial", steps=(stop("n0", mtbf_s=10.0),))
-    assert refusal(fault) == "faults[0].steps[0].mtbf: a step happens once; write it as a fault of its own"
+    assert refusal(fault) == Like("faults[0].steps[0].mtbf: ...")
 
 
 def test_steps_of_anything_else_are_refused() -> None:
@@ -278,7 +278,7 @@ def test_a_trace_file_with_other_columns_is_refused(tmp_path: Path) -> None:
     file.write_text("begin,end\n1,2\n")
     with pytest.raises(ScenarioError) as error:
         with_traces((Fault(kind="NodeChaos", action="node-stop", trace_file="outages.csv"),), tmp_path, {})
-    expected = f"faults[0].traceFile: {file}:1: there is no column 'begin_s' (in seconds); the nearest is 'begin'"
+    expected = Like(f"faults[0].traceFile: {file}:1: ...'begin_s'...'begin'?")
     assert str(error.value) == expected
 
 

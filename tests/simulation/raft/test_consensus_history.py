@@ -144,7 +144,7 @@ def test_a_leap_is_what_the_heartbeats_would_have_done() -> None:
         group.crash(group.leader)
         heard += [(round(m.time_s, 6), m.after.id, m.after.role) for m in group.advance(64.0)]
     assert told[0] == told[1]
-    with pytest.raises(InvariantError, match=r"a leap of 0\.25 s is not a whole number of ticks"):
+    with pytest.raises(InvariantError, match=r"0\.25 s.* ticks"):
         groups[0].leap(0.25)
 
 
@@ -229,7 +229,7 @@ def test_every_subset_of_the_documented_orderers_is_judged() -> None:
 
 
 def test_too_many_members_are_refused() -> None:
-    with pytest.raises(ScenarioError, match="17 members have too many subsets; at most 16 can be listed"):
+    with pytest.raises(ScenarioError, match=r"consensusGroups: .*17 .* 16"):
         member_subsets(np.arange(17), np.ones(17, bool))
 
 

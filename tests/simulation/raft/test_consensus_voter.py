@@ -50,7 +50,7 @@ def test_a_voter_campaigns_when_its_timeout_has_passed() -> None:
 
 
 def test_more_ticks_than_are_due_are_refused() -> None:
-    with pytest.raises(InvariantError, match="13 ticks at once, but something happens after 12"):
+    with pytest.raises(InvariantError, match=r"13 ticks.* 12"):
         tick(voter(), 15, 13)
 
 

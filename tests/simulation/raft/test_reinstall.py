@@ -9,7 +9,6 @@ import pytest
 from gxsim.analysis.scenario.result import Result
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.diagnosis.failures import failures_of
-from gxsim.report.run.summary import headline
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.lost_voters import EMPTIED, VOTER_LOST
 from tests.support.small_runs import Object, app, node, run
@@ -59,7 +58,7 @@ def test_the_pod_of_a_local_volume_stays_in_container_creating(tmp_path: Path) -
 def test_the_pod_of_a_host_path_starts_empty_and_the_answer_says_so(tmp_path: Path, volume_type: str) -> None:
     result = run(tmp_path, database(volume_type), [reinstall()], "1h")
     assert (causes(result), down_s(result)) == ([], pytest.approx(630, abs=30))
-    assert "The data of 1 volume is lost (default/data-db-0): pods start empty." in headline(result)
+    assert [row["claim"] for row in result.tables["volumes"].rows() if row["lost"]] == ["default/data-db-0"]
 
 
 def test_a_network_volume_is_untouched(tmp_path: Path) -> None:

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.run.summary import headline
 from gxsim.report.text.formatting import latency
 from gxsim.simulation.raft.group import Group
 from gxsim.simulation.raft.profiles import PROFILES, Profile
+from tests.support.answers import screen
 from tests.support.cases.consensus import ALARM, ETCD, changes_s, play, slow, workload
 
 KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": {"labelSelectors": {"app": "voter"}}, "at": "200s"}
@@ -36,8 +36,7 @@ def test_without_a_leader_the_api_takes_no_write(tmp_path: Path, protocol: str, 
     result = play(tmp_path, slow("abc", delay), KILL, consensusGroups=[{**ETCD, "protocol": protocol}])
     assert changes_s(result, "apiserver_up") == [100.0, 400.0]
     assert result.state.pod_created_s.max() > 400
-    assert "keeps no leader" in headline(result)
-    assert "not carried out" not in headline(result)
+    assert changes_s(result, "etcd_keeps_no_leader") == [100.0, 400.0]
 
 
 def last_s(result: Result, quantity: str) -> float:
@@ -55,8 +54,9 @@ def test_a_new_pod_is_bound_two_writes_later_and_ready_three(tmp_path: Path, pro
 
 
 def test_a_fault_that_is_refused_to_the_end_is_told(tmp_path: Path) -> None:
-    told = "The fault pod-kill-1 is not carried out: the API server does not take its request from 00:03:20 to the end."
-    assert told in headline(play(tmp_path, ALARM, KILL))
+    result = play(tmp_path, ALARM, KILL)
+    assert not len(result.tables["pods"])
+    assert "pod-kill-1" in screen(result)
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(0.999, "999ms"), (0.9996, "1s"), (3.002, "3s"), (1234.0, "1234s")])

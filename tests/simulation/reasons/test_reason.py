@@ -8,7 +8,6 @@ import pytest
 import gxsim
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
-from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode, brief_text
 from gxsim.simulation.reasons.causes import RELAX_RULE, REMEDIES
 from tests.support.builders import ZONE, Object, anti_affinity, deployment, node, pod, running, snapshot, write_list
@@ -63,9 +62,9 @@ def test_full_node_does_not_hide_a_rule(tmp_path: Path, pod_spec: Object, constr
     assert reason.fit_error.constraints == {Constraint.TAINT, constraint}
     assert "2 Insufficient cpu" in reason.fit_error.message
     assert (reason.remedy == RELAX_RULE) == bool(pod_spec)
-    texts = [brief_text(reason), short_refusal(reason).lower(), *answer.missing_pods.columns["why"]]
+    texts = [brief_text(reason), *answer.missing_pods.columns["why"]]
     texts += gxsim.drain(path, ["a"]).obstacles.columns["why"]
-    assert [label in text for text in texts] == [True] * 4
+    assert [label in text for text in texts] == [True] * 3
 
 
 def test_oversized_request_is_named_with_the_rule(tmp_path: Path) -> None:

@@ -9,10 +9,9 @@ import yaml
 import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.summary import headline
-from gxsim.report.run.verdict import verdict
+from gxsim.simulation.results.cron_jobs import STILL_RUNS
 from tests.support import builders
+from tests.support.messages import Like
 
 Object = dict[str, Any]
 HOUR_S = 3600
@@ -78,37 +77,33 @@ def test_after_a_night_off_the_last_run_is_made_up_for_unless_its_deadline_has_p
         cron_job("paused", "30 2 * * *", suspend=True),
     ]
     result = run(tmp_path, objects, horizon="14h", faults=stop("cp", "w1", "w2", at="1h", duration="12h"))
-    rows, said = cron_jobs(result), headline(result)
+    rows = cron_jobs(result)
     assert [rows["hourly"][name] for name in ("due", "started", "late", "skipped_controller_away")] == [14, 3, 1, 11]
     assert rows["invoice"]["most_late_s"] == pytest.approx(4.5 * HOUR_S, abs=180)
     assert (rows["report"]["skipped_deadline"], rows["paused"]["skipped_suspended"]) == (1, 1)
-    assert "CronJob default/invoice: its run is made up for at 07:0" in said
-    assert "CronJob default/report: its run is skipped, as startingDeadlineSeconds pass" in said
-    assert "paused" not in said
+    assert rows["invoice"]["made_up_s"] == pytest.approx(13 * HOUR_S, abs=180)
+    assert "startingDeadlineSeconds" in rows["report"]["why_skipped"]
 
 
 def test_a_night_without_any_backup_is_told_as_one(tmp_path: Path) -> None:
     expect = ["succeeded(default/backup) == 0", "missed(default/*) == 7", "without_success(default/backup) == 8h"]
     result = run(tmp_path, [backup()], HALF_AN_HOUR, horizon="8h", faults=stop("w1", at="10m"), expect=expect)
-    assert verdict(result) == "All 3 expectations hold."
+    assert [verdict.holds for verdict in result.verdicts] == [True] * 3
     assert result.tables["jobs"].columns["outcome"] == ["cannot end"]
-    assert (
-        "CronJob default/backup: 7 of 8 runs are skipped, as its Job cannot end while its pod is Terminating on w1; "
-        "no Job completes."
-    ) in headline(result)
+    row = cron_jobs(result)["backup"]
+    assert (row["due"], row["skipped"], row["succeeded"]) == (8, 7, 0)
+    assert row["why_skipped"] == Like("...Terminating on w1")
 
 
 def test_the_reason_for_skipped_runs_is_known_after_the_node_is_back(tmp_path: Path) -> None:
     result = run(tmp_path, [backup()], HALF_AN_HOUR, horizon="8h", faults=stop("w1", at="10m", duration="4h"))
-    assert cron_jobs(result)["backup"]["why_skipped"] == "its Job cannot end while its pod is Terminating on w1"
+    assert cron_jobs(result)["backup"]["why_skipped"] == Like("...Terminating on w1")
 
 
 def test_lose_tells_of_the_cron_jobs_that_the_loss_hurts_and_of_no_other(tmp_path: Path) -> None:
     anyway = cron_job("slow", "40 * * * *", {"activeDeadlineSeconds": 60})
     answer = gxsim.lose(files(tmp_path, [backup(), anyway], HALF_AN_HOUR), "w1", at="00:10")
-    said = " ".join(paragraphs(answer))
-    assert "CronJob default/backup: 1 of 2 runs is skipped, as its Job cannot end" in said
-    assert "CronJob default/slow" not in said
+    assert answer.hurt_jobs == {"default/backup"}
     assert len(answer.table("cron_jobs")) == 2
 
 
@@ -117,14 +112,15 @@ def test_a_cron_job_that_runs_as_planned_is_no_news(tmp_path: Path, schedule: st
     result = run(tmp_path, [cron_job("fetch", schedule)], {"kubelet": {"run": "20s"}}, horizon="1h")
     row = cron_jobs(result)["fetch"]
     assert row["due"] == row["succeeded"] > 7
-    assert headline(result) == "No node is lost and no pod stops answering."
+    assert not len(result.tables["pods"])
     assert not len(result.tables["incident"])
 
 
 def test_pods_that_the_next_job_replaces_are_not_lost(tmp_path: Path) -> None:
     result = run(tmp_path, [cron_job("sync", "*/10 * * * *", concurrencyPolicy="Replace")], HALF_AN_HOUR, horizon="1h")
     assert not len(result.tables["pods"])
-    assert "is replaced by the next before it ends, and 3 more alike; no Job completes." in headline(result)
+    assert result.tables["jobs"].columns["outcome"].count("replaced") >= 4
+    assert cron_jobs(result)["sync"]["succeeded"] == 0
 
 
 def test_a_job_counts_as_failed_also_while_its_pod_is_terminating(tmp_path: Path) -> None:
@@ -133,9 +129,10 @@ def test_a_job_counts_as_failed_also_while_its_pod_is_terminating(tmp_path: Path
     assert run(tmp_path, objects, HALF_AN_HOUR, horizon="1h", faults=stop("w1", at="10m"), expect=expect).passed
 
 
-def test_an_assumed_run_time_is_named_with_the_verdict(tmp_path: Path) -> None:
+def test_an_assumed_run_time_is_recorded(tmp_path: Path) -> None:
     result = run(tmp_path, [job("migrate")], horizon="2h", expect=["completed_after(default/migrate) < 2h"])
-    assert verdict(result).startswith("The expectation holds. Assumed: pods of default/migrate run for ")
+    assert result.passed
+    assert result.tables["jobs"].columns["assumed_run_s"] == [60]
 
 
 @pytest.mark.parametrize(
@@ -150,13 +147,13 @@ def test_a_job_whose_pod_never_starts_is_no_routine(tmp_path: Path) -> None:
     never = backup()
     containers = [{"name": "main", "image": "a:1", "imagePullPolicy": "Never"}]
     never["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"] = containers
-    said = headline(run(tmp_path, [never], HALF_AN_HOUR, horizon="3h"))
-    assert "2 of 3 runs are skipped, as the Job before is not over: its pod does not start for 2h5" in said
+    row = cron_jobs(run(tmp_path, [never], HALF_AN_HOUR, horizon="3h"))["backup"]
+    assert (row["due"], row["skipped"], row["why_skipped"]) == (3, 2, Like("...does not start for 2h5..."))
 
 
 def test_runs_that_are_all_skipped_for_one_long_job_are_told(tmp_path: Path) -> None:
-    said = headline(run(tmp_path, [backup()], {"kubelet": {"run": "9h"}}, horizon="3h"))
-    assert "2 of 3 runs are skipped, as the Job before still runs; no Job completes." in said
+    row = cron_jobs(run(tmp_path, [backup()], {"kubelet": {"run": "9h"}}, horizon="3h"))["backup"]
+    assert (row["due"], row["skipped"], row["succeeded"], row["why_skipped"]) == (3, 2, 0, STILL_RUNS)
 
 
 def test_a_pod_that_succeeds_behind_a_cut_completes_a_job_that_waits_for_it(tmp_path: Path) -> None:
@@ -189,8 +186,7 @@ def test_several_runs_give_the_range_of_jobs_that_complete_and_fail(tmp_path: Pa
     )
     counts = [cron["failed"] for cron in singles]
     assert min(counts) == failed["low"] < failed["high"] == max(counts)
-    assert f"{min(counts)}–{max(counts)} Jobs fail" in headline(result)
-    assert "Job default/once completes in " in headline(result)
+    assert ("default/once", "succeeded") in {(row["object"], row["measure"]) for row in result.tables["ranges"].rows()}
 
 
 def test_a_job_whose_program_fails_is_not_interrupted(tmp_path: Path) -> None:

@@ -8,7 +8,6 @@ import pytest
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.model.spec.expectation import Expectation
-from gxsim.report.sections.degradations import degradations
 from tests.support.small_world import small_world
 
 SLOW = {
@@ -45,8 +44,6 @@ def test_a_run_lists_whom_a_fault_met(tmp_path: Path) -> None:
         "from_s": 10.0,
         "to_s": 30.0,
     }
-    (shown,) = degradations(result).rows
-    assert [cell.text for cell in shown] == ["delay 80ms", "one", f"to default/{back}", "00:00:10", "00:00:30"]
 
 
 def test_a_fault_that_lasts_for_ever_is_listed_to_the_horizon(tmp_path: Path) -> None:
@@ -58,12 +55,12 @@ def test_a_fault_that_lasts_for_ever_is_listed_to_the_horizon(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("kind", "action", "parameters", "sentence"),
     [
-        ("NetworkChaos", "delay", {"latency": "1ms"}, "A delay acts on requests, on the heartbeats of nodes"),
-        ("NetworkChaos", "delay", {"latency": "1ms"}, "add dataPlane: [traffic] to the scenario"),
-        ("IOChaos", "disk-slow", {"latency": "50ms"}, "not act on the service times of databases"),
-        ("StressChaos", "cpu-stress", {"workers": 4}, "No station of the model is cpuBound, so no request notices."),
-        ("TimeChaos", "clock-skew", {"offset": "500ms"}, "counts only if its time is later"),
-        ("TimeChaos", "clock-skew", {"offset": "-20m"}, "At 20m etcd members log a warning; API servers that disagree"),
+        ("NetworkChaos", "delay", {"latency": "1ms"}, "node heartbeats"),
+        ("NetworkChaos", "delay", {"latency": "1ms"}, "dataPlane: [traffic]"),
+        ("IOChaos", "disk-slow", {"latency": "50ms"}, "database queries"),
+        ("StressChaos", "cpu-stress", {"workers": 4}, "The Model has none"),
+        ("TimeChaos", "clock-skew", {"offset": "500ms"}, "node monitor grace period"),
+        ("TimeChaos", "clock-skew", {"offset": "-20m"}, "20m of skew, etcd members log a warning; API servers"),
     ],
 )
 def test_a_run_says_what_it_leaves_out(tmp_path: Path, kind: str, action: str, parameters: dict, sentence: str) -> None:

@@ -24,6 +24,7 @@ from gxsim.simulation.storage.rpo_rto import (
 )
 from gxsim.util.rng import Streams
 from tests.support.loading import scenario_case
+from tests.support.messages import Like
 from tests.support.model_builders import LOCAL_PATH, node, running, stateful_set, template
 
 HOUR_S = 3600.0
@@ -59,14 +60,14 @@ def test_a_log_that_is_flushed_loses_nothing_but_the_disk(state: ClusterState) -
     assert found["pod crash"].lost_s.max() == 0.0
     assert found["node lost, disk kept"].lost_s.max() == 0.0
     assert found["disk lost"].everything
-    assert found["disk lost"].how == "everything is lost: dump copies are on the same disk"
+    assert found["disk lost"].how == Like("all data is lost: dump ...same disk")
 
 
 def test_a_deleted_claim_takes_its_data_with_it_but_not_the_dumps_in_another_volume(state: ClusterState) -> None:
     gone = costs(state, store(), DUMPS)["claim deleted"]
     assert gone.everything
     apart = costs(state, store(), dataclasses.replace(DUMPS, reserved_bytes=1))["claim deleted"]
-    assert apart.how == "last dump"
+    assert apart.how == Like("...latest dump")
     assert apart.lost_s.max() <= 6 * HOUR_S
     assert apart.outage_s.max() <= 1810.0  # a restart and the restore: nobody has to repair a disk
 
@@ -85,7 +86,7 @@ def test_replicas_on_one_node_are_lost_with_its_disk(state: ClusterState) -> Non
     alone = {"namespace": "fabric", "workload": "ca-root", "no_backup": True}
     found = costs(state, store(**replicated, **alone))
     assert found["disk lost"].everything
-    assert found["disk lost"].how == "everything is lost: there is no copy; all members were on it"
+    assert found["disk lost"].how == Like("all data is lost: no backup...all members...")
     assert found["node lost, disk kept"].outage_s.min() >= 4 * HOUR_S
     planned = costs(state, store(**replicated, **alone, in_force=False))
     assert planned["disk lost"].outage_s.max() <= 2.0

@@ -7,9 +7,8 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.report.capacity.forecast_opening import forecast_lines
-from gxsim.report.sections.risk import copies_cell
 from gxsim.simulation.storage.databases import prometheus_block_s
+from tests.support.answers import screen
 from tests.support.cases.storage import DAY_S, GI, PG, WAL, first, replicated, scenario, stop
 
 DUMP = {"name": "dump", "every": "6h", "keep": 1, "restore": ["10m", "30m"], **PG}
@@ -69,14 +68,13 @@ def test_a_crash_takes_as_long_in_a_run_as_its_table_says(
 def test_data_that_is_gone_with_its_disk_is_never_served_again(tmp_path: Path) -> None:
     volume = first(gxsim.run(scenario(tmp_path, {"stores": [{"name": "one", **PG}], "backups": [DUMP]})), "volumes")
     assert (volume["disk_loss_s"], volume["disk_outage_s"]) == (math.inf, math.inf)
-    assert copies_cell(volume).text == "backup on the same disk"
+    assert (volume["backup"], volume["backup_off_node"]) == (DUMP["name"], False)
 
 
 @pytest.mark.parametrize("model", [{}, {"stores": [{"name": "one", **PG}]}])
 def test_without_backups_in_the_model_the_loss_of_a_disk_is_unknown(tmp_path: Path, model: dict[str, Any]) -> None:
     volume = first(gxsim.run(scenario(tmp_path, model)), "volumes")
     assert (volume["backup"], volume["disk_loss_s"], volume["disk_outage_s"]) == (None, None, None)
-    assert copies_cell(volume).text == "unknown"
 
 
 def test_without_a_rate_the_time_of_a_restore_is_unknown(tmp_path: Path) -> None:
@@ -120,7 +118,7 @@ def test_services_fail_with_a_full_disk_and_may_fail_with_a_full_claim(tmp_path:
 @pytest.mark.slow
 def test_the_headline_names_the_writes_that_decide_it() -> None:
     answer = gxsim.forecast("gx/node-loss", horizon_days=30, paths=100, from_traffic=True)
-    assert "assumes 36 writes/s" in " ".join(forecast_lines(answer, None))
+    assert "36 writes/s" in screen(answer, verbose=True)
 
 
 def test_prometheus_keeps_a_block_beyond_its_retention() -> None:
