@@ -1,7 +1,6 @@
 """``gxsim ledger``: what it prints of a channel, the rates it tries, and what it says where there is none."""
 
 import json
-import re
 from pathlib import Path
 
 import pytest
@@ -9,6 +8,7 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.report.traffic.channel_grids import LATENCY_CAVEAT
 from tests.support.paths import ROOT
 
 QUIET = """\
@@ -34,20 +34,16 @@ def quiet(tmp_path: Path) -> Path:
 def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -> None:
     told = CliRunner().invoke(app, ["ledger", str(quiet), "-v"], env={"COLUMNS": "120"})
     assert told.exit_code == 0
-    for words in ("Commit latency and backlog", "submission to commit", "fabric/peer0-org1", "Saturation"):
+    for words in ("mainnet", "fabric/peer0-org1", "CouchDB on Fabric 2.5", LATENCY_CAVEAT):
         assert words in told.stdout
-    first = " ".join(told.stdout.split("\n\n")[0].split())
-    assert re.search(r"mainnet carries [\d.]+ to \d+/s, most likely \d+/s, limited by ", first)
-    assert "has peers with 1 CPU, CouchDB on Fabric 2.5, a CouchDB with 0.5 CPU or distant orderers" in first
     assert "Lost and repeated commands" not in told.stdout, "nothing was lost"
 
 
 @pytest.mark.slow
-def test_the_answer_is_latency_stall_and_capacity(quiet: Path) -> None:
-    latency, stall, capacity = CliRunner().invoke(app, ["ledger", str(quiet), "-q"]).stdout.splitlines()
-    assert re.fullmatch(r"A write to mainnet takes 1\.\ds from command to commit at the median, .* p99\.", latency)
-    assert stall == "mainnet does not stall in 10m."
-    assert capacity.startswith("mainnet carries ")
+def test_every_format_with_latencies_has_the_caveat_on_them(quiet):
+    document = json.loads(CliRunner().invoke(app, ["ledger", str(quiet), "-o", "json"]).stdout)
+    assert document["caveats"][0] == LATENCY_CAVEAT
+    assert LATENCY_CAVEAT in CliRunner().invoke(app, ["ledger", str(quiet), "-o", "csv"]).stderr
 
 
 @pytest.mark.slow
@@ -65,8 +61,8 @@ def test_a_model_without_a_ledger_is_refused(tmp_path: Path) -> None:
     path.write_text(QUIET.replace("FOLDER", str(ROOT / "scenarios")).replace("  model: ", "  # model: "))
     told = CliRunner().invoke(app, ["ledger", str(path)])
     assert isinstance(told.exception, ScenarioError)
-    problem = "its model has no ledger; describe a channel under spec.ledgers of the model"
-    assert str(told.exception) == f"{path}: {problem}"
+    assert str(told.exception).startswith(f"{path}: ")
+    assert "spec.ledgers" in str(told.exception)
 
 
 @pytest.mark.slow

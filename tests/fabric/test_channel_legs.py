@@ -1,11 +1,10 @@
-"""Each connection of a channel, cut alone: the graph, the played ledger and the first lines agree on what stops."""
+"""Each connection of a channel, cut alone: the graph, the ledger and the reported cause agree on what stops."""
 
 from pathlib import Path
 
 import pytest
 
 import gxsim
-from gxsim.report.run.summary import answer_sentences
 from tests.support.cases.dependencies import intervals, own
 from tests.support.cases.ledger import channel, partition, policy
 from tests.support.cases.web_app import saved
@@ -50,8 +49,9 @@ def test_a_leg_that_is_cut_carries_nothing_and_is_named(tmp_path: Path, leg: tup
     assert intervals(result, "trade", "Channel") == [(from_s, HORIZON_S, "fails" if leg in OF_COMMITS else "degraded")]
     assert (at_last(result, "committed") > 0, at_last(result, "projected")) == (leg in OF_EVENTS, 0)
     assert result.tables["projections"].columns["oldest_s"][0] == pytest.approx(HORIZON_S - from_s, abs=0.01)
-    called = "a majority of orderers" if leg[1] == "orderer" else f"shop/{leg[1]}"
-    assert f"cut keeps shop/{leg[0]} from {called}." in " ".join(answer_sentences(result)[:2])
+    called = "orderers" if leg[1] == "orderer" else f"shop/{leg[1]}"
+    cuts = [row["cut"] for name in ("failing", "projections") for row in result.tables[name].rows() if row.get("cut")]
+    assert any(f"shop/{leg[0]}" in text and called in text for text in cuts)
 
 
 @pytest.mark.slow

@@ -16,7 +16,6 @@ from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, ledger_history, pause_table
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
-from gxsim.report.traffic.ledger import drained, idle_s, stall_s
 from gxsim.simulation.results.nodes import node_load
 from gxsim.util.kernels.uptime import windows_of
 from tests.support.loading import scenario_result
@@ -42,6 +41,21 @@ def away(*times_s: float) -> NDArray:
 def watched(*, rate: float = RATE, horizon_s: float = HORIZON_S, bin_s: float = 60.0, **parts: Any) -> LedgerSeries:
     commands = poisson(rate, horizon_s, np.random.default_rng(3), chunk=3000)
     return ledger_series(Channel(**{"ledger": LEDGER} | parts), commands, horizon_s, bin_s=bin_s)
+
+
+def stall_s(series):
+    stall = series.longest_pause(STALLED)
+    return stall.lasts_s if stall else 0.0
+
+
+def idle_s(series):
+    idle = series.longest_pause(IDLE)
+    return idle.lasts_s if idle else 0.0
+
+
+def drained(series):
+    stall = series.longest_pause(STALLED)
+    return stall.caught_up_s if stall else None
 
 
 def measured(series: LedgerSeries, measure: str) -> float:

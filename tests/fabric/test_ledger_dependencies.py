@@ -19,7 +19,6 @@ from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.model.spec.ledger import Ledger, LedgerCosts, LedgerPatience
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Growth
-from gxsim.report.traffic.ledger import channels
 from gxsim.util.kernels.uptime import ALWAYS
 from tests.support.paths import ROOT
 
@@ -153,10 +152,11 @@ def test_without_its_database_a_channel_commits_nothing_and_says_why(tmp_path: P
     (series,) = result.ledgers
     assert series.committed[3:].sum() == 0
     assert series.outbox[-1] == series.outbox[2] < 300, "its CouchDB is far away, so that the gateway was full"
-    note = channels(result).note
-    assert "backend-mainnet/postgres-primary, which holds the outbox of mainnet, failed for" in note
-    assert "assumes 36 writes/s" in note
-    assert "it allows 0.12 to 0.58 writes/s" in note
+    failure = next(failure for failure in result.tables["failing"].rows() if failure["kind"] == "Channel")
+    assert "postgres" in failure["first_cause"]
+    (inputs,) = result.tables["ledger_inputs"].rows()
+    assert inputs["writes_per_s"] == pytest.approx(36, abs=0.05)
+    assert (inputs["growth_low_per_s"], inputs["growth_high_per_s"]) == pytest.approx((0.12, 0.58), abs=0.005)
 
 
 @pytest.mark.slow

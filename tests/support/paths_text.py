@@ -1,10 +1,9 @@
 """The text of ``gxsim paths``."""
 
-from gxsim.analysis.scenario.paths import PathsAnswer
-from gxsim.report.traffic.failed_requests import paths_opening
+from gxsim.report.render import render
 
 
-def first_lines(answer: PathsAnswer) -> list[str]:
-    """Return the lines before the tables."""
-    sentences, lines = paths_opening(answer)
-    return [*sentences, *lines]
+def first_lines(result):
+    """Return the headline, facts, fixes and caveats of the report."""
+    answer = render(result)
+    return [answer.headline, *answer.facts, *(fix.text for fix in answer.fixes), *answer.caveats]

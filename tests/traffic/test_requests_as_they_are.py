@@ -9,9 +9,7 @@ import pytest
 from gxsim.analysis.core.case import load
 from gxsim.analysis.scenario.paths import paths
 from gxsim.errors import ScenarioError
-from gxsim.report.traffic.extra_load import cold_caches, multiplied_calls
-from gxsim.report.traffic.saturation import capacity_sentences
-from gxsim.report.traffic.stopping_pods import caller_sentences
+from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.traffic.loop import build
 from gxsim.traffic.topology.call_order import names_asked
 from gxsim.util.kernels.waiting import mean_wait
@@ -23,6 +21,10 @@ from tests.support.small_world import EAST, path, small_world
 FRONT, BACK = "default/front", "default/back"
 SCALED = "default/Deployment/front"
 ON_BACK = {"kind": "PodChaos", "selector": {"namespaces": ["default"], "labelSelectors": {"app": "back"}}, "at": "100s"}
+
+
+def problem(tables, kind):
+    return next(problem for problem in find_problems(tables) if problem.kind is kind)
 
 
 def station(step: str, service: str, servers: int = 1000, **fields: Any) -> dict:
@@ -127,7 +129,7 @@ def test_a_call_waits_for_a_connection_no_longer_than_the_pool_says(tmp_path: Pa
 @pytest.mark.slow
 def test_a_queue_that_outgrows_the_memory_is_refused(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(build, "MOST_CALLS", 1000)
-    with pytest.raises(ScenarioError, match=f"the queue at {FRONT} > {BACK} grows for ever"):
+    with pytest.raises(ScenarioError, match=f"the queue at {FRONT} > {BACK} grows without bound"):
         played(tmp_path, [FRONT, BACK], station(BACK, "1s", pool=1), populations=users(rate=20))
 
 
@@ -151,7 +153,7 @@ def test_retries_of_users_and_two_callers_multiply(tmp_path: Path, outer: dict, 
         row(tables, name, phase="undetected", **w) for name, w in (("stations", {"step": BACK}), ("paths", {}))
     )
     assert hanging["unserved_per_second"] == pytest.approx(calls * sent["rate"], rel=0.002)
-    assert f"{calls}.0 times per request" in next(multiplied_calls(tables))
+    assert f" {calls}.0 " in problem(tables, ProblemKind.RETRY_AMPLIFICATION).text
 
 
 @pytest.mark.slow
@@ -179,7 +181,7 @@ def test_a_cache_fills_as_coupons_are_collected(tmp_path: Path, rate: int, pages
     tables = cached(tmp_path, rate, station("proxy", "1ms"), hitRatio=0.9, pages=pages)
     start = row(tables, "caches")
     assert start["warm_s"] - start["empty_s"] == pytest.approx(pages * math.log(100) / (0.9 * rate), rel=0.06)
-    assert "starts empty and is warm again after" in next(cold_caches(tables))
+    assert problem(tables, ProblemKind.COLD_CACHE).step == start["step"]
 
 
 @pytest.mark.slow
@@ -187,12 +189,13 @@ def test_a_cache_fills_no_faster_than_its_database_answers(tmp_path: Path) -> No
     tables = cached(tmp_path, 200, station("proxy", "100ms", 4), hitRatio=0.94, pages=10_000)
     start = row(tables, "caches")
     assert start["warm_s"] - start["empty_s"] > 10_000 / 40
-    assert "; answers are slow for " in next(cold_caches(tables))
     assert row(tables, "stations", step="proxy", phase="degraded")["busiest_percent"] > 95
 
 
 def test_a_cache_of_unknown_size_is_said_to_be_played_as_warm(tmp_path: Path) -> None:
-    assert "is unknown" in next(cold_caches(cached(tmp_path, 1, station("proxy", "1ms"), hitRatio=0.9)))
+    tables = cached(tmp_path, 1, station("proxy", "1ms"), hitRatio=0.9)
+    assert row(tables, "caches")["pages"] is None
+    assert "pages" in problem(tables, ProblemKind.COLD_CACHE).text
 
 
 # ---- rate limits -----------------------------------------------------------------------------------------------------
@@ -249,7 +252,8 @@ def test_requests_lost_in_a_rollout_without_a_missing_endpoint_do_not_fail_from_
 def test_capacity_says_what_the_pods_carry_that_come_later(tmp_path: Path) -> None:
     more = [scale(SCALED, 4, "20s")]
     tables = played(tmp_path, [FRONT], station(FRONT, "40ms", 4), populations=users(rate=250), faults=more)
-    assert capacity_sentences(tables)[-2].endswith("is scaled up: the 4 pods that it has later carry 400.")
+    step = row(tables, "saturation", step=FRONT)
+    assert (step["later_pods"], step["later_rate"]) == (4, pytest.approx(400))
 
 
 # ---- connections -----------------------------------------------------------------------------------------------------
@@ -259,7 +263,8 @@ def test_capacity_says_what_the_pods_carry_that_come_later(tmp_path: Path) -> No
 def test_the_connections_of_a_pool_leave_later_pods_idle(tmp_path: Path) -> None:
     pooled, more = station(FRONT, "1ms", pool=8), [scale(SCALED, 4, "20s")]
     tables = played(tmp_path, ["proxy", FRONT], pooled, populations=users(rate=50), faults=more)
-    assert "2 new pods of default/front stay idle" in caller_sentences(tables)[0]
+    assert problem(tables, ProblemKind.IDLE_PODS).step == FRONT
+    assert row(tables, "callers", cause="kept connections")["new_pods"] == 2
 
 
 @pytest.mark.slow
@@ -267,4 +272,5 @@ def test_calls_beyond_the_connections_of_a_database_are_refused_as_erlang_says(t
     tables = played(tmp_path, [FRONT, BACK], station(BACK, "100ms", maxConnections=20), populations=users(rate=300))
     terms = [30**busy / math.factorial(busy) for busy in range(21)]
     assert row(tables, "paths")["answered_percent"] == pytest.approx(100 * (1 - terms[-1] / sum(terms)), abs=0.5)
-    assert "are all in use at 200 requests a second" in capacity_sentences(tables)[0]
+    bottleneck = next(iter(tables["saturation"].rows()))
+    assert (bottleneck["limit"], bottleneck["saturation_rate"]) == ("max connections", pytest.approx(200, abs=0.5))

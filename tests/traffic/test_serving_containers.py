@@ -10,11 +10,11 @@ from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.snapshot.values import pause
 from gxsim.kube.decode.pre_stop import pre_stop_of
 from gxsim.model.k8s.pod import PreStop
-from gxsim.report.traffic.serving_containers import serving_sentences
-from gxsim.report.traffic.stopping_pods import caller_sentences
+from gxsim.report.render import render
+from gxsim.report.traffic.problems import ProblemKind, find_problems
+from gxsim.report.traffic.serving_containers import serving_caveats, serving_fixes
 from tests.support.builders import Object
 from tests.support.cases.traffic import findings, ingress, own, played, service, written
-from tests.support.paths_text import first_lines
 
 ROLLOUT = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["web"]}, "at": "10s"}
 TWO_PORTS = [{"name": "a", "port": 81, "targetPort": 9000}, {"name": "b", "port": 82, "targetPort": 8080}]
@@ -62,7 +62,7 @@ def test_the_container_with_the_port_that_is_named_decides(
     containers = (container(f"c{port}", port, "sleep 9" if port == sleeping else "") for port in (9000, 8080))
     answer = played(tmp_path, ROLLOUT, web(*containers, ports=TWO_PORTS), naming(how, 82))
     assert failed(answer) == refused
-    assert not any(" serves " in sentence for sentence in serving_sentences(answer.traffic.plan))
+    assert not any("to serve" in caveat for caveat in serving_caveats(answer.traffic.plan))
 
 
 METRICS_FIRST = [{"name": "metrics", "port": 9000}, {"name": "api", "port": 8080}]
@@ -74,28 +74,29 @@ METRICS_FIRST = [{"name": "metrics", "port": 9000}, {"name": "api", "port": 8080
         (
             web(container("side", 9000), container("app", 8080, "sleep 9"), ports=METRICS_FIRST),
             0,
-            "container app serves shop/web (its ports lead to several)",
+            "side",
         ),
-        (web(container("one", hook="sleep 9"), container("two")), 0, "if two does, from a deletion on"),
-        (web(container("log", hook="sleep 9"), container("app")), REFUSED, "if log does, 9s after a deletion"),
-        (web(container("proxy", 80, "sleep 9"), container("app", 8080)), 0, "if it needs app"),
-        (web(container("app", 80, "nginx -s quit; sleep 9")), REFUSED, "stops the server before it sleeps"),
-        (web(container("app", 80, "/drain --now && sleep 9")), 0, "`/drain` before the sleep"),
+        (web(container("one", hook="sleep 9"), container("two")), 0, "two"),
+        (web(container("log", hook="sleep 9"), container("app")), REFUSED, "log"),
+        (web(container("proxy", 80, "sleep 9"), container("app", 8080)), 0, "app"),
+        (web(container("app", 80, "nginx -s quit; sleep 9")), REFUSED, "(container app)"),
+        (web(container("app", 80, "/drain --now && sleep 9")), 0, "`/drain`"),
         (web(container("one", hook="sleep 9"), container("two", hook="sleep 9")), 0, ""),
         (web(container("app", 80, "sleep 9"), container("exporter", 9000)), 0, ""),
     ],
 )
-def test_the_first_lines_name_a_guess_that_decides(
+def test_a_guess_that_decides_names_its_container_or_command(
     tmp_path: Path, objects: list[Object], refused: Any, words: str
 ) -> None:
     answer = played(tmp_path, ROLLOUT, objects)
     assert failed(answer) == refused
-    assert words in " ".join(first_lines(answer)) if words else not serving_sentences(answer.traffic.plan)
+    remarks = [*serving_caveats(answer.traffic.plan), *serving_fixes(answer.traffic.plan)]
+    assert words in remarks[0] if words else not remarks
 
 
 def test_no_guess_is_named_where_no_pod_stops(tmp_path: Path) -> None:
     answer = gxsim.paths(written(tmp_path, web(container("one", hook="sleep 9"), container("two"))), rate=1)
-    assert not serving_sentences(answer.traffic.plan)
+    assert not serving_caveats(answer.traffic.plan)
 
 
 @pytest.mark.parametrize(
@@ -141,9 +142,9 @@ def test_a_workload_that_is_scaled_to_zero_is_called_that(tmp_path: Path, replic
 def test_what_pods_refuse_that_are_published_before_they_are_ready_is_put_down_to_that(tmp_path: Path) -> None:
     objects = web(container("app", 80, "sleep 5"), publishNotReadyAddresses=True)
     answer = played(tmp_path, ROLLOUT, objects, own("Model", podTimings=[{"ready": "10s"}]))
-    (sentence,) = caller_sentences(answer.tables)
-    assert f"refuses {answer.tables['request_failures'].columns['failed'][0]:,} requests" in sentence
-    assert "publishNotReadyAddresses" in sentence
+    (caller,) = answer.tables["callers"].rows()
+    assert caller["requests"] == answer.tables["request_failures"].columns["failed"][0]
+    assert [problem.kind for problem in find_problems(answer.tables)] == [ProblemKind.UNREADY_ENDPOINTS]
 
 
 @pytest.mark.parametrize(("stop", "is_advised"), [("60s", True), ("2s", False)])
@@ -154,4 +155,4 @@ def test_a_longer_grace_period_is_advised_where_it_cuts_requests_off(
     model = own("Model", podTimings=[{"stop": stop}], stations=[station])
     answer = played(tmp_path, ROLLOUT, web(container("app", 80, "sleep 5"), grace_s=9), model)
     assert failed(answer)
-    assert ("terminationGracePeriodSeconds" in " ".join(first_lines(answer))) == is_advised
+    assert any("terminationGracePeriodSeconds" in fix.text for fix in render(answer).fixes) == is_advised

@@ -620,15 +620,15 @@ def test_a_station_that_works_more_than_it_can_is_noticed(tmp_path: Path) -> Non
     [
         (
             {"network": {**network(), "regions": network()["regions"][:1], "links": []}},
-            "network.regions: node two has the label topology.kubernetes.io/region=west; list that region here",
+            "network.regions: node two has the label topology.kubernetes.io/region=west",
         ),
-        ({"paths": []}, "model: no request is sent; list populations, and paths with a share"),
+        ({"paths": []}, "model: no requests"),
     ],
 )
 def test_paths_that_lead_nowhere_are_refused(tmp_path: Path, model: dict[str, Any], problem: str) -> None:
     with pytest.raises(ScenarioError) as raised:
         traffic_of(small_world(tmp_path, **model))
-    assert str(raised.value) == problem
+    assert str(raised.value).startswith(problem)
 
 
 @pytest.mark.slow
@@ -652,7 +652,7 @@ def test_times_of_thousands_of_years_are_rounded_and_not_lost(tmp_path: Path) ->
 def test_traffic_without_users_is_refused(tmp_path: Path) -> None:
     case = small_world(tmp_path, populations=[])
     result = simulate(case)
-    with pytest.raises(ScenarioError, match="no request is sent"):
+    with pytest.raises(ScenarioError, match="no requests are configured"):
         traffic_tables(case, Health(result.timeline, case.model), Streams(1))
 
 

@@ -10,7 +10,7 @@ from gxsim.analysis.core.case import load
 from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
-from gxsim.report.traffic.paths import answer_grids
+from gxsim.report.render import render
 from tests.support.builders import dump_yaml
 from tests.support.cases.traffic import scale
 from tests.support.small_world import HOST, path, small_world
@@ -230,6 +230,6 @@ def test_an_outage_that_is_a_stop_as_a_whole_keeps_its_name(tmp_path: Path) -> N
 
 
 def test_the_rate_of_requests_is_named_beside_the_figures(tmp_path: Path) -> None:
-    titles = {grid.name: grid.title for grid in answer_grids(paths(small_world(tmp_path)))}
-    assert titles["paths"] == "Requests of users (assumes 100 requests/s)"
-    assert titles["saturation"] == "Capacity (assumes 100 requests/s)"
+    titles = {grid.name: grid.title for grid in render(paths(small_world(tmp_path))).details()}
+    assert "100 requests/s" in titles["paths"]
+    assert "100 requests/s" in titles["saturation"]

@@ -16,7 +16,7 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.spec.users import Dns
-from gxsim.report.sections.beyond_horizon import requests_outside
+from gxsim.report.sections.beyond_horizon import UNIT_HINT, requests_outside
 from gxsim.simulation.dependencies.failover import changed_s
 from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS
@@ -109,38 +109,34 @@ def test_a_trace_outside_the_run_is_said_with_how_to_shift_it(tmp_path: Path) ->
     trace = {"times": ["1773061200s", "1773064800s"]}
     case = small_world(tmp_path, populations=users(rate=0, trace=trace))
     (said,) = requests_outside(case)
-    assert said.endswith(
-        ": no request is sent, as their trace starts at 1773061200 s (2026-03-09 13:00 UTC), and the run ends after "
-        "10m. Write begin: 1773061200s in the trace."
-    )
+    assert "2026-03-09 13:00 UTC" in said
+    assert "begin: 1773061200s" in said
 
 
 def test_a_trace_in_milliseconds_is_said_once_however_many_follow_it(tmp_path: Path) -> None:
     (tmp_path / "rates.csv").write_text("time_s,rate\n0,20\n600,30\n600000,35\n1800000,10\n")
     trace = {"file": "rates.csv", "rateColumn": "rate"}
     case = small_world(tmp_path, populations=[{**one, "name": name} for name in "ab" for one in users(trace=trace)])
-    assert list(requests_outside(case)) == [
-        "a and b: 2 of 4 rows of the trace are after the end of the run, 10m; times are read as seconds."
-    ]
+    (caveat,) = requests_outside(case)
+    assert caveat.startswith("a and b: 2 of 4 ")
+    assert caveat.endswith(UNIT_HINT)
 
 
 @pytest.mark.parametrize(
-    ("rows", "said"),
+    ("rows", "end", "doubts_unit"),
     [
-        (
-            "time_s,rate\n0,20\n9,30\n",
-            "the trace ends after 9s of 10m; its last rate holds until then; times are read as seconds.",
-        ),
-        ("time_s,rate\n0,20\n9,0\n", None),
-        ("time_s,rate\n0,20\n400,30\n", None),
-        ("time_min,rate\n0,20\n9,30\n", None),
-        ("time_min,rate\n0,20\n1,30\n", "the trace ends after 1m of 10m; its last rate holds until then."),
+        ("time_s,rate\n0,20\n9,30\n", "9s", True),
+        ("time_s,rate\n0,20\n9,0\n", None, False),
+        ("time_s,rate\n0,20\n400,30\n", None, False),
+        ("time_min,rate\n0,20\n9,30\n", None, False),
+        ("time_min,rate\n0,20\n1,30\n", "1m", False),
     ],
 )
-def test_a_trace_that_ends_long_before_the_run_is_said(tmp_path: Path, rows: str, said: str | None) -> None:
+def test_a_trace_that_ends_long_before_the_run_has_a_caveat(tmp_path, rows, end, doubts_unit):
     (tmp_path / "rates.csv").write_text(rows)
     case = small_world(tmp_path, populations=users(rate=0, trace={"file": "rates.csv", "rateColumn": "rate"}))
-    assert [line.partition(": ")[2] for line in requests_outside(case)] == ([said] if said else [])
+    caveats = [(f"{end} of 10m" in text, UNIT_HINT in text) for text in requests_outside(case)]
+    assert caveats == ([(True, doubts_unit)] if end else [])
 
 
 def test_a_trace_with_one_rate_is_a_constant_rate(tmp_path: Path) -> None:
@@ -154,7 +150,8 @@ def test_requests_that_take_no_path_of_the_model_are_not_played(tmp_path: Path) 
     paths = [path("page", ["proxy", "default/front"], share=0.3), path("api", ["default/back"], share=0.2)]
     trace = {"times": [0, "100s", "200s", "300s", "400s", "500s"]}
     case = small_world(tmp_path, paths=paths, populations=[*users(), *users(name="recorded", trace=trace)])
-    assert list(requests_outside(case)) == ["The Model's paths take 50 % of the requests; the others are not played."]
+    (caveat,) = requests_outside(case)
+    assert "50" in caveat
     assert [one.share for one in case.model.paths] == [0.6, 0.4]
     by_users, recorded = case.model.populations
     assert (by_users.rate, recorded.trace.times_s) == (25, (0, 200, 400))

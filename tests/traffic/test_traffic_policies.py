@@ -15,12 +15,12 @@ from gxsim.analysis.scenario.paths import PathsAnswer, paths
 from gxsim.analysis.scenario.refused_paths import refused_among, with_all_paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
+from gxsim.report.render import render
 from gxsim.traffic.loop.run import Loop
 from gxsim.traffic.vectorized.flow import Flow
 from gxsim.traffic.vectorized.tally import DENIED
 from tests.support import builders
 from tests.support.cases.engine import player
-from tests.support.paths_text import first_lines
 from tests.support.small_world import HOST, path
 
 Object = dict[str, Any]
@@ -196,21 +196,22 @@ def test_the_closed_form_has_the_hop_and_the_verdict(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "why"),
+    ("name", "cause", "caller", "is_lookup"),
     [
-        ("ingress", "calls from shop/checkout to shop/cart are refused, as NetworkPolicy shop/cut admits no ingress"),
-        ("no DNS", "name lookups of shop/checkout are refused, as NetworkPolicy shop/cut admits no egress"),
-        (
-            "a need of half of the pods",
-            "pods of shop/checkout lack what they need: calls from shop/checkout-1 to shop/cart",
-        ),
+        ("ingress", "denied", "shop/checkout", False),
+        ("no DNS", "denied", "shop/checkout", True),
+        ("a need of half of the pods", "needs_unmet", "shop/checkout-1", False),
     ],
 )
-def test_the_first_lines_name_the_policy(tmp_path: Path, name: str, why: str) -> None:
+def test_a_denied_call_has_its_policy_and_a_fix(tmp_path, name, cause, caller, is_lookup):
     cut, fields, _ = PURCHASES[name]
-    line = first_lines(paths(shop(tmp_path, cut, **fields)))[0]
-    assert f"Why: {why}" in line
-    assert "policies.yaml:1" in line
+    result = paths(shop(tmp_path, cut, **fields))
+    call = next(iter(result.tables["denied_calls"].rows()))
+    assert result.tables["request_failures"].columns["cause"][0] == cause
+    assert (call["caller"], call["lookup"]) == (caller, is_lookup)
+    assert "shop/cut" in call["why"]
+    assert "policies.yaml:1" in call["source"]
+    assert caller in render(result).fixes[0].text
 
 
 @pytest.mark.slow
@@ -287,9 +288,8 @@ def test_what_depends_on_an_unknown_address_is_played_as_allowed_and_named(tmp_p
     cut = policy({"app": "web"}, rules=[{"from": [{"ipBlock": {"cidr": "198.51.100.0/24"}}]}])
     answer = paths(shop(tmp_path, cut, web={"externalTrafficPolicy": "Local"}))
     assert failed(answer) == {"browse": 0, "purchase": 0}
-    assert any(
-        line.startswith("Played as allowed: calls from users to shop/web may be") for line in first_lines(answer)
-    )
+    assert not any(answer.tables["denied_calls"].columns["played"])
+    assert "users to shop/web" in render(answer).caveats[0]
 
 
 @pytest.mark.parametrize(("rules", "share", "doubts"), [([], 1, 0), ([{"from": [pods(app="proxy")]}], 0, 1)])

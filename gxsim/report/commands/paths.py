@@ -147,7 +147,7 @@ def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
     if step and math.isfinite(step["saturation_rate"]):
         scaling = " before scaling" if step["later_rate"] is not None else ""
         capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
-        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling}; the peak load is {load}."
+        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load})."
 
 
 def _describe_latency(result: PathsAnswer) -> Iterator[str]:
@@ -230,11 +230,12 @@ def _fixes(
     yield from advice_fixes(result.tables, command)
     yield from map(Fix, serving_fixes(result.traffic.plan))
     yield from (Fix(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
-    steps, failed = defaultdict[str, list[str]](list), sum(group.failed for group in failures)
+    steps, failed = defaultdict[tuple[str, str], list[str]](list), sum(group.failed for group in failures)
     for remedy in result.tables["remedies"].rows():
         if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", BY_ADVICE):
-            steps[remedy["remedy"]].append(remedy["step"])
-    yield from (Fix(as_sentence(f"{remedy} ({listed(names, 2)})")) for remedy, names in steps.items())
+            steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
+    for (finding, action), names in steps.items():
+        yield Fix(f"For {listed(names, 2)} ({finding}), {action}.")
     yield from (Fix(problem.fix) for problem in problems if problem.fix)
 
 

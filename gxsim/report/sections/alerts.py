@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
+from pathlib import PurePath
 from typing import Any
 
 from gxsim.analysis.alerts.alerts import Alerting
@@ -98,7 +99,12 @@ def rules_grid(result: Alerting) -> Grid:
 def alert_detail_grids(result: Alerting) -> list[Grid]:
     """Return the tables that explain broken rules, missed failures, and late or lost notifications."""
     corrections = (
-        (f"{rule['alert']} ({rule['source']})", rule["problem"], _correction_effect(rule), rule["corrected"])
+        (
+            f"{rule['alert']} ({PurePath(rule['source']).name})",
+            rule["problem"],
+            _correction_effect(rule),
+            rule["corrected"],
+        )
         for rule in result.alert_rules.rows()
         if rule["problem"]
     )

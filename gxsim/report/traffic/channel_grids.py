@@ -57,7 +57,7 @@ def _channels_grid(result: Result) -> Grid:
     rows = []
     for series in result.ledgers:
         stall, idle = series.longest_pause(STALLED), series.longest_pause(IDLE)
-        caught_up = Cell(time_of_day(stall and stall.caught_up_s, result.case.scenario.clock_s))
+        caught_up = Cell(time_of_day(stall.caught_up_s if stall else None, result.case.scenario.clock_s))
         rows.append(
             row(
                 series.name,

@@ -92,8 +92,11 @@ def format_rate(per_s: float) -> str:
 
 
 def step_name(step: str) -> str:
-    """Return the name of a step, with connection pools spelled out."""
-    return f"{step.replace(POOL_SEPARATOR, ' → ')} pool" if POOL_SEPARATOR in step else step
+    """Return the name of a step, with connection pools spelled out: ``shop/web → db pool``."""
+    caller, _, callee = step.rpartition(POOL_SEPARATOR)
+    if not caller:
+        return step
+    return f"{caller} → {callee.removeprefix(caller.partition('/')[0] + '/')} pool"
 
 
 def _duration_s(interval: Row) -> float:

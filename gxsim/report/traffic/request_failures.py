@@ -8,6 +8,7 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.paths import PathsAnswer
+from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.traffic.problems import LOAD_RISES, POOL_SEPARATOR, Row, step_name, table_rows
@@ -90,7 +91,14 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
     begin = time_of_day(failures.span_s(counts)[0], result.case.scenario.clock_s)
     when = f"for {approximate_duration(lasts_s)} from {begin}" if lasts_s else f"at {begin}"
     triggers = list(dict.fromkeys(find_triggers(result)))
-    yield f"Requests fail {when}{f', after {listed(triggers, 2)}' if triggers else ''}."
+    if not triggers:
+        yield f"Requests fail {when}."
+        return
+    text = f"Requests fail {when}, after {listed(triggers, 2)}."
+    if len(text) <= MAX_CAVEAT_LENGTH or len(triggers) == 1:
+        yield text
+    else:
+        yield f"Requests fail {when}, after {len(triggers)} faults or load peaks."
 
 
 def find_triggers(result: PathsAnswer) -> Iterator[str]:

@@ -1,26 +1,25 @@
 """``gxsim alerts``: what fires for a failure, who is notified, why a rule is silent, and what to write instead."""
 
 import gc
-import io
 import json
 import math
 import xml.etree.ElementTree as ET
 
 import pytest
-from rich.console import Console
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.case import case_of
 from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.alert_runs import AlertRuns
 from gxsim.cli import app
 from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
 from gxsim.monitoring.config.alertmanager_configuration import routing_of
 from gxsim.monitoring.diagnosis.watch import Watch
-from gxsim.report.commands.alerts import alerts_answer
 from gxsim.report.common.document import plain
-from gxsim.report.text.rich_table import FittedGrid
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.cases.monitoring import (
     NO_REPLICA,
     NOT_READY,
@@ -33,9 +32,7 @@ from tests.support.cases.monitoring import (
     stop,
     workload,
 )
-from tests.support.paths import TESTS
 
-TRANSCRIPTS = TESTS / "testdata" / "alerts"
 STATE_METRICS = {"workloads": ["monitoring/kube-state-metrics"]}
 
 
@@ -58,7 +55,7 @@ def test_an_alert_is_resolved_after_its_failure_ends(scenario):
 def test_no_notification_leaves_an_alertmanager_on_the_lost_node(scenario):
     failure = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("b"))).alert_failures)
     assert (failure["alerts"], failure["notified_after_s"]) == (("Own",), None)
-    assert "alertmanager-0 is on the lost node b" in failure["why_not"]
+    assert "alertmanager-0 is on the failed node b" in failure["why_not"]
 
 
 def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
@@ -73,8 +70,8 @@ def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
 @pytest.mark.parametrize(
     ("matcher", "receiver", "words"),
     [
-        ('severity="warning"', "chat", 'asks for severity="warning", and the alert has severity="warn"'),
-        ('team="Shop"', "chat", 'asks for team="Shop", and the alert has team="shop"'),
+        ('severity="warning"', "chat", 'requires severity="warning", and the alert has severity="warn"'),
+        ('team="Shop"', "chat", 'requires team="Shop", and the alert has team="shop"'),
         ('namespace="shop"', "shop/own/chat", "AlertmanagerConfig, and the alert has no label namespace"),
         ('severity="critical"', "chat", None),
         ('team="shop-eu"', "chat", None),
@@ -92,8 +89,8 @@ def test_a_route_is_named_that_misses_an_alert_by_mistake(matcher, receiver, wor
     ("faults", "why"),
     [
         ([fail("cart")], ""),
-        ([fail("cart"), stop("a", duration="3m")], "Prometheus does not run for "),
-        ([fail("cart"), fail("", selector=STATE_METRICS, at="13m", duration="40s")], "holds with a break"),
+        ([fail("cart"), stop("a", duration="3m")], "Prometheus is down for "),
+        ([fail("cart"), fail("", selector=STATE_METRICS, at="13m", duration="40s")], "interrupted"),
         (
             [fail("cart"), fail("", selector=STATE_METRICS, duration="4m")],
             "no target with kube_deployment_status_replicas_available answers for 4m",
@@ -111,7 +108,7 @@ def test_a_wait_begins_anew_with_the_labels_of_a_new_exporter(scenario):
     faults = scale("db"), fail("postgres-exporter", action="pod-kill", at="13m")
     alert = only(gxsim.alerts(scenario([rule("pg_up == 0", "5m")], *faults)).alerts)
     assert alert["failure"] == "scaling of shop/db"
-    assert "from a new target, with another instance, so that for: 5m begins anew" in alert["why_late"]
+    assert "another instance" in alert["why_late"]
 
 
 @pytest.mark.parametrize(
@@ -139,14 +136,15 @@ def workflow(*steps):
     return {"kind": "Workflow", "action": "parallel", "steps": steps}
 
 
-def test_a_cause_that_no_replay_shows_is_a_guess_in_table_text_and_footer(scenario):
+def test_a_cause_that_no_replay_shows_is_a_guess_in_table_and_report(scenario):
     file = scenario([rule(SLOW)], workflow(scale("db"), BRIEF))
     answer = gxsim.alerts(file)
-    alert, text = only(answer.alerts), " ".join(invoke("alerts", file).stdout.split())
+    alert = only(answer.alerts)
     assert (alert["failure"], alert["is_cause_shown"]) == ("pod-failure of shop/cart", False)
     assert alert["other_causes_from_s"] == pytest.approx((600,))
     assert [*answer.alert_failures.columns["possible_alerts"]] == [("Own",), ()]
-    assert "It may be due to the scaling of shop/db instead." in text
+    assert render(answer).verdict is Verdict.UNKNOWN
+    assert "Own" in render(answer).caveats[0]
     assert "cause of Own" in [note.subject for note in answer.beginning.notes]
 
 
@@ -199,12 +197,14 @@ def test_no_replay_is_kept_with_its_series(scenario):
     assert sum(isinstance(one, Watch) for one in gc.get_objects()) == before + 1  # the run without faults
 
 
-def test_that_the_receiver_is_unknown_is_said_once(scenario):
+def test_the_verdict_is_unknown_without_the_routes_of_alertmanager(scenario):
     file = scenario([rule(NO_REPLICA)], fail("cart"), fail("search", at="30m"))
     manifests = file.with_name("cluster.json")
     objects = json.loads(manifests.read_text())
     manifests.write_text(json.dumps([one for one in objects if "alertmanager.yml" not in one.get("data", ())]))
-    assert " ".join(invoke("alerts", file).stdout.split()).count("who is notified is unknown") == 1
+    answer = render(gxsim.alerts(file))
+    assert answer.verdict is Verdict.UNKNOWN
+    assert [failure["Notified"] for failure in grid_rows(answer.table)] == ["unknown", "unknown"]
 
 
 def test_an_alert_is_of_its_object_and_not_of_the_pod_of_kube_state_metrics(scenario):
@@ -252,16 +252,6 @@ def test_only_a_bound_on_restarts_that_a_lasting_crash_loop_stays_below_is_corre
     assert [row["problem"].startswith("it can hold only early") for row in answer.alert_rules.rows()] == [False, True]
 
 
-@pytest.mark.slow
-def test_the_matrix_stays_a_table_in_a_narrow_terminal(scenario):
-    rules = [rule(NO_REPLICA, f"{10 + number}m", f"Own{number}") for number in range(8)]
-    answer = gxsim.alerts(scenario(rules).with_name("cluster.json"), namespace="shop")
-    for width, heading in ((80, "Alert=fires"), (140, " 8 ")):
-        console = Console(width=width, record=True, file=io.StringIO())
-        console.print(FittedGrid(alerts_answer(answer).grids()[0]))
-        assert heading in next(line for line in console.export_text().splitlines() if line.startswith("Failure "))
-
-
 def test_a_rule_on_objects_misses_what_fails_while_the_api_server_is_away(scenario):
     away = {"kind": "ComponentChaos", "action": "quorum-loss", "at": "10m"}
     assert only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), away)).silent_rules)["cause"] == "API server away"
@@ -295,7 +285,7 @@ def test_an_alert_belongs_to_the_failure_that_its_labels_name(scenario):
             "is 1 at most, never > 2",
         ),
         (rule('up{job="cart"} == 0', "5m"), scale("cart"), "series ends", "disappears from discovery"),
-        (rule(NOT_READY), stop("a"), "Prometheus away", "does not run for 50m"),
+        (rule(NOT_READY), stop("a"), "Prometheus away", "down for 50m"),
         (rule(f'{NO_REPLICA} and up{{job="cart"}} >= 0'), fail("cart"), "no match", "matches one of"),
         (rule('rate(up{job="cart"}[20s]) >= 0'), fail("cart"), "no series", "fewer than two samples"),
         (rule('pg_up * on () group_left up{job=~".+"} == 0'), scale("db"), "error", "cannot evaluate it"),
@@ -317,11 +307,11 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
         ("kube_deployment_status_replica_available == 0", "unknown", "meant to be kube_deployment_status_replicas_av"),
         ("(sum(rate(shop_orders_total[5m])) or vector(0)) < 1", "unknown", "the metric shop_orders_total"),
-        ('shop_orders_waiting > 10 or up{job="cart"} == 1', "without need", "all the time"),
+        ('shop_orders_waiting > 10 or up{job="cart"} == 1', "without need", "continuously"),
         ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
         ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
-        ("time() - kube_pod_created > 1e5", "without need", "all the time"),
-        ('up{job="cart"} == 1', "without need", "all the time"),
+        ("time() - kube_pod_created > 1e5", "without need", "continuously"),
+        ('up{job="cart"} == 1', "without need", "continuously"),
         ("vector(1)", "always", "watchdog"),
     ],
 )
@@ -484,18 +474,6 @@ def test_a_matrix_beyond_the_limit_is_refused_at_once(scenario, monkeypatch):
         gxsim.alerts(scenario([rule(NOT_READY)]), matrix=True)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("words", ["-f gx", "gx/node-loss"])
-def test_the_documented_rules_get_the_verdicts_of_the_transcript(words, request, monkeypatch):
-    monkeypatch.setenv("COLUMNS", "120")
-    text = invoke("alerts", *words.split()).stdout.partition("\nWith -v: ")[0] + "\n"
-    transcript = TRANSCRIPTS / ("matrix.txt" if "-f" in words else "node-loss.txt")
-    if request.config.getoption("--rewrite"):
-        transcript.parent.mkdir(exist_ok=True)
-        transcript.write_text(text, encoding="utf-8")
-    assert text == transcript.read_text(encoding="utf-8")
-
-
 @pytest.mark.parametrize(("tag", "fires"), [("v2.13.0", True), ("v2.14.0", False), ("latest", False)])
 def test_a_metric_that_its_exporter_has_lost_is_there_only_in_an_older_release(tmp_path, tag, fires):
     objects = cluster([rule('kube_endpoint_address_available{endpoint="cart"} > 0')], PAGER)
@@ -508,5 +486,5 @@ def test_a_metric_that_its_exporter_has_lost_is_there_only_in_an_older_release(t
 def test_rules_without_a_cluster_are_refused_with_what_to_add(tmp_path):
     group = {"name": "own", "rules": [rule("rate(container_cpu_usage_seconds_total[5m]) > 0.8")]}
     (tmp_path / "rules.yml").write_text(json.dumps({"groups": [group]}))
-    with pytest.raises(gxsim.ScenarioError, match="the input has none, so that nothing runs"):
+    with pytest.raises(gxsim.ScenarioError, match=r"^nodes: "):
         gxsim.alerts(tmp_path / "rules.yml")

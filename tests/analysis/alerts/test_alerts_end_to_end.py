@@ -5,6 +5,7 @@ import json
 import pytest
 
 import gxsim
+from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
 from tests.support.cases.monitoring import NOT_READY, PAGER, cluster, fail, only, plain, rule, scale, stop, workload
 
 NODE_IS_LOST = [rule(NOT_READY)]
@@ -212,4 +213,4 @@ def test_a_run_does_not_call_unmodelled_what_its_dashboards_read(tmp_path):
     notes = {note.subject: note for note in result.beginning.notes}
     assert {notes[name].category for name in ("PodMonitor shop/cart", "PrometheusRule shop/own")} == {"without effect"}
     assert {one.kind for one in result.case.cluster.unmodelled} == {"Prometheus", "Alertmanager", "Probe"}
-    assert [name for name, note in notes.items() if note.reason == "kind not modelled"] == ["Probe other"]
+    assert [name for name, note in notes.items() if note.reason == KIND_NOT_MODELLED] == ["Probe other"]

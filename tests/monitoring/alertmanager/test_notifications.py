@@ -158,7 +158,7 @@ def test_the_alert_of_a_prometheus_that_stopped_expires(calm):
 
 
 def test_an_alertmanager_on_a_lost_node_notifies_no_one(tmp_path):
-    expected = (None, None, "Alertmanager default/main-0 is on the lost node node-b")
+    expected = (None, None, "Alertmanager default/main-0 is on the failed node node-b")
     assert outcome(run_with(tmp_path, STOP), routing(), ("A", 900, None)) == expected
 
 

@@ -94,7 +94,7 @@ def test_bad_promql_in_an_object_is_a_note(setup_of):
     ("spec", "reason"),
     [
         ("", "it has no ruleSelector; ruleSelector: {} selects all"),
-        ("ruleSelector: {matchLabels: {release: kps}}", "its ruleSelector asks for the label release: kps"),
+        ("ruleSelector: {matchLabels: {release: kps}}", "its ruleSelector requires the label release: kps"),
         ("ruleSelector: {}", "without a ruleNamespaceSelector it looks in its own namespace only; {} selects all"),
     ],
 )
@@ -190,7 +190,7 @@ def test_a_rule_file_is_read_as_windows_saves_it(tmp_path, encoding):
 
 
 def test_a_tab_is_not_blamed_on_helm(setup_of):
-    with pytest.raises(ScenarioError, match=r"input.yaml:3: not YAML: .* indented with a tab"):
+    with pytest.raises(ScenarioError, match=r"input.yaml:3: .*\btabs?\b"):
         setup_of("groups:\n\t- name: '{{ a }}'")
 
 
@@ -198,7 +198,7 @@ def test_a_tab_is_not_blamed_on_helm(setup_of):
     ("document", "reason"),
     [
         ("groups:", "it has no rule under groups"),
-        (GROUPS.replace("kubelet", "{{ .Values.job }}"), "it looks like a template of Helm"),
+        (GROUPS.replace("kubelet", "{{ .Values.job }}"), "helm template"),
         (secret("own", "rules.yml", "groups:\n\t- rules:\n\t\t- expr: up"), "not YAML"),
     ],
     ids=["empty", "unrendered", "broken"],

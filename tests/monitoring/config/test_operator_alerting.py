@@ -9,7 +9,7 @@ from gxsim.loader.case import case_of
 from gxsim.model.prometheus.alertmanager import TimeInterval
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.report.sections.alert_words import lines
+from gxsim.report.sections.alerts import alert_remarks
 
 OPERATED = {"name": "alertmanager-operated", "port": "web"}
 KEY = {"name": "chat", "key": "url"}
@@ -169,7 +169,7 @@ def noted(setup, category):
         ({"pagerdutyConfigs": [{}]}, [root()], 1, "left out", "no routingKey or serviceKey; the operator rejects"),
         ({"slackConfigs": [{}]}, [root()], None, "left out", "global has no slack_api_url"),
         ({"slackConfigs": [{}]}, [root(**{"global": {"slack_api_url_file": "/a"}})], 2, "left out", ""),
-        ({"slackConfigs": [{}]}, [], 2, "assumed", "taken to be under global"),
+        ({"slackConfigs": [{}]}, [], 2, "assumed", "assumed to be under global"),
         ({}, [root({"webhook_configs": [{}]})], None, "left out", "it has no url"),
         ({}, [root({"email_configs": [{"to": "a", "smarthost": "b:25"}]})], None, "left out", "no smtp_from"),
     ],
@@ -187,7 +187,7 @@ def test_a_given_file_may_lack_its_secret_addresses(tmp_path):
     file.write_text("route: {receiver: chat}\nreceivers:\n- name: chat\n  slack_configs: [{channel: a}]\n")
     setup = monitoring_setup(case_of([written(tmp_path, secret("other")), file]))
     assert [*setup.prometheuses[0].alertmanagers[0].routing.receivers] == ["chat"]
-    assert "global has no slack_api_url; it is taken to be removed" in noted(setup, "assumed")
+    assert "global has no slack_api_url; it is assumed to be removed" in noted(setup, "assumed")
 
 
 @pytest.mark.parametrize(("key", "jobs"), [("url", 1), ("other", 0)])
@@ -268,4 +268,5 @@ def test_a_receiver_that_gets_one_of_two_alerts_is_not_said_to_get_none(tmp_path
     spec = {"manifests": ["input.yaml"], "horizon": "30m", "faults": [fault]}
     scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "own"}, "spec": spec}
     (tmp_path / "scenario.yaml").write_text(json.dumps(scenario))
-    assert "not notified of every Down: inhibited" in " ".join(lines(gxsim.alerts(tmp_path / "scenario.yaml")))
+    problems = {reason: problem for _, problem, reason in alert_remarks(gxsim.alerts(tmp_path / "scenario.yaml"))}
+    assert "not always" in problems["inhibited by Down"]

@@ -92,7 +92,7 @@ def test_the_chart_needs_no_note():
 
 
 def test_an_assumed_job_that_doubles_series_is_noted(file_with):
-    assert "has each series twice" in seen(CHART, file_with(RULES))[2]["job kubelet"]
+    assert "each series twice" in seen(CHART, file_with(RULES))[2]["job kubelet"]
 
 
 def test_the_monitors_of_the_operator_find_each_program_at_its_own_path():
@@ -113,14 +113,14 @@ def test_a_pod_that_the_operator_would_create_has_its_labels():
 
 @pytest.mark.parametrize("subject", ["Prometheus monitoring/k8s", "Alertmanager monitoring/main"])
 def test_the_note_on_lacking_pods_says_what_is_not_seen(subject):
-    assert seen(OPERATOR)[2][subject].endswith("the loss of its own pod or node is not seen")
+    assert "always up" in seen(OPERATOR)[2][subject]
 
 
 @pytest.mark.parametrize("version", ["v1.33.5+k3s1", "v1.33.5-eks-113cf36"])
 def test_a_monitor_has_no_scheduler_where_that_is_in_no_pod(file_with, version):
     _, replica, notes = seen(OPERATOR, file_with(release(version)))
     assert labels_in(replica, "kube-scheduler") == []
-    assert notes["ServiceMonitor monitoring/kube-scheduler"].endswith("fires for ever")
+    assert "absent(up)" in notes["ServiceMonitor monitoring/kube-scheduler"]
 
 
 def test_an_assumed_job_keeps_such_a_scheduler_and_says_so(file_with):

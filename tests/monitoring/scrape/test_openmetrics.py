@@ -99,7 +99,7 @@ def test_an_input_without_prometheus_gets_the_jobs_of_kube_prometheus(result: Re
     assert (export.series, export.samples, len(lines)) == (5, 50, 50)
     assert [line.split()[1] for line in lines].count("0") == 8
     assert all(export.start.timestamp() <= float(line.split()[2]) <= export.end.timestamp() for line in lines)
-    assert any("as in kube-prometheus" in note.reason for note in export.notes)
+    assert any("kube-prometheus" in note.reason for note in export.notes)
 
 
 @pytest.mark.slow
@@ -144,7 +144,7 @@ def test_a_selector_that_gives_no_series_is_refused(result: Result, tmp_path: Pa
 
 
 def test_no_file_of_the_input_is_overwritten(result: Result, scenario: Path) -> None:
-    with pytest.raises(ScenarioError, match="is a file of the input"):
+    with pytest.raises(ScenarioError, match=scenario.name):
         gxsim.write_openmetrics(result, scenario)
 
 

@@ -6,11 +6,14 @@ from typing import Any
 import pytest
 
 import gxsim
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.paths import PathsAnswer
-from gxsim.report.run.summary import headline
+from gxsim.report.render import render
+from gxsim.report.traffic.problems import ProblemKind, find_problems
+from gxsim.report.traffic.request_failures import find_triggers
 from gxsim.traffic.results.tables import QUANTILES, is_endless
+from tests.support.answers import grid_rows
 from tests.support.cases.traffic import ingress, own, service, written
-from tests.support.paths_text import first_lines
 
 Object = dict[str, Any]
 BURST = {"rate": 60, "bursts": [{"at": "3m", "duration": "20s", "factor": 3}]}
@@ -72,13 +75,14 @@ def test_retries_keep_up_the_overload_that_a_burst_begins(tmp_path: Path) -> Non
     answer = gxsim.paths(shop(tmp_path, users, path=PATIENT))
     assert overloads(answer, "cause", "from_s", "to_s") == [("burst", 60, 80), ("retries", 80, 300)]
     assert overloads(answer, "retried_rate")[1] == (pytest.approx(400, rel=0.03),)
-    assert first_lines(answer)[0].endswith("between 00:01:00 and the end of the run, after a burst of u.")
+    assert set(find_triggers(answer)) == {"a burst from u"}
+    assert ProblemKind.RETRY_STORM in {problem.kind for problem in find_problems(answer.tables)}
 
 
 @pytest.mark.slow
 def test_a_harmless_rollout_is_not_named_for_the_failures_of_a_burst(tmp_path: Path) -> None:
     answer = gxsim.paths(shop(tmp_path, BURST, station=GRACEFUL, path=PATIENT, faults=[ROLLOUT]))
-    assert first_lines(answer)[0].endswith("from 00:03:00 on, after a burst of u.")
+    assert set(find_triggers(answer)) == {"a burst from u"}
 
 
 @pytest.mark.slow
@@ -86,7 +90,7 @@ def test_a_fault_is_named_for_the_overload_of_the_pods_that_it_leaves(tmp_path: 
     faults = [ROLLOUT, scale(2, "3m")]
     answer = gxsim.paths(shop(tmp_path, {"rate": 110}, station=GRACEFUL, path={"patience": "2s"}, faults=faults))
     assert overloads(answer, "cause", "pods", "saturation_rate") == [("less capacity", 2, pytest.approx(100))]
-    assert first_lines(answer)[0].endswith(", after scale of shop/web.")
+    assert set(find_triggers(answer)) == {"scale of shop/web"}
 
 
 def test_a_few_failures_from_the_start_on_do_not_hide_those_of_a_burst(tmp_path: Path) -> None:
@@ -100,9 +104,10 @@ def test_the_population_whose_burst_overloads_is_named(tmp_path: Path) -> None:
     assert overloads(gxsim.paths(shop(tmp_path, other, BURST)), "population", "offered_rate") == [("v", 200)]
 
 
-def test_a_run_opens_with_the_overload(tmp_path: Path) -> None:
-    text = headline(gxsim.simulate(shop(tmp_path, BURST, dataPlane=["traffic"])))
-    assert text.startswith("shop/web is overloaded from 00:03:00 to 00:03:20 by a burst of u")
+def test_a_run_finds_the_overload(tmp_path: Path) -> None:
+    result = gxsim.simulate(shop(tmp_path, BURST, dataPlane=["traffic"]))
+    assert overloads(result, "cause", "from_s", "to_s") == [("burst", 180, 200)]
+    assert find_problems(result.tables)[0][:3] == (ProblemKind.OVERLOAD, Verdict.DEGRADED, "shop/web")
 
 
 @pytest.mark.parametrize(("rate", "time"), [(150, "20ms"), (156, "20ms"), (3.6, "1s")])
@@ -140,9 +145,13 @@ def test_calls_that_get_no_connection_in_time_fail_at_their_pool(tmp_path: Path)
     answer = gxsim.paths(
         written(tmp_path, service("web", "db"), service("db"), own("Model", stations=stations)), rate=20
     )
-    assert "calls get no connection in time from the pool of shop/web to shop/db" in first_lines(answer)[0]
+    failure = next(iter(answer.tables["request_failures"].rows()))
+    assert (failure["step"], failure["cause"]) == ("shop/web > shop/db", "full")
+    assert grid_rows(render(answer).table)[0]["Cause"] == "connection pool exhausted"
 
 
 def test_a_route_to_a_service_that_selects_no_pod_is_said_first(tmp_path: Path) -> None:
     parts = service("web", selector={"app": "wbe"}), service("api"), ingress("web"), ingress("api")
-    assert "All requests to shop/web fail" in first_lines(gxsim.paths(written(tmp_path, *parts)))[0]
+    answer = render(gxsim.paths(written(tmp_path, *parts)))
+    assert answer.verdict is Verdict.PERMANENT_OUTAGE
+    assert "shop/web" in answer.headline

@@ -5,16 +5,15 @@ from pathlib import Path
 import pytest
 
 from gxsim import paths
-from gxsim.report.common.footer import one_run
 from gxsim.simulation.results.ranges import by_figure
 from gxsim.traffic.results.request_ranges import path_figures
 from tests.support.small_world import small_world
 
 
-def test_a_single_run_names_the_command_that_gives_its_ranges(tmp_path: Path) -> None:
+def test_a_single_run_records_its_seed(tmp_path: Path) -> None:
     answer = paths(small_world(tmp_path), seed=3)
     assert answer.beginning is not None
-    assert one_run(answer.beginning) == ["One run (seed 3): times hang on chance; gxsim paths --runs 24 gives ranges."]
+    assert answer.beginning.one_run.seed == 3
 
 
 @pytest.mark.slow

@@ -11,13 +11,13 @@ import pytest
 from gxsim.analysis.scenario.paths import PathsAnswer, paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
-from gxsim.report.run.summary import headline
-from gxsim.report.traffic.paths import answer_grids
-from gxsim.report.traffic.saturation import capacity_sentences
+from gxsim.report.render import render
+from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.traffic.capacity import capacity
 from gxsim.traffic.results.saturation import capacity_of
 from gxsim.traffic.topology.pool_sizes import granted_connections
 from gxsim.traffic.topology.routes import plan_traffic
+from tests.support.answers import grid_rows
 from tests.support.cases.dependencies import application, node, own
 from tests.support.cases.web_app import saved
 from tests.support.small_world import EAST, WEST, network, path, small_world
@@ -101,8 +101,9 @@ def test_a_lost_cache_that_is_passed_over_leaves_the_rate_of_the_database(tmp_pa
     answer = paths(world(tmp_path, back=cache, front={"serviceTime": "100ms"}, paths=[page]))
     assert steps(answer)["default/back"]["rate_without_it"] == pytest.approx(40)
     assert steps(answer)["default/front"]["saturation_rate"] == pytest.approx(800)
-    (warning,) = capacity_sentences(answer.tables, only_warnings=True)
-    assert warning.startswith("Without its cache default/front carries 80 requests a second; you have 100.")
+    assert steps(answer)["default/front"]["rate_without_cache"] == pytest.approx(80)
+    (problem,) = find_problems(answer.tables)
+    assert (problem.kind, problem.step) == (ProblemKind.CACHE_DEPENDENCE, "default/front")
 
 
 def test_a_queue_that_grows_is_called_that_and_no_percentile(tmp_path: Path) -> None:
@@ -110,8 +111,8 @@ def test_a_queue_that_grows_is_called_that_and_no_percentile(tmp_path: Path) -> 
     (queue,) = answer.tables["growing_queues"].rows()
     assert (queue["step"], queue["endless"]) == ("default/back", True)
     assert queue["growth_rate"] == pytest.approx(100 - 40, rel=0.1)
-    users = next(grid for grid in answer_grids(answer) if grid.name == "paths")
-    assert {cell.text for cells in users.rows for cell in cells[-2:]} == {"queue grows"}
+    users = next(grid for grid in render(answer).details() if grid.name == "paths")
+    assert {phase[name] for phase in grid_rows(users) for name in ("p50", "p99")} == {"unbounded"}
 
 
 @pytest.mark.slow
@@ -132,11 +133,13 @@ def test_users_with_a_patience_keep_their_percentiles_while_a_queue_grows(tmp_pa
 
 
 @pytest.mark.slow
-def test_a_run_opens_with_the_queue_that_grows(tmp_path: Path) -> None:
+def test_a_run_finds_the_queue_that_grows(tmp_path: Path) -> None:
     case = world(tmp_path, back={"serviceTime": "100ms"})
     result = simulate(dataclasses.replace(case, scenario=dataclasses.replace(case.scenario, data_plane=("traffic",))))
-    assert "grows without end" in headline(result)
-    assert "Raise its servers to more than 10" in headline(result)
+    assert all(result.tables["growing_queues"].columns["endless"])
+    problem = find_problems(result.tables)[0]
+    assert (problem.kind, problem.step) == (ProblemKind.OVERLOAD, "default/back")
+    assert " 10 " in problem.fix
 
 
 @pytest.mark.slow
@@ -174,7 +177,7 @@ def test_a_further_pod_gets_the_connections_that_idle_pools_leave(tmp_path: Path
     assert (pool["limit"], pool["short_connections"]) == ("pool", 1)
     assert pool["short_from_s"] >= 20
     assert pool["short_rate"] == pytest.approx(3 / 0.005)
-    assert "gets only 1 connection" in " ".join(capacity_sentences(answer.tables))
+    assert ProblemKind.CONNECTION_LIMIT in {problem.kind for problem in find_problems(answer.tables)}
 
 
 def test_users_behind_a_load_balancer_load_each_node_with_a_pod_alike(tmp_path: Path) -> None:

@@ -13,8 +13,7 @@ from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.kube.decode.pre_stop import SLEEP
 from gxsim.model.spec.users import HealthCheck
-from gxsim.report.run.summary import headline
-from gxsim.report.traffic.stopping_pods import caller_sentences
+from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.simulation.dependencies.failover import _verdicts
 from gxsim.traffic.topology.dns import answers
 from gxsim.traffic.topology.endpoints import SILENT
@@ -45,15 +44,15 @@ def test_a_rollout_refuses_the_share_of_each_pod_for_the_delay(
 @pytest.mark.parametrize(
     ("changes", "refusing_s", "advice"),
     [
-        ({}, 1, "takes 1s. `preStop: sleep 5` avoids it."),
+        ({}, 1, "preStop: sleep 5 on"),
         ({"sleep_s": 2}, 0, ""),
         ({"station": {"endpointDelay": "0s"}}, 0, ""),
-        ({"sleep_s": 2, "station": {"endpointDelay": "6s"}}, 4, "`preStop: sleep 10` avoids it."),
-        ({"sleep_s": 9, "grace_s": 2, "station": {"endpointDelay": "3s"}}, 1, "Seconds: 14` avoids it."),
-        ({"grace_s": 3}, 1, "`preStop: sleep 5` with `terminationGracePeriodSeconds: 10` avoids it."),
+        ({"sleep_s": 2, "station": {"endpointDelay": "6s"}}, 4, "preStop: sleep 10 on"),
+        ({"sleep_s": 9, "grace_s": 2, "station": {"endpointDelay": "3s"}}, 1, "terminationGracePeriodSeconds: 14"),
+        ({"grace_s": 3}, 1, "preStop: sleep 5 and terminationGracePeriodSeconds: 10"),
         ({"station": {"acceptsWhileStopping": True}}, 0, ""),
-        ({"station": {"acceptsWhileStopping": True, "endpointDelay": "5s"}}, 2, "`preStop: sleep 10` avoids it."),
-        ({"service": {"clusterIP": "None"}}, 5, "takes 5s. `preStop: sleep 10` avoids it."),
+        ({"station": {"acceptsWhileStopping": True, "endpointDelay": "5s"}}, 2, "preStop: sleep 10 on"),
+        ({"service": {"clusterIP": "None"}}, 5, "preStop: sleep 10 on"),
     ],
 )
 def test_a_pod_refuses_from_its_signal_until_callers_know(
@@ -61,8 +60,8 @@ def test_a_pod_refuses_from_its_signal_until_callers_know(
 ) -> None:
     answer = paths(world(tmp_path, **changes))
     assert failed(answer, "refused") == about(500 * refusing_s)
-    sentences = caller_sentences(answer.tables)
-    assert sentences[0].endswith(advice) if advice else not sentences and not failed(answer)
+    fixes = [problem.fix for problem in find_problems(answer.tables) if problem.kind is ProblemKind.STALE_ENDPOINTS]
+    assert advice in fixes[0] if advice else not fixes and not failed(answer)
 
 
 @pytest.mark.parametrize(
@@ -111,12 +110,10 @@ def test_a_sleep_among_commands_counts_unless_it_is_in_a_loop(command: str, slep
 
 
 @pytest.mark.parametrize("unavailable", [0, 1])
-def test_a_rollout_is_told_as_one_with_what_it_refuses(tmp_path: Path, unavailable: int) -> None:
+def test_a_rollout_without_a_pre_stop_sleep_refuses_requests(tmp_path: Path, unavailable: int) -> None:
     strategy = {"rollingUpdate": {"maxSurge": 1 - unavailable, "maxUnavailable": unavailable}}
-    text = headline(simulate(world(tmp_path, deployment={"strategy": strategy})))
-    assert text.startswith("A rollout replaces 2 pods of default/web.")
-    assert "lost" not in text  # no pod is, and nothing reassures where requests fail
-    assert "default/web refuses" in text
+    problem = find_problems(simulate(world(tmp_path, deployment={"strategy": strategy})).tables)[0]
+    assert (problem.kind, problem.step) == (ProblemKind.STALE_ENDPOINTS, "default/web")
 
 
 # ---- traffic policies -----------------------------------------------------------------------------------------------
@@ -177,7 +174,9 @@ def test_a_drained_node_serves_while_its_pod_sleeps_and_then_drops_requests(tmp_
     """The pod refuses from 15 s on, ends at 18 s, and the node knows that at 19 s."""
     answer = paths(world(tmp_path, faults=[DRAIN], sleep_s=5, rate=100, service=LOCAL))
     assert (failed(answer, "refused"), failed(answer, "no_connection")) == (about(400), about(5100))
-    assert caller_sentences(answer.tables)[0].startswith(f"a1 drops {failed(answer, 'no_connection'):,} requests")
+    caller = max(answer.tables["callers"].rows(), key=lambda caller: caller["requests"])
+    assert (caller["where"], caller["requests"]) == ("a1", failed(answer, "no_connection"))
+    assert find_problems(answer.tables)[0].kind is ProblemKind.NO_LOCAL_ENDPOINT
 
 
 @pytest.mark.parametrize(("sleep_s", "failing_s"), [(0, 6), (4, 2), (10, 0)])
@@ -221,9 +220,10 @@ def test_kept_connections_are_dealt_in_turn_and_stay(tmp_path: Path) -> None:
 
 
 def test_the_answer_says_that_kept_connections_leave_a_new_pod_idle(tmp_path: Path) -> None:
-    (sentence,) = caller_sentences(paths(world(tmp_path, faults=[DRAIN], sleep_s=2, station=IN_TURN)).tables)
-    assert sentence.startswith("1 new pod of default/web stays idle")
-    assert "kept connections" in sentence
+    tables = paths(world(tmp_path, faults=[DRAIN], sleep_s=2, station=IN_TURN)).tables
+    (caller,) = tables["callers"].rows()
+    assert (caller["step"], caller["cause"], caller["new_pods"]) == ("default/web", "kept connections", 1)
+    assert [problem.kind for problem in find_problems(tables)] == [ProblemKind.IDLE_PODS]
 
 
 @pytest.mark.slow

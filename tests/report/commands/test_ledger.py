@@ -1,0 +1,46 @@
+"""The report of ``gxsim ledger``."""
+
+from dataclasses import replace
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.render import render
+from gxsim.report.traffic.channel_grids import LATENCY_CAVEAT, latency_caveats
+from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+
+pytestmark = pytest.mark.slow
+
+
+def simulate_gx(*, has_fault):
+    case = gxsim.load("gx/node-loss")
+    faults = (replace(case.scenario.faults[0], at_s=120.0, duration_s=180.0),) if has_fault else ()
+    return gxsim.ledger(replace(case, scenario=replace(case.scenario, faults=faults, horizon_s=900.0, expect=())))
+
+
+@pytest.fixture(scope="module")
+def healthy():
+    return simulate_gx(has_fault=False)
+
+
+def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
+    answer = render(healthy)
+    assert (answer.verdict, answer.caveats[0]) == (Verdict.OK, LATENCY_CAVEAT)
+    assert grid_rows(answer.table)[0]["Stall"] == "none"
+    assert_transcript(request, "ledger_ok", screen(answer))
+
+
+def test_a_stall_is_an_outage(request):
+    answer = render(simulate_gx(has_fault=True))
+    assert answer.verdict is Verdict.OUTAGE
+    assert_fits_screen(screen(answer))
+    assert_transcript(request, "ledger_stall", screen(answer))
+
+
+@pytest.mark.parametrize(("version", "applies"), [((2, 2), False), ((2, 4), True), ((3, 0), True), (None, True)])
+def test_the_latency_caveat_applies_unless_all_peers_are_older(monkeypatch, healthy, version, applies):
+    (series,) = healthy.result.ledgers
+    resources = replace(series.channel.resources_of(series.ledger.event_peer), version=version)
+    monkeypatch.setattr(type(series.channel), "resources_of", lambda *_: resources)
+    assert bool(latency_caveats([series])) == applies

@@ -1,0 +1,38 @@
+"""The report of ``gxsim quorum``."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.render import render
+from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.paths import SHARED
+
+KUBEOPS = SHARED / "truth/dumps/kubeops/dump.json"
+
+
+def test_groups_that_survive_any_node_failure_are_ok(request):
+    answer = render(gxsim.quorum("gx/node-loss"))
+    assert answer.verdict is Verdict.OK
+    assert [(group["Group"], group["Tolerates"]) for group in grid_rows(answer.table)] == [
+        ("etcd", "1"),
+        ("orderers", "2"),
+    ]
+    assert_transcript(request, "quorum_ok", screen(answer))
+
+
+@pytest.mark.slow
+def test_a_missing_member_degrades_its_group(request):
+    answer = render(gxsim.quorum("gx/testnet-devnet"))
+    assert answer.verdict is Verdict.DEGRADED
+    assert_transcript(request, "quorum_degraded", screen(answer))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not KUBEOPS.exists(), reason="needs the kubeops snapshot")
+def test_a_node_that_holds_a_majority_comes_first():
+    answer = render(gxsim.quorum(KUBEOPS))
+    assert answer.verdict is Verdict.AT_RISK
+    assert grid_rows(answer.table)[0]["Group"] == "kubeops/opensearch-cluster-master"
+    assert answer.next_command == ["lose", "env016ar130-worker02"]
+    assert_fits_screen(screen(answer))
