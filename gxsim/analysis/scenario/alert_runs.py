@@ -122,4 +122,4 @@ def _why_no_rules(setup: MonitoringSetup) -> Iterator[str]:
         yield f"To use those of the cluster, save them and add {options}:"
         yield from (f"  {command}" for command in setup.exports.values())
     elif not causes:
-        yield "The ConfigMap that Prometheus reads them from does as well."
+        yield "You can also pass the ConfigMap from which Prometheus reads its rules."

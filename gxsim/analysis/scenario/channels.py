@@ -34,19 +34,17 @@ from gxsim.util.rng import Streams
 
 LEDGER_BIN_S = 60.0
 LEDGER_ASSUMPTIONS = (
-    "Commands come as a Poisson stream at the channel's own rate or, where the traffic is not played, at the "
-    "populations' rates times the share of the paths that write and do not fail.",
-    "Each channel has its own elections, batches and commits. Of the CPUs and the gateway of a peer it has what other "
-    "channels leave at their mean rates, and at least its share of what all use.",
-    "The event peer is the clients' gateway. It asks its own organisation, and of the others those with most CPUs; the "
-    "peers of one share its endorsements by their CPUs. The CPU time of chaincode counts at the peer.",
-    "A command that a full gateway refuses is sent as soon as that has room.",
-    "After its time-out a client submits again what the model's resubmission says; it hears of a commit as soon as any "
-    "peer has it.",
-    "Messages between the parties of a channel take the mean delay between the nodes of those that are there; peers "
-    "gossip without delay.",
-    "Calls to an orderer or peer that vanished hang until their connection is closed; new dials are taken to fail at "
-    "once. Proposals keep their order, so one that hangs holds up those after it.",
+    "Commands arrive as a Poisson process at the channel's rate or, without simulated traffic, at the users' rate "
+    "times the share of write paths that are up.",
+    "Each channel has its own elections, batches and commits. It gets the peer CPU and gateway capacity that other "
+    "channels leave at their mean rates, and at least its proportional share.",
+    "The event peer is the clients' gateway. It asks its own organisation and those with the most CPUs, whose peers "
+    "share endorsements by CPU. Chaincode CPU time counts at the peer.",
+    "A command that a full gateway rejects is sent again as soon as the gateway has capacity.",
+    "After a timeout, clients follow the Model's resubmission policy. They learn of a commit once any peer has it.",
+    "Messages within a channel take the mean delay between its nodes that are up. Gossip has no delay.",
+    "Calls to a failed orderer or peer hang until the connection closes, and new connections fail at once. Proposals "
+    "stay in order, so one that hangs delays the rest.",
 )
 
 

@@ -100,11 +100,11 @@ def _one_at_a_time(replicas: Sequence[Scraped], horizon_s: float) -> list[Scrape
 def _notes_on_choice(replicas: Sequence[Scraped], others: Sequence[str]) -> Iterator[Note]:
     name = replicas[0].name
     if others:
-        reason = f"the series are those of {name}"
-        yield Note(category=LEFT_OUT, subject=f"what {listed(others)} scraped", reason=reason, first=True)
+        reason = f"only the series of {name} are used"
+        yield Note(category=LEFT_OUT, subject=f"the series of {listed(others)}", reason=reason, first=True)
     if len(replicas) > 1 and not replicas[0].prometheus.keeps_data:
-        reason = "they are shown, though a new pod of this Prometheus begins without those of the one before"
-        yield Note(category=ASSUMED, subject="samples of lost pods of Prometheus", reason=reason, first=True)
+        reason = "they are shown, although a replacement pod starts without them"
+        yield Note(category=ASSUMED, subject="samples of failed Prometheus pods", reason=reason, first=True)
 
 
 def _joined(stores: Sequence[Store], name: str) -> Iterator[Series]:

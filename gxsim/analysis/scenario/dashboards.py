@@ -24,7 +24,7 @@ MOST_NODES, MOST_PODS = 50, 500  # of a run without a Focus; the series of a pod
 SCRAPES_PER_RATE = 4  # as in Grafana's $__rate_interval
 DECIMALS = 6  # lines that differ only beyond them, by rounding, are equal
 NO_SERIES = "this Prometheus has no such series"
-NO_USAGE = "the input gives no usage of CPU and memory"
+NO_USAGE = "the input has no CPU or memory usage"
 TOO_MANY_PODS = f"more than {MOST_UNSTEADY_PODS:,} pods change or are not Ready"
 
 

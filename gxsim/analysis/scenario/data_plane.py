@@ -77,7 +77,7 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
 def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
     """The faults of links that the proposals and blocks of a channel do not feel."""
     names = [one.fault for one in timeline.degradations if one.action in (BANDWIDTH, LOSS) and not one.severs]
-    reason = "lost packets and a bandwidth slow no proposal or block of a channel"
+    reason = "packet loss and bandwidth limits do not slow channels"
     return tuple(
         Note(category=NOT_MODELLED, subject=f"Fault {name} in the ledger", reason=reason, first=True)
         for name in dict.fromkeys(names)

@@ -31,7 +31,7 @@ from gxsim.util.units import human_duration, listed
 
 Tables = Mapping[str, Table]
 Span = tuple[float, float]
-NOTHING_SENT = "no such request was sent; users with a rate above 0 in the Model give it"
+NOTHING_SENT = "no such request was sent; give the users in the Model a rate above 0"
 
 
 class NotKnown(Exception):
@@ -143,7 +143,7 @@ def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str
         if names := [name for name in lasting if fnmatchcase(name, expectation.argument)]:
             state = _STILL.get(expectation.measure, "down")
             is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still {state} at the end of the run"
-            raise NotKnown(f"{is_down}; a longer horizon tells for how long")
+            raise NotKnown(f"{is_down}; increase the horizon")
 
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
@@ -244,7 +244,7 @@ def _known(value: float | None, why_unknown: str) -> float:
 def _need_disk_sizes(nodes: Iterable[Mapping[str, Any]]) -> None:
     """Raise NotKnown if a row of *nodes* has no size of its disk."""
     if names := list(dict.fromkeys(row["node"] for row in nodes if row["allocatable_disk_bytes"] is None)):
-        raise NotKnown(f"the disk size of {listed(names, 3)} is not given; {GIVE_DISK_SIZE}")
+        raise NotKnown(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
 
 
 def _matching(table: Table, column: str, expectation: Expectation, *, noun: str = "") -> list[dict[str, Any]]:
@@ -280,7 +280,7 @@ def _outage(column: str) -> Callable[[Tables, Expectation], float]:
             is_decided = longest_s > float(expectation.value)
         if never and not (longest_s and is_decided):
             names = listed(never, 3)
-            raise NotKnown(f"no ready endpoint at {names} from the start on, so that no outage is measured")
+            raise NotKnown(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
         return longest_s
 
     return measure
@@ -316,8 +316,8 @@ def _commit(tables: Tables, expectation: Expectation) -> float:
     commits_s = [row["slowest_commit_s"] for row in rows if row["slowest_commit_s"] is not None]
     has_leader = any(row["leader"] for row in rows)
     for group in _matching(tables["consensus_groups"], "group", expectation) if has_leader else ():
-        lacking = "the delay between the nodes is not given; the network of a Model gives it"
-        _known(group["most_commit_s"], lacking if group["members"] > 1 else "the speed of the disk is not known")
+        lacking = "the delay between the nodes is unknown; set network in a Model"
+        _known(group["most_commit_s"], lacking if group["members"] > 1 else "the disk latency is unknown")
     return max(commits_s, default=float("inf"))
 
 
@@ -356,7 +356,7 @@ def _not_ready_for(tables: Tables, expectation: Expectation) -> float:
 
 def _targets_down(tables: Tables, expectation: Expectation) -> float:
     if not tables.get("scrape_targets"):
-        raise NotKnown("no Prometheus has a target; its configuration, or monitors of its operator, give them")
+        raise NotKnown("no Prometheus has a target; add its configuration or ServiceMonitors with -f")
     return float(sum(not row["is_up"] for row in _matching(tables["scrape_targets"], "job", expectation)))
 
 
@@ -430,7 +430,7 @@ def _p99(tables: Tables, expectation: Expectation) -> float:
     if any(r["answered"] and is_endless(r, "p99") for r in rows):
         return float("inf")
     p99_s = max((r["observed_p99_s"] for r in rows if r["observed_p99_s"] is not None), default=None)
-    return _known(p99_s, "no request was answered; it takes answers to give it")
+    return _known(p99_s, "no request succeeded, so there is no latency to measure")
 
 
 def _requests(tables: Tables, expectation: Expectation) -> float:
@@ -597,7 +597,7 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
         for name in ("alerts", "silent_rules")
     )
     if not alerts and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
-        raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
+        raise NotKnown(f"{unknown[0]['alert']} reads metrics that are {unknown[0]['why']}")
     if not is_upper_bound:
         _need_causes(expectation, soonest_bounds_s(alerts, "fires_after_s"), alerts)
         return _soonest_s(alerts, "fires_after_s", silent)
@@ -615,7 +615,7 @@ def _need_causes(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapp
     is_between = isinstance(expectation.value, int | float) and least_s < expectation.value < most_s
     if is_between or expectation.holds(least_s) != expectation.holds(most_s):
         causes = f"the {guessed['failure']} or to the {guessed['other_causes'][-1]}"
-        raise NotKnown(f"{guessed['alert']} may be due to {causes}; a Scenario with one of them tells")
+        raise NotKnown(f"{guessed['alert']} may be due to {causes}; simulate them in separate Scenarios")
 
 
 def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
@@ -668,7 +668,7 @@ def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterabl
     """The least time in *column*; NotKnown where there is none and one of the *silent* rules is about to fire."""
     soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
     if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
-        raise NotKnown(f"{pending[0]} is still pending at the end of the run; a longer horizon tells")
+        raise NotKnown(f"{pending[0]} is still pending at the end of the run; increase the horizon")
     return float(soonest_s)
 
 

@@ -86,7 +86,7 @@ class Proxy:
             )
         read_timeout_s = float(self._positive(names.READ_TIMEOUT))
         if self.calls_service:
-            # The documentation says that nothing is tried again, but balance() in balancer.lua allows a further try
+            # The documentation says that nothing is retried, but balance() in balancer.lua allows a further try
             # whatever the peer is. It goes to the cluster IP again, for which kube-proxy picks a pod anew.
             retries = CallRetries(
                 attempts=min(self.tries - 1, MOST_ATTEMPTS) if self.tries else MOST_ATTEMPTS,
@@ -110,15 +110,17 @@ class Proxy:
         """The tries that are assumed, and the annotations that are not followed; the Model perhaps *has_station*."""
         service = self.entry.service
         if self.tries != 1 and not has_station:
-            stated = f"as Ingress {self.ingress} says" if names.TRIES in self.values else "the default of ingress-nginx"
+            stated = (
+                f"configured in Ingress {self.ingress}"
+                if names.TRIES in self.values
+                else "the default of ingress-nginx"
+            )
             yield _note(ASSUMED, f"a proxy tries {self.tries or 'all'} pods of {service}", stated)
         elif self.is_nginx and self.is_shared and not has_station:
-            yield _note(
-                ASSUMED, f"a proxy tries one pod of {service}", "other Services call it, too, and are played alike"
-            )
+            yield _note(ASSUMED, f"a proxy tries one pod of {service}", "other Services also call it")
         for name, value in self.values.items():
             if name in DEFAULTS and not WHOLE_NUMBER.fullmatch(value):
-                reason = "ingress-nginx takes a whole number without a unit, else its default"
+                reason = "ingress-nginx ignores values that are not plain integers"
                 yield _note(NO_EFFECT, f"{name} of Ingress {self.ingress}", reason)
         followed = {_key(name) for name in self.values}
         others = [key.partition("/")[2] for key in self.annotations if key not in followed]
@@ -131,17 +133,17 @@ class Proxy:
         """The annotations and conditions that the station of the backend does not follow, and why."""
         stated = [name for name in OF_STATION if name in self.values]
         if has_station:
-            return stated, f"the Model states the station of {self.entry.service}"
+            return stated, f"the Model configures the station of {self.entry.service}"
         if self.is_shared:
             stated = [name for name in stated if name != names.SERVICE_UPSTREAM]
-            return stated, f"other Services call {self.entry.service}, too, and all callers are played alike"
+            return stated, f"other Services also call {self.entry.service}, and all callers share one setting"
         if self.tries == 1:
             return [], ""
         if self.calls_service and (self._number(names.TRY_FOR) or not {ERROR, TIMEOUT} <= set(self.next_upstream)):
             stated = [name for name in stated if name in (names.NEXT_UPSTREAM, names.TRY_FOR)]
-            return stated, "with service-upstream every error and timeout is tried again"
+            return stated, "with service-upstream every error and timeout is retried"
         unplayed = [word for word in self.conditions if word not in PLAYED]
-        return unplayed, f"in {names.NEXT_UPSTREAM}; pods are taken to answer 500 or 503 where they fail"
+        return unplayed, f"in {names.NEXT_UPSTREAM}; failing pods are assumed to return 500 or 503"
 
     def _number(self, name: str) -> int:
         value = self.values.get(name, "")

@@ -32,7 +32,7 @@ from gxsim.simulation.results.scope import Scope, scope_of
 from gxsim.traffic.results.request_ranges import channel_figures
 
 MEASURED_S = 60.0  # of the run without faults that shows what a channel has to work with
-NO_ORDERER = "no orderer of its ledgers is in the manifests; add the manifests of Fabric"
+NO_ORDERER = "the input has no orderer of its ledgers; add the Fabric manifests"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,14 +94,14 @@ def ledger(
         check_commands(rate, DURATION_S)
     if fit is None and (fit_round or fit_channel):
         chosen = Argument("fit_round" if fit_round else "fit_channel")
-        raise ScenarioError(chosen, "it chooses what a Caliper report is fitted to; add ", Argument("fit", "REPORT"))
+        raise ScenarioError(chosen, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
     report = None if fit is None else read_report(fit)
     case = load(case)
     _check("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
     _check("broadcast", broadcast, (GATEWAY, PERSISTENT))
     name = case.document.file if case.document else case.scenario.name
     if not case.model.ledgers:
-        raise ScenarioError(name, "its model has no ledger; describe a channel under spec.ledgers of the model")
+        raise ScenarioError(name, "its Model has no ledger; add a channel under spec.ledgers")
     ledgers = tuple(
         replace(
             channel,

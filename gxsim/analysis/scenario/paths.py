@@ -173,5 +173,5 @@ def _with_delays(model: Model, delays: str) -> Model:
     if delays not in DELAYS:
         raise ScenarioError(Argument("delays"), f"expected distance, links or both, got {delays!r}")
     if model.network is None:
-        raise ScenarioError(Argument("delays"), "the model has no network; leave this out")
+        raise ScenarioError(Argument("delays"), "the Model has no network; remove this option")
     return dataclasses.replace(model, network=dataclasses.replace(model.network, delays=delays))

@@ -68,9 +68,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
     health = Health(timeline, case.model)
     detected = list(_detect_groups(health))
     if not groups and not detected:
-        raise ScenarioError(
-            "model.consensusGroups", "none matches a pod or node of this cluster; name one with its labels"
-        )
+        raise ScenarioError("model.consensusGroups", "none matches a pod or node of this cluster; check the selectors")
     scope = scope_of(case, namespace)
     scope.check_has_any(GROUP, [*(group.group.name for group in groups), *(group.name for group in detected)])
     with case.located():

@@ -25,92 +25,88 @@ COMPARED = 500  # elections of one network among others: the mean is known to 1 
 
 GROUP = Column("group", str, "Name of the consensus group", "Group")
 LEAST_COMMIT = Column(
-    "least_commit_s", float, "Time to commit a write through the best leader; inf: none can; empty: unknown"
+    "least_commit_s", float, "Commit latency with the best leader; inf if none can commit; empty if unknown"
 )
-MOST_COMMIT = Column("most_commit_s", float, "Time to commit a write through the worst leader")
-FORWARDED = Column("forwarded_s", float, "The same when the farthest follower forwards it", "Forwarded")
+MOST_COMMIT = Column("most_commit_s", float, "Commit latency with the worst leader")
+FORWARDED = Column("forwarded_s", float, "Commit latency of a write that the farthest follower forwards", "Forwarded")
 MORE_THAN_ONE_TERM = Column(
     "more_than_one_term", float, "Share of elections that take more than one term, 0 to 1", "More than one term"
 )
 
 CONSENSUS_GROUPS = TableSchema(
     "consensus_groups",
-    "Each consensus group as placed at the start: what it may lose, what a write takes by who leads, and for how "
-    "long there are no writes when the leader is lost, all else being well",
+    "Failure tolerance, commit latency and failover time of each consensus group at the start",
     (
         GROUP,
-        Column("protocol", str, "Protocol, which decides the timers; or a detected datastore, whose times are empty"),
-        Column("heartbeat_s", float, "Time between two heartbeats of the leader"),
-        Column("election_timeout_s", float, "Shortest time without a heartbeat until a member asks for votes"),
-        Column("members", int, "Members with a vote"),
+        Column("protocol", str, "Protocol, which sets the timers; or a detected datastore, which has no timings"),
+        Column("heartbeat_s", float, "Heartbeat interval"),
+        Column("election_timeout_s", float, "Minimum election timeout"),
+        Column("members", int, "Voting members"),
         Column("up", int, "Members that are up"),
-        Column("needed", int, "Members that make a majority", "Needed"),
+        Column("needed", int, "Members needed for quorum", "Needed"),
         Column("nodes", int, "Nodes that the members run on"),
-        Column("tolerates_members", int, "Members that may be lost; -1: no quorum", "Tolerates members"),
-        Column("tolerates_nodes", int, "Nodes that may be lost; -1: no quorum", "Tolerates nodes"),
+        Column("tolerates_members", int, "Member failures tolerated; -1 without quorum", "Tolerates members"),
+        Column("tolerates_nodes", int, "Node failures tolerated; -1 without quorum", "Tolerates nodes"),
         LEAST_COMMIT,
         MOST_COMMIT,
         FORWARDED,
-        Column("mean_gap_s", float, "Mean time without writes when the leader is lost; inf: no new leader"),
-        Column("p99_gap_s", float, "The same in the worst of a hundred times"),
-        Column("assumes", str, "What its times rest on that the Model does not say"),
+        Column("mean_gap_s", float, "Mean write pause after the leader fails; inf if none is elected"),
+        Column("p99_gap_s", float, "p99 of the write pause after the leader fails"),
+        Column("assumes", str, "Assumed values behind its timings"),
     ),
     given_by=("gxsim run", "gxsim quorum"),
 )
 QUORUM_SUBSETS = TableSchema(
     "quorum_subsets",
-    "What is left of each consensus group when any subset of its members or of its nodes is lost; of more than "
-    f"{MOST_LISTED} members or nodes the subsets are not listed",
+    f"Quorum after each combination of member or node failures, in groups of up to {MOST_LISTED} members or nodes",
     (
         GROUP,
-        Column("losing", str, "Whether members or nodes are lost"),
-        Column("lost", str, "Names of those that are lost; empty: none"),
+        Column("losing", str, "What fails: members or nodes"),
+        Column("lost", str, "Names of the failed members or nodes, if any"),
         Column("up", int, "Members that are left", "Up"),
-        Column("quorum", bool, "Whether these are a majority", "Quorum"),
-        Column("tolerates_members", int, "Further members that may be lost; -1: no quorum", "Tolerates members"),
-        Column("tolerates_nodes", int, "Further nodes that may be lost; -1: no quorum", "Tolerates nodes"),
+        Column("quorum", bool, "Whether they form a quorum", "Quorum"),
+        Column("tolerates_members", int, "Further member failures tolerated; -1 without quorum", "Tolerates members"),
+        Column("tolerates_nodes", int, "Further node failures tolerated; -1 without quorum", "Tolerates nodes"),
     ),
     given_by=("gxsim run", "gxsim quorum"),
 )
 COMMIT_LATENCY = TableSchema(
     "commit_latency",
-    "Commit latency of each consensus group by who leads; forwarded: through the follower that is farthest away",
+    "Commit latency of each consensus group by leader",
     (
         GROUP,
         Column("leader", str, "Member that leads"),
-        Column("commit_s", float, "Time to commit a write; inf: this member is down; empty: unknown"),
+        Column("commit_s", float, "Commit latency; inf if this member is down; empty if unknown"),
         FORWARDED,
     ),
     given_by=("gxsim run", "gxsim quorum"),
 )
 ROUND_TRIPS = TableSchema(
     "round_trips",
-    "What a write takes in each consensus group, and what the loss of its leader costs, if its nodes were so far "
-    "apart; round_trip_s is the longest between two members",
+    "Commit latency and failover time of each consensus group at several round-trip times",
     (
         GROUP,
         Column("network", str, "Network between the nodes: as modelled, or others to compare with", "Network"),
-        Column("round_trip_s", float, "Longest round trip between two members; empty: unknown", "Round trip"),
+        Column("round_trip_s", float, "Longest round-trip time between two members; empty if unknown", "Round trip"),
         LEAST_COMMIT,
         MOST_COMMIT,
         FORWARDED,
-        Column("mean_gap_s", float, "Mean time without writes when the leader is lost; inf: for ever", "Failover"),
+        Column("mean_gap_s", float, "Mean write pause after the leader fails; inf if none is elected", "Failover"),
         MORE_THAN_ONE_TERM,
     ),
     given_by=("gxsim run", "gxsim quorum"),
 )
 FAILOVER = TableSchema(
     "failover",
-    "Time to a new leader, and mean gap in the writes, when a consensus group loses its leader, over many "
-    "elections with its own timers and with those of other systems",
+    "Election time of each consensus group, with its own timers and with those of other systems",
     (
         GROUP,
         Column("timers", str, "Timers of the group itself (as modelled), or of another system", "Timers"),
-        Column("heartbeat_s", float, "Time between two heartbeats of the leader", "Heartbeat"),
-        Column("election_timeout_s", float, "Shortest time without a heartbeat until an election", "Timeout"),
-        Column("mean_s", float, "Mean time from the loss of the leader to the next; inf: there is none", "Mean"),
-        Column("median_s", float, "Median of that time", "Median"),
-        Column("p99_s", float, "That time in the worst of a hundred elections", "p99"),
+        Column("heartbeat_s", float, "Heartbeat interval", "Heartbeat"),
+        Column("election_timeout_s", float, "Minimum election timeout", "Timeout"),
+        Column("mean_s", float, "Mean time to elect a new leader; inf if none is elected", "Mean"),
+        Column("median_s", float, "Median time to elect a new leader", "Median"),
+        Column("p99_s", float, "p99 of the time to elect a new leader", "p99"),
         Column("mean_gap_s", float, "Mean time without writes", "No writes"),
         MORE_THAN_ONE_TERM,
     ),

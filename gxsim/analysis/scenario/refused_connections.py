@@ -51,8 +51,8 @@ def _gathered(case: Case, health: Health, of_needs: Iterable[tuple[Dependency, R
     try:
         by_kind |= _of_monitoring_pods(case, health)
     except ScenarioError:
-        reason = "the configuration of the monitoring has an error, which gxsim alerts names"
-        notes.append(Note(category=UNKNOWN, subject="scrapes and notifications that are refused", reason=reason))
+        reason = "the monitoring configuration has an error; see gxsim alerts"
+        notes.append(Note(category=UNKNOWN, subject="denied scrapes and notifications", reason=reason))
     return refusal_table(by_kind, health.timeline.horizon_s, case.file_names), notes
 
 
@@ -65,7 +65,7 @@ def notes_on_doubts(table: Table) -> Iterator[Note]:
     """A note on each connection of *table* that only may be refused."""
     for row in (row for row in table.rows() if not row["is_certain"]):
         subject = f"whether {row['caller']} may connect to {row['target']} on {row['port']}"
-        yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; it is taken to pass")
+        yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; simulated as allowed")
 
 
 def _kind_of(dependency: Dependency, model: Model) -> str:

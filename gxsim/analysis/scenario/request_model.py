@@ -41,7 +41,7 @@ def with_requests(case: Case, rate: Rate = None) -> Case:
     """
     rates, stated = _with_full_names(rates_of(rate), case), case.model
     if not case.cluster.nodes:
-        raise ScenarioError("nodes", "the input has none, so that no pod answers; add some with ", EXAMPLE)
+        raise ScenarioError("nodes", "the input has no nodes; add some with ", EXAMPLE)
     entries, named = list[Entry](), dict[str, list[int]]()
     if rates.named or not any(path.share > 0 for path in stated.paths):
         case, entries, named = _with_paths(case, rates)
@@ -66,9 +66,9 @@ def _with_full_names(rates: Rates, case: Case) -> Rates:
             name
         ]
         if len(keys) > 1:
-            raise ScenarioError(RATE, f"{listed(keys)} are all named {name!r}; write one of these")
+            raise ScenarioError(RATE, f"{listed(keys)} are all named {name!r}; use one of these names")
         if keys[0] in named:
-            raise ScenarioError(RATE, f"{keys[0]} has two rates; give it one")
+            raise ScenarioError(RATE, f"{keys[0]} has two rates; remove one")
         named[keys[0]] = rate
     return rates._replace(named=named)
 
@@ -90,7 +90,7 @@ def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, 
             raise ScenarioError(RATE, f"there is no Service {name!r} with pods; {hint}")
         entries.append(found.get(name) or Entry(name, "its rate is given"))
     if not entries and not has_paths:
-        problem = "the input has no Service of an application with pods; add Services, or a Model with paths"
+        problem = "the input has no application Service with pods; add Services, or a Model with paths"
         raise ScenarioError("paths", problem)
     if entries:
         calls = Calls(services, entries, model.paths)
@@ -129,26 +129,24 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
     for why, names in alike.items():
         yield _assumed(f"users call {listed(names, 3)}", why, first=why == UNCALLED)
     if idle:
-        yield _assumed(f"no user calls {listed(idle, 3)}", "a --rate in all gives them the rest", first=True)
+        yield _assumed(f"no user calls {listed(idle, 3)}", "add a total --rate", first=True)
     for entry in entries:
         others = (one for one in services.backends if one.service == entry.service)
         if unlike := [one.name for one in others if entry.route and one.annotations != entry.route.annotations]:
-            reason = f"other annotations hold for those by {listed(unlike, 3)}"
-            yield _assumed(f"all requests to {entry.service} come by {entry.why}", reason, first=True)
+            reason = f"the annotations of {listed(unlike, 3)} differ"
+            yield _assumed(f"all requests to {entry.service} arrive through {entry.why}", reason, first=True)
     routed = {backend.service for backend in services.backends}
     if direct := [entry.service for entry in entries if entry.service in routed and not entry.proxy]:
         yield _assumed(
-            f"the proxy before {listed(direct, 3)} never fails", "the input has no Service of its controller"
+            f"the proxy in front of {listed(direct, 3)} never fails", "the input has no Service of its controller"
         )
     selecting = {one.key for one in services.state.cluster.services if one.selector and not services.workloads(one.key)}
     if empty := sorted(routed & selecting):
         yield _assumed(f"all requests to {listed(empty, 3)} fail at the proxy", SELECTS_NO_POD)
     if absent := sorted(routed - services.services.keys() - selecting):
-        yield _assumed(
-            f"routes to {listed(absent, 3)} get no requests", "the input has no pods of such a Service", first=True
-        )
+        yield _assumed(f"routes to {listed(absent, 3)} get no requests", "no such Service has pods", first=True)
     if services.products and not services.backends:
-        remedy = "the input has no Ingress; gxsim snapshot saves them, or add kubectl get ingress -A -o json with -f"
+        remedy = "the input has no Ingress; use gxsim snapshot"
         subject = f"where {next(iter(services.products))} sends requests"
         yield Note(category=UNKNOWN, subject=subject, reason=remedy, about=ABOUT_PATHS, first=True)
 
@@ -156,8 +154,8 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
 def _notes_on_calls(paths: Sequence[Path], calls: Calls) -> Iterator[Note]:
     if calls.graph.edges:
         inferred = {step for path in paths for step in path.inferred}
-        reason = f"{counted(len(inferred), 'Service')} inferred, see gxsim graph" if inferred else "as the Model states"
-        yield _assumed("a request calls all that its Service needs, once", reason, first=True)
+        reason = f"{counted(len(inferred), 'Service')} inferred, see gxsim graph" if inferred else "from the Model"
+        yield _assumed("a request calls each dependency once", reason, first=True)
     for reason, names in calls.left_out.items():
         yield _assumed(f"{listed(list(names), 3)} not called", reason)
 
@@ -173,7 +171,7 @@ def _with_rates(case: Case, rates: Rates, named: Mapping[str, Sequence[int]], *,
     total, usual = rates.total, sum(users.rate for users in model.populations)
     if total is None and not model.populations and not any(rates.named.values()):
         total = min(ASSUMED_RATE, float(f"{MOST_REQUESTS / case.scenario.horizon_s:.1g}"))
-        notes.append(_assumed(f"{total:g} requests/s", "--rate gives yours", first=True))
+        notes.append(_assumed(f"{total:g} requests/s", "set --rate", first=True))
     shares, own = [path.share for path in model.paths], dict[int, float]()
     for name, numbers in named.items():
         together = sum(shares[number] for number in numbers)
@@ -181,9 +179,7 @@ def _with_rates(case: Case, rates: Rates, named: Mapping[str, Sequence[int]], *,
     each = path_rates([share * (usual if total is None else 1) / (sum(shares) or 1) for share in shares], own, total)
     total = sum(each) if total is None else total
     if is_derived and (equal := sum(rate > 0 for number, rate in enumerate(each) if number not in own)) > 1:
-        notes.append(
-            _assumed(f"equal rates for {equal} Services", "--rate NAMESPACE/SERVICE=N gives that of one", first=True)
-        )
+        notes.append(_assumed(f"equal rates for {equal} Services", "set --rate NAMESPACE/SERVICE=N", first=True))
     paths = tuple(replace(path, share=min(rate / total, 1.0)) for path, rate in zip(model.paths, each, strict=True))
     if not model.populations:
         model = replace(model, populations=_users(model))
@@ -210,9 +206,9 @@ def _notes_on_users(populations: Sequence[Population], *, has_network: bool) -> 
     check = HealthCheck()
     checks = f"it drops a node after {check.failures} failed checks, one every {human_duration(check.interval_s)}"
     if populations[0].edge:
-        yield _assumed("users come evenly to the hosts of the edge", "the Model has no populations")
+        yield _assumed("users are spread evenly over the edge hosts", "the Model has no populations")
     else:
-        yield _assumed("users come through a load balancer to any node", checks)
+        yield _assumed("users reach any node through a load balancer", checks)
     if has_network:
         yield _assumed("users are in the first region of the network", "the Model has no populations")
 
@@ -233,8 +229,8 @@ def _with_stations(case: Case) -> Case:
     ]
     notes = []
     if steps:
-        subject = f"{human_duration(SERVICE_TIME_S)} for a visit and {servers} servers in a pod"
-        notes.append(_assumed(subject, f"no station is stated for {listed(steps, 3)}"))
+        subject = f"{human_duration(SERVICE_TIME_S)} per call and {servers} concurrent calls per pod"
+        notes.append(_assumed(subject, f"the Model has no station for {listed(steps, 3)}"))
     return _noted(case, replace(model, stations=(*model.stations, *stations)), notes) if steps else case
 
 
@@ -278,9 +274,9 @@ def _note_on_addresses(case: Case, path: Path) -> Note:
     if path.rate_limits[0].client_address or _service(case, proxy).external_traffic_policy == "Local":
         clients = sum(users.clients for users in case.model.populations)
         subject = f"users have {clients:,} address{'' if clients == 1 else 'es'}"
-        return _assumed(subject, f"each pod of {proxy} limits the rate of each; clients in a Model", first=True)
+        return _assumed(subject, f"{proxy} limits each address; set clients in a Model", first=True)
     reason = "externalTrafficPolicy is Cluster; with the PROXY protocol or X-Forwarded-For add its ConfigMap with -f"
-    return _assumed(f"rate limits at {proxy} see one address for each node, not those of users", reason, first=True)
+    return _assumed(f"rate limits at {proxy} see node addresses instead of client addresses", reason, first=True)
 
 
 def _service(case: Case, key: str) -> Service:

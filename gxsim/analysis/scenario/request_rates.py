@@ -31,9 +31,11 @@ def rates_of(rate: Rate) -> Rates:
         except ValueError:
             value = math.nan
         if not 0 <= value < math.inf or (not name and (equals or value == 0)):
-            raise ScenarioError(RATE, f"expected requests a second above 0, such as 200 or shop/web=100, got {text!r}")
+            raise ScenarioError(
+                RATE, f"expected a positive rate in requests per second, such as 200 or shop/web=100, got {text!r}"
+            )
         if values.setdefault(name, value) != value:
-            raise ScenarioError(RATE, f"{name or 'the rate in all'} is given twice; keep one")
+            raise ScenarioError(RATE, f"{name or 'the total rate'} is given twice; keep one")
     return Rates(values.pop("", None), values)
 
 
@@ -43,12 +45,12 @@ def path_rates(usual: Sequence[float], named: Mapping[int, float], total: float 
     if total is not None:
         rest = 0.0 if math.isclose(total, sum(named.values())) else total - sum(named.values())
         if rest < 0 or (rest > 0 and not others and any(named.values())):
-            problem = f"those of the Services come to {sum(named.values()):g}/s, and {total:g}/s are given in all"
-            raise ScenarioError(RATE, f"{problem}; leave that out")
+            problem = f"the rates of the Services add up to {sum(named.values()):g}/s, but the total is {total:g}/s"
+            raise ScenarioError(RATE, f"{problem}; remove the total")
         factor = rest / others if others else 0.0
     rates = [named.get(path, rate * factor) for path, rate in enumerate(usual)]
     if not any(rates):
-        raise ScenarioError(RATE, "no request is left; give a rate above 0")
+        raise ScenarioError(RATE, "all rates are 0; give a rate above 0")
     return rates
 
 
@@ -58,7 +60,7 @@ def scaled(populations: Sequence[Population], total: float) -> tuple[Population,
     if math.isclose(stated, total):
         return tuple(populations)
     if not stated:
-        raise ScenarioError(RATE, "the populations of the Model have no rate to scale; state theirs")
+        raise ScenarioError(RATE, "the populations in the Model have no rate to scale; set their rates")
     return tuple(_times(population, total / stated) for population in populations)
 
 

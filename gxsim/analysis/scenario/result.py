@@ -68,7 +68,7 @@ class Result(Answer):
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)
         outcomes = self.tables["pods"].columns["outcome"]
-        counts = ", ".join(f"{outcomes.count(o)} {o}" for o in sorted(set(outcomes))) or "no pod lost"
+        counts = ", ".join(f"{outcomes.count(o)} {o}" for o in sorted(set(outcomes))) or "no pod failed"
         return (
             f"<Result of {self.case.scenario.name!r}, seed {self.seed}: {counts}; "
             f"{expectations_met} of {len(self.verdicts)} expectations hold; tables: {', '.join(self.tables)}>"

@@ -39,19 +39,17 @@ from gxsim.util.rng import Streams
 from gxsim.version import VERSION
 
 ASSUMPTIONS = (
-    "The control plane lives on the majority of its consensus group: the model's, else the nodes with the label "
-    "node-role.kubernetes.io/etcd, control-plane or master, or node.kubernetes.io/microk8s-controlplane; without any "
-    "it is outside the cluster and never lost.",
-    "One server holds the lease of controllers and scheduler, the first of the control plane's group unless the model "
-    "names another (controlPlane.leader). When it is lost they lead again elsewhere some 17 s later and give every "
-    "node a full grace period.",
-    "A consensus group has quorum while a majority of its members run and can be reached. Its elections are played "
-    "message by message, so their gaps stand among the write gaps, and a member that is cut off runs on and may "
-    "believe that it leads; the API server is taken to follow the quorum, not the election.",
-    "An endpoint is dead from the moment its node or its containers stop, and answers again once its application has "
-    "started up and it is believed ready.",
-    "A pod uses what the model states or a snapshot measured; only autoscalers see it follow the load. Without "
-    "either, memory that runs short counts what the pod requests; its containers share one limit, the sum of theirs.",
+    "The control plane needs a quorum of its consensus group: the Model's, or else the nodes with the label "
+    "node-role.kubernetes.io/etcd, control-plane or master, or node.kubernetes.io/microk8s-controlplane. Without such "
+    "nodes it is external and never fails.",
+    "The first control-plane node leads the controllers and the scheduler (set controlPlane.leader). If it fails, "
+    "another takes over after about 17 s and gives every node a full grace period.",
+    "A consensus group has quorum while a majority of its members are up and reachable. Elections are simulated "
+    "message by message and count as write gaps. The API server follows the quorum, not the election.",
+    "An endpoint fails as soon as its node or containers stop. It recovers once the application has started and the "
+    "pod is marked Ready.",
+    "Pod usage comes from the Model or the snapshot, or else equals the requests. Only HPAs see it follow the load. "
+    "The containers of a pod share one memory limit, the sum of theirs.",
 )
 
 

@@ -1,4 +1,4 @@
-"""Charts of labelled rows over one axis, and the marks of axes for counts and times."""
+"""Horizontal bar charts, and axes for counts and times."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -20,13 +20,13 @@ from gxsim.report.charts.sheet import (
 from gxsim.report.charts.time_axis import STEPS_S
 from gxsim.report.text.formatting import DAY_S
 
-LEAST_ROW, MOST_ROW, MOST_ROWS = 17, 30, 40  # pixels of a row, and how many are drawn
-MOST_ROW_ON_SLIDE, LINE_IN_ROW = 52, 12  # pixels of a row where the height is fixed, and of a line of its text
+MIN_ROW_HEIGHT, MAX_ROW_HEIGHT, MAX_ROWS = 17, 30, 40
+MAX_ROW_HEIGHT_ON_SLIDE, LINE_IN_ROW = 52, 12  # in pixels
 UNITS_S = {"days": DAY_S, "hours": 3600, "minutes": 60, "seconds": 1}
 
 
 class Bar(NamedTuple):
-    """A stretch of the axis."""
+    """An interval on the axis."""
 
     start: float
     end: float
@@ -34,7 +34,7 @@ class Bar(NamedTuple):
 
 
 class Row(NamedTuple):
-    """Bars with a label before them and a text behind them; a row ``begins_group`` after a gap."""
+    """Bars between a label and a text. ``begins_group`` adds a gap above the row."""
 
     label: str
     bars: Sequence[Bar]
@@ -50,15 +50,15 @@ class Scale(NamedTuple):
     title: str
 
 
-def count_scale(most: float, title: str) -> Scale:
-    """An axis of whole numbers."""
-    most = max(most, 1)
-    step = next(step * 10**power for power in range(19) for step in (1, 2, 5) if most <= 6 * step * 10**power)
-    return Scale(most, [Tick(count, str(count)) for count in range(0, int(most) + 1, step)], title)
+def count_scale(maximum: float, title: str) -> Scale:
+    """Return an axis of whole numbers."""
+    maximum = max(maximum, 1)
+    step = next(step * 10**power for power in range(19) for step in (1, 2, 5) if maximum <= 6 * step * 10**power)
+    return Scale(maximum, [Tick(count, str(count)) for count in range(0, int(maximum) + 1, step)], title)
 
 
 def time_scale(end_s: float, since: str) -> Scale:
-    """An axis of the time *since* something, in the largest unit in which its marks are whole numbers."""
+    """Return an axis of the time *since* an event, in the largest unit that gives whole numbers."""
     end_s = max(end_s, 1)
     step_s = next((step for step in STEPS_S if end_s <= 6 * step), math.ceil(end_s / (6 * DAY_S)) * DAY_S)
     unit = next(name for name, unit_s in UNITS_S.items() if not step_s % unit_s)
@@ -66,50 +66,50 @@ def time_scale(end_s: float, since: str) -> Scale:
     return Scale(end_s, ticks, f"{unit} since {since}")
 
 
-def rows_that_fit(sheet: Sheet, count: int, *, reserved: float = 0, least: float = LEAST_ROW) -> int:
-    """How many of *count* rows have room below *reserved* pixels; where not all, a line is left to say so."""
+def rows_that_fit(sheet: Sheet, count: int, *, reserved: float = 0, min_height: float = MIN_ROW_HEIGHT) -> int:
+    """Return how many of *count* rows fit below *reserved* pixels, leaving a line to mention the rest."""
     height = sheet.free.height - reserved - AXIS_HEIGHT - 6
-    return count if count <= min(MOST_ROWS, height // least) else int(min(MOST_ROWS, (height - LINE) // least))
+    return count if count <= min(MAX_ROWS, height // min_height) else int(min(MAX_ROWS, (height - LINE) // min_height))
 
 
 def row_height(sheet: Sheet, height: float, count: int) -> float:
-    """The pixels of each of *count* rows within *height*; few rows are higher on a slide, which they are to fill."""
-    return min(MOST_ROW_ON_SLIDE if sheet.paper.is_fixed else MOST_ROW, height / count)
+    """Return the height of each of *count* rows. On a slide, few rows grow to fill it."""
+    return min(MAX_ROW_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else MAX_ROW_HEIGHT, height / count)
 
 
 def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]) -> None:
-    """*rows* with their legend; *scale* gives the axis for the longest."""
+    """Draw *rows* and their legend. *scale* returns the axis for the longest bar."""
     sheet.legend([*dict.fromkeys(bar.key for row in rows for bar in row.bars if bar.end > bar.start)])
     gaps = 6 * sum(row.begins_group for row in rows)
     if (count := rows_that_fit(sheet, len(rows), reserved=gaps)) < len(rows):
-        sheet.write(f"Drawn: the first {count} of {len(rows)} rows.")
-    rows, room = rows[:count], sheet.free.below(6)
+        sheet.write(f"Showing {count} of {len(rows)} rows.")
+    rows, box = rows[:count], sheet.free.below(6)
     if not rows:
         return
-    each = row_height(sheet, room.height - AXIS_HEIGHT - gaps, count)
-    size = TEXT if each >= 20 else SMALL
-    labels = fitting_labels([row.label for row in rows], 0.3 * room.width, size)
-    left = room.left + max(text_width(label, size) for label in labels) + 10
+    height = row_height(sheet, box.height - AXIS_HEIGHT - gaps, count)
+    size = TEXT if height >= 20 else SMALL
+    labels = fitting_labels([row.label for row in rows], 0.3 * box.width, size)
+    left = box.left + max(text_width(label, size) for label in labels) + 10
     ends = [max((bar.end for bar in row.bars), default=0.0) for row in rows]
-    axis, whole = scale(max(ends)), room.right - left - 10
+    axis, whole = scale(max(ends)), box.right - left - 10
     widths = [
         (whole - text_width(row.text, SMALL)) * axis.end / end for row, end in zip(rows, ends, strict=True) if end
     ]
     width = max(0.4 * whole, min([whole, *widths]))
-    y, pixels = room.top, width / axis.end
+    y, pixels = box.top, width / axis.end
     for row, label, end in zip(rows, labels, ends, strict=True):
         y += 6 * row.begins_group
-        sheet.text(left - 10, y + each / 2, label, size=size, align="right")
+        sheet.text(left - 10, y + height / 2, label, size=size, align="right")
         for start, stop, key in row.bars:
             if stop > start:
-                box = Box(left + start * pixels, y + 0.15 * each, max(1.5, (stop - start) * pixels), 0.7 * each)
+                box = Box(left + start * pixels, y + 0.15 * height, max(1.5, (stop - start) * pixels), 0.7 * height)
                 sheet.fill(box, key.colour, hatched=key.hatched, layer=1)
         x = left + end * pixels + 6
-        lines = wrapped(row.text, room.right - x, SMALL, 2 if each >= 2 * LINE_IN_ROW else 1)
+        lines = wrapped(row.text, box.right - x, SMALL, 2 if height >= 2 * LINE_IN_ROW else 1)
         for index, text in enumerate(lines):
-            middle = y + each / 2 + (index - (len(lines) - 1) / 2) * LINE_IN_ROW
+            middle = y + height / 2 + (index - (len(lines) - 1) / 2) * LINE_IN_ROW
             sheet.fill(Box(x - 2, middle - 7, text_width(text, SMALL) + 4, 14), "paper")  # hides the grid
             sheet.text(x, middle, text, size=SMALL)
-        y += each
+        y += height
     ticks = [tick._replace(x=left + tick.x * pixels) for tick in axis.ticks]
-    sheet.axis(Box(left, room.top, width, y - room.top + 2), ticks, axis.title)
+    sheet.axis(Box(left, box.top, width, y - box.top + 2), ticks, axis.title)

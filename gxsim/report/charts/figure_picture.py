@@ -1,4 +1,4 @@
-"""A Picture on the axes of a matplotlib figure."""
+"""Draw a Picture with matplotlib."""
 
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
@@ -6,14 +6,16 @@ from matplotlib.collections import PolyCollection
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.shapes import AXIS_WIDTH, GRID_WIDTH, TICK_LENGTH, Picture
 
-HATCH = "////"
+HATCH, DOTS = "////", ".."
 BACKING = {"facecolor": LIGHT["paper"], "edgecolor": "none", "pad": 0.5}
 
 
 def draw_picture(picture: Picture, axes: Axes) -> None:
-    """Fill *axes* with *picture*: its horizontal axis below, nothing else around."""
+    """Draw *picture* on *axes*, with only the horizontal axis visible."""
     for area in picture.areas:
         colour, hatch = LIGHT[area.colour], HATCH if area.hatched else ""
+        if area.dotted:
+            hatch = DOTS
         polygons = PolyCollection(area.polygons, facecolor=colour, edgecolor=LIGHT["ink"], hatch=hatch, linewidth=0.0)
         axes.add_collection(polygons, autolim=False)
     for line in picture.lines:

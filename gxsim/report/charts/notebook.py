@@ -1,4 +1,4 @@
-"""A figure that a notebook shows by itself."""
+"""Figures that display themselves in a notebook."""
 
 import io
 from os import PathLike
@@ -13,15 +13,15 @@ from gxsim.report.charts.picture_file import WITHOUT_DATE, drawing
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import Paper
 
-SHARPNESS = 2  # pixels per unit, for screens that have more than one
+SHARPNESS = 2  # device pixels per CSS pixel
 DPI = 96  # as in CSS
 
 
 class ShownFigure(Figure):
-    """A Figure with a picture of its own: IPython draws bare Figures only where pyplot was set up before."""
+    """A Figure that renders itself. IPython only draws plain Figures once pyplot has been set up."""
 
     def savefig(self, fname: Any, **options: Any) -> None:
-        """As matplotlib's, but the same picture gives the same bytes: no date, and no random ids."""
+        """Save the figure reproducibly, without a date or random ids."""
         suffix = Path(fname).suffix if isinstance(fname, str | PathLike) else ""
         kind = f".{options['format']}" if options.get("format") else suffix
         dates: dict[str, Any] = {"metadata": WITHOUT_DATE[kind.lower()]} if kind.lower() in WITHOUT_DATE else {}
@@ -36,13 +36,13 @@ class ShownFigure(Figure):
 
 
 def empty_figure(paper: Paper, height: float, **options: Any) -> ShownFigure:
-    """A figure as wide as *paper* and *height* of its pixels high."""
+    """Return a figure as wide as *paper* and *height* pixels high."""
     inches = paper.points / 72
     return ShownFigure(figsize=(paper.width * inches, height * inches), dpi=DPI, facecolor=LIGHT["paper"], **options)
 
 
 def sheet_figure(picture: Picture, paper: Paper) -> ShownFigure:
-    """The figure of a *picture* that a ``Sheet`` made for *paper*."""
+    """Return the figure of a *picture* that a ``Sheet`` laid out for *paper*."""
     in_points = picture._replace(
         lines=[line._replace(width=line.width * paper.points) for line in picture.lines],
         texts=[text._replace(size=text.size * paper.points) for text in picture.texts],
@@ -53,5 +53,5 @@ def sheet_figure(picture: Picture, paper: Paper) -> ShownFigure:
         draw_picture(in_points, axes)
         axes.set_axis_off()
         for polygons in axes.collections:
-            polygons.set_snap(False)  # else what is thinner than a pixel disappears
+            polygons.set_snap(False)  # or shapes thinner than a pixel disappear
     return figure

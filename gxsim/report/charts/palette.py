@@ -1,16 +1,16 @@
-"""Colours that stay apart for every kind of colour vision (Okabe and Ito), each with one meaning."""
+"""Colour-blind-safe colours (Okabe and Ito), each with one meaning."""
 
 from typing import NamedTuple
 
 
 class Colour(NamedTuple):
-    """A colour on light and on dark ground."""
+    """A colour for light and for dark backgrounds."""
 
     light: str
     dark: str
 
 
-# Names are those of the style sheet's variables. No two light values are equal: pictures are recoloured by value.
+# The names are also CSS variables. Light values must be unique, because pictures are recoloured by value.
 PALETTE: dict[str, Colour] = {
     "paper": Colour("#fefefe", "#14171b"),
     "ink": Colour("#1b1f24", "#e6e8eb"),
@@ -26,6 +26,5 @@ PALETTE: dict[str, Colour] = {
     "whole": Colour("#b7d7ea", "#24506b"),
     "good": Colour("#009e73", "#2fc79b"),
 }
-LIGHT = {name: colour.light for name, colour in PALETTE.items()} | {
-    "pale": "#e9f2f8"
-}  # pale: the lightest of a heat map
+HEAT_MAP_LOW = "#e9f2f8"
+LIGHT = {name: colour.light for name, colour in PALETTE.items()} | {"pale": HEAT_MAP_LOW}

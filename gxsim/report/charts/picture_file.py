@@ -1,4 +1,4 @@
-"""What all pictures have in common: how names are drawn, and the file that ``--plot`` asks for."""
+"""Shared matplotlib settings, and the file that ``--plot`` writes."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 KINDS = (".svg", ".png", ".pdf")
 WITHOUT_DATE = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
 
-# Without a handler, Python prints the log of matplotlib: where its cache could not be written, from its import on.
+# Without a handler, Python prints matplotlib's log, such as a warning on import that its cache is not writable.
 logging.getLogger("matplotlib").addHandler(logging.NullHandler())
 
 
 @contextmanager
 def drawing(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
-    """Draws texts as they are written: a dollar sign begins no formula, and letters that the font lacks no warning."""
+    """Apply *style*, draw dollar signs literally, and silence warnings about missing glyphs."""
     from matplotlib import rc_context
 
     with rc_context({**(style or {}), "text.parse_math": False}), warnings.catch_warnings():
@@ -35,21 +35,21 @@ def drawing(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
 
 
 def check_picture(file: Path) -> None:
-    """Raise ScenarioError unless the name of *file* is that of a picture."""
+    """Raise ScenarioError unless *file* has the extension of an image format."""
     if file.suffix.lower() not in KINDS:
         raise ScenarioError(str(file), f"expected a name that ends with one of {', '.join(KINDS)}")
 
 
 def write_picture(draw: Callable[[], Figure], file: Path) -> None:
-    """Write what *draw* returns to *file*; raises ScenarioError where that cannot be."""
+    """Write the figure that *draw* returns to *file*. Raises ScenarioError if that fails."""
     check_picture(file)
     write_file(file, [picture_bytes(draw, file.suffix.lower())])
 
 
 def picture_bytes(draw: Callable[[], Figure], kind: str) -> bytes:
-    """What *draw* returns as the contents of a file of one of ``KINDS``."""
+    """Return the figure that *draw* returns in one of the formats ``KINDS``."""
     picture = io.BytesIO()
-    with drawing({"svg.hashsalt": "gxsim"}):  # else the ids in an SVG are random
+    with drawing({"svg.hashsalt": "gxsim"}):  # or the ids in an SVG are random
         draw().savefig(picture, format=kind[1:], dpi=110, metadata=WITHOUT_DATE.get(kind))
     content = picture.getvalue()
     return printable(content.decode()).encode() if kind == ".svg" else content

@@ -1,7 +1,7 @@
-"""What a chart consists of: areas, lines and texts over one horizontal axis.
+"""The primitives of a chart: areas, lines and texts over one horizontal axis.
 
-A picture is plain data, so that a page gets it as SVG (``svg_picture``) and a figure through matplotlib
-(``figure_picture``). Positions are in the units of the chart's axes, sizes in pixels; colours are names of ``PALETTE``.
+A picture is plain data. ``svg_picture`` draws it for a page, and ``figure_picture`` with matplotlib. Positions are in
+axis units, sizes in pixels, and colours are names from ``PALETTE``.
 """
 
 from collections.abc import Sequence
@@ -12,20 +12,25 @@ Align = Literal["left", "center", "right"]
 
 FONT_SIZE = 14
 HATCH_WIDTH, AXIS_WIDTH, GRID_WIDTH, TICK_LENGTH = 1.1, 0.8, 0.7, 4
-EDGE = 0.06  # of a picture's width: ticks nearer to its edge have their label inside
+EDGE = 0.06  # share of the width within which a tick counts as being at the edge
 
 
 class Area(NamedTuple):
-    """Polygons of one colour; on a page those that are ``outlined`` can be seen however narrow they are."""
+    """Polygons of one colour.
+
+    On pages and in notebooks, ``hatched`` has one meaning: a failure that is not yet detected. ``dotted`` tells two
+    legend entries apart without colour. An ``outlined`` area stays visible however narrow it is.
+    """
 
     polygons: Sequence[Sequence[Point]]
     colour: str
     hatched: bool = False
     outlined: bool = False
+    dotted: bool = False
 
 
 class Line(NamedTuple):
-    """A straight line; ``dashes`` are the lengths of a dash and of a gap, none for a solid one."""
+    """A straight line. ``dashes`` holds the lengths of a dash and a gap, or nothing for a solid line."""
 
     start: Point
     end: Point
@@ -35,7 +40,7 @@ class Line(NamedTuple):
 
 
 class Text(NamedTuple):
-    """A text above its point, or ``centred`` on the height of it; one that is ``backed`` hides the lines behind it."""
+    """A text above its point, or vertically ``centred`` on it. A ``backed`` text hides the lines behind it."""
 
     at: Point
     text: str
@@ -48,14 +53,14 @@ class Text(NamedTuple):
 
 
 class Tick(NamedTuple):
-    """A labelled place on the horizontal axis, with a line of the grid."""
+    """A labelled position on the horizontal axis, with a grid line."""
 
     x: float
     label: str
 
 
 class Reading(NamedTuple):
-    """What a row of a chart over time says to one who points at it: each of ``steps`` holds from its time on."""
+    """The tooltip of one row of a time chart. Each of ``steps`` applies from its time on."""
 
     label: str
     label_y: float
@@ -64,7 +69,7 @@ class Reading(NamedTuple):
 
 
 class Picture(NamedTuple):
-    """Shapes within the limits of both axes. Later areas lie over earlier ones, lines over those, texts over all."""
+    """Shapes within the limits of both axes, drawn in the order areas, lines, texts."""
 
     x_limits: tuple[float, float]
     y_limits: tuple[float, float]
@@ -75,12 +80,14 @@ class Picture(NamedTuple):
     readings: Sequence[Reading] = ()
 
     def align_of(self, tick: Tick) -> Align:
-        """How the label of *tick* stands to it: those at the ends of the axis stay inside."""
+        """Return the alignment that keeps the label of *tick* inside the picture."""
         start, end = self.x_limits
         share = (tick.x - start) / (end - start)
-        return "left" if share < EDGE else "right" if share > 1 - EDGE else "center"
+        if share < EDGE:
+            return "left"
+        return "right" if share > 1 - EDGE else "center"
 
 
 def rectangle(left: float, right: float, below: float, above: float) -> list[Point]:
-    """The corners of a bar."""
+    """Return the corners of a bar."""
     return [(left, below), (left, above), (right, above), (right, below)]

@@ -1,4 +1,4 @@
-"""A whole picture with its title, legend and axes, laid out in pixels from its upper left corner."""
+"""Lay out a picture with title, legend and axes, in pixels from its top left corner."""
 
 import math
 import re
@@ -8,29 +8,29 @@ from functools import cache
 from typing import NamedTuple
 
 from gxsim.report.charts.shapes import AXIS_WIDTH, GRID_WIDTH, Align, Area, Line, Picture, Point, Text, Tick, rectangle
-from gxsim.report.charts.short_labels import FEWEST_LETTERS, short_labels
+from gxsim.report.charts.short_labels import MIN_NAME_LENGTH, short_labels
 from gxsim.report.text.printable import printable_line
 
-MARGIN, TITLE, TEXT, SMALL, LINE = 14, 15, 12, 10.5, 17  # pixels: the edge, three sizes of type, a line of text
+MARGIN, TITLE, TEXT, SMALL, LINE = 14, 15, 12, 10.5, 17  # in pixels: margin, three font sizes, line height
 MOST_TITLE_LINES, AXIS_HEIGHT = 3, 38
-# Widths of letters in sizes of the font, rounded up from those of DejaVu Sans, which is wider than most others.
+# Character widths in font sizes, rounded up from DejaVu Sans, which is wider than most fonts.
 WIDTHS = {"ijl'.,:;|/ IJ": 0.32, "frt-()[]!": 0.41, "cszxyvk": 0.57, "mwMW%…@": 0.98}
 
 
 class Paper(NamedTuple):
-    """The room for a picture in pixels, and the points that one takes in a figure; no picture is higher."""
+    """The maximum size of a picture in pixels, and the size of a pixel in points."""
 
     width: int
     height: int
     points: float
-    is_fixed: bool  # whether a picture that needs less has this height, too
+    is_fixed: bool  # a smaller picture is padded to this height
 
 
 PAPERS = {"notebook": Paper(860, 960, 0.75, False), "slide": Paper(800, 450, 1.2, True)}  # a slide: 13.33 by 7.5 inches
 
 
 class Box(NamedTuple):
-    """A part of a sheet."""
+    """A rectangle on a sheet."""
 
     left: float
     top: float
@@ -46,17 +46,17 @@ class Box(NamedTuple):
         return self.top + self.height
 
     def columns(self, count: int, gap: float) -> list["Box"]:
-        """*count* equal parts side by side."""
+        """Split the box into *count* equal columns."""
         width = (self.width - gap * (count - 1)) / count
         return [self._replace(left=self.left + i * (width + gap), width=width) for i in range(count)]
 
     def below(self, height: float) -> "Box":
-        """What is left under the uppermost *height*."""
+        """Return the box without its top *height* pixels."""
         return self._replace(top=self.top + height, height=self.height - height)
 
 
 class Key(NamedTuple):
-    """An entry of a legend: a patch of a colour, with a sign on it where colour alone would say it."""
+    """A legend entry. ``hatched`` and ``sign`` set it apart without colour; on a sheet, the pattern is dots."""
 
     label: str
     colour: str
@@ -65,7 +65,7 @@ class Key(NamedTuple):
 
 
 class Sheet:
-    """Shapes that become a Picture. Title, legend and notes are written from the top; ``free`` is the rest."""
+    """Collects the shapes of a Picture. Title, legend and notes fill it from the top, and ``free`` is the rest."""
 
     def __init__(self, paper: Paper, title: str = ""):
         self.paper, self.top = paper, float(MARGIN - 4)
@@ -82,13 +82,13 @@ class Sheet:
         return Box(MARGIN, self.top, self.paper.width - 2 * MARGIN, self.paper.height - MARGIN / 2 - self.top)
 
     def write(self, text: str, *, size: float = SMALL, colour: str = "faint", most_lines: int = 2) -> None:
-        """*text* over the whole width, below what was written before."""
+        """Add *text* across the full width, below the previous text."""
         for line in wrapped(text, self.free.width, size, most_lines):
             self.text(MARGIN, self.top + 0.7 * size, line, size=size, colour=colour)
             self.top += 1.4 * size
 
     def legend(self, keys: Sequence[Key]) -> None:
-        """*keys* side by side, in as many lines as they need."""
+        """Add *keys* side by side, on as many lines as they need."""
         x: float = MARGIN
         for key in keys:
             width = 18 + text_width(key.label, SMALL)
@@ -103,7 +103,7 @@ class Sheet:
         self.top += LINE + 2 if keys else 0
 
     def fill(self, box: Box, colour: str, *, hatched: bool = False, layer: int = 0) -> None:
-        """A rectangle; those of a higher *layer* lie over the others."""
+        """Fill *box*. A higher *layer* covers a lower one."""
         self.polygon(rectangle(box.left, box.right, box.top, box.bottom), colour, hatched=hatched, layer=layer)
         self._bottom = max(self._bottom, box.bottom)
 
@@ -111,7 +111,7 @@ class Sheet:
         self._polygons.setdefault((layer, colour, hatched), []).append(corners)
 
     def frame(self, box: Box, colour: str = "faint", width: float = 0.7) -> None:
-        """The outline of *box*, as four thin rectangles over all others: a figure draws those at once."""
+        """Outline *box* with four thin rectangles, which matplotlib draws faster than lines."""
         for top in (box.top, box.bottom):
             self.fill(Box(box.left - width / 2, top - width / 2, box.width + width, width), colour, layer=9)
         for left in (box.left, box.right):
@@ -123,13 +123,13 @@ class Sheet:
     def text(
         self, x: float, y: float, text: str, *, size: float = TEXT, colour: str = "ink", align: Align = "left"
     ) -> None:
-        """*text* with its middle at the height *y*."""
+        """Add *text*, vertically centred on *y*."""
         if text:
             self._texts.append(Text((x, y), printable_line(text), colour, size, align, centred=True))
             self._bottom = max(self._bottom, y + size / 2)
 
     def sign(self, box: Box, text: str, ground: str) -> None:
-        """*text* in the middle of *box*, which has the colour *ground*, if there is room for it."""
+        """Centre *text* in *box*, whose colour is *ground*, if it fits."""
         size = min(SMALL, box.height)
         if text_width(text, size) <= box.width:
             colour = "paper" if ground in ("answering", "good", "bad", "ink", "faint") else "ink"
@@ -138,7 +138,7 @@ class Sheet:
             )
 
     def axis(self, box: Box, ticks: Sequence[Tick], title: str) -> None:
-        """An axis under *box* with a grid across it; *ticks* are in pixels."""
+        """Add an axis below *box* and a grid across it. *ticks* are in pixels."""
         for tick in ticks:
             self.fill(Box(tick.x - GRID_WIDTH / 2, box.top, GRID_WIDTH, box.height + 4), "line", layer=-1)
             self.text(tick.x, box.bottom + 12, tick.label, size=SMALL, colour="faint", align="center")
@@ -146,26 +146,28 @@ class Sheet:
         self.text(box.left + box.width / 2, box.bottom + 28, title, size=SMALL, colour="faint", align="center")
 
     def picture(self) -> Picture:
-        """All that was drawn; its limits are its size."""
+        """Return everything that was drawn. The limits of the picture are its size."""
         height = self.paper.height if self.paper.is_fixed else math.ceil(self._bottom + MARGIN)
         layers = sorted(self._polygons.items(), key=lambda item: item[0][0])
-        areas = [Area(polygons, colour, hatched) for (_, colour, hatched), polygons in layers]
+        areas = [Area(polygons, colour, dotted=patterned) for (_, colour, patterned), polygons in layers]
         return Picture((0, self.paper.width), (height, 0), (), areas, self._lines, self._texts)
 
 
 def text_width(text: str, size: float) -> float:
-    """The pixels that *text* takes at most."""
+    """Return an upper bound for the width of *text* in pixels."""
     return size * sum(map(_letter_width, text))
 
 
 @cache
 def _letter_width(letter: str) -> float:
-    other = 1.0 if unicodedata.east_asian_width(letter) in "WF" else 0.76 if letter.isupper() else 0.64
-    return next((width for letters, width in WIDTHS.items() if letter in letters), other)
+    if unicodedata.east_asian_width(letter) in "WF":
+        return 1.0
+    default = 0.76 if letter.isupper() else 0.64
+    return next((width for letters, width in WIDTHS.items() if letter in letters), default)
 
 
 def cut(text: str, width: float, size: float) -> str:
-    """*text*, or as much of its beginning as fits into *width*."""
+    """Truncate *text* to *width*."""
     if text_width(text, size) <= width:
         return text
     text = text[: int(width / size / min(WIDTHS.values()))]
@@ -175,7 +177,7 @@ def cut(text: str, width: float, size: float) -> str:
 
 
 def wrapped(text: str, width: float, size: float, most_lines: int) -> list[str]:
-    """The lines of *text*; the last is cut where they are too few."""
+    """Wrap *text* to *width*, and truncate the last line if the lines run out."""
     lines: list[str] = []
     for word in re.findall(r"\S+(?: (?:%|[kMGTP]B\b)\S*)?", text):
         if lines and (len(lines) == most_lines or text_width(f"{lines[-1]} {word}", size) <= width):
@@ -186,18 +188,18 @@ def wrapped(text: str, width: float, size: float, most_lines: int) -> list[str]:
 
 
 def fitting_labels(labels: Sequence[str], width: float, size: float) -> list[str]:
-    """*labels* that fit into *width*: their names keep the parts that tell them apart."""
+    """Shorten *labels* to *width*, keeping the parts that tell their names apart."""
     short, letters = [*labels], max(map(len, labels), default=0)
-    while letters > FEWEST_LETTERS and (widest := max(text_width(label, size) for label in short)) > width:
-        letters = max(FEWEST_LETTERS, min(letters - 1, int(max(map(len, short)) * width / widest)))
+    while letters > MIN_NAME_LENGTH and (widest := max(text_width(label, size) for label in short)) > width:
+        letters = max(MIN_NAME_LENGTH, min(letters - 1, int(max(map(len, short)) * width / widest)))
         short = short_labels(labels, letters)
     return [cut(label, width, size) for label in short]
 
 
 def title_of(sentences: Sequence[str], paper: Paper) -> str:
-    """The first of *sentences* that is no question, and those after it that have room in two lines.
+    """Return the leading *sentences* that fit two lines, skipping questions.
 
-    One that is longer than a title may be loses its lists in parentheses.
+    A single sentence that is too long loses its lists in parentheses.
     """
 
     def lines(title: str) -> int:

@@ -1,6 +1,6 @@
-"""A Picture as an SVG element of the page, whose style sheet has the colours as variables.
+"""Draw a Picture as SVG whose colours are CSS variables.
 
-Importing matplotlib and laying out its texts would take longer than the run that the page is about.
+Importing matplotlib and laying out its text would take longer than most simulations.
 """
 
 import json
@@ -26,16 +26,20 @@ from gxsim.report.charts.shapes import (
 from gxsim.report.charts.short_labels import short_labels, with_fitting_texts
 
 ANCHORS = {"left": "start", "center": "middle", "right": "end"}
-ABOVE, CENTRED = -0.24, 0.26  # of the size of a font: where its baseline is, downwards from the point of a text
+ABOVE, CENTRED = -0.24, 0.26  # offset of the baseline below a text's point, in font sizes
 TICK_LABELS = 22  # pixels from the axis to the bottom of its labels
 HATCH_GAP = 4.25  # pixels between two lines of a hatch
-FINEST_S = 0.05  # what a picture that zooms tells apart
+DOTS = (
+    '<pattern id="dots" width="5" height="5" patternUnits="userSpaceOnUse">'
+    '<circle cx="2.5" cy="2.5" r="0.8" style="fill:var(--ink)"/></pattern>'
+)
+RESOLUTION_S = 0.05  # of a zoomable picture
 LABEL_LETTERS = (120, 90, 70, 56, 48, 42, 36)  # the script takes the longest form of a label that fits the window
-BACKING = 4  # width of the outline in the colour of the paper around a text
+BACKING = 4  # width of the paper-coloured outline around a text
 
 
-class Room(NamedTuple):
-    """The size of the element, and the edges of the axes in it; pixels from its upper left corner."""
+class Frame(NamedTuple):
+    """The size of the element and the edges of its axes, in pixels from the top left corner."""
 
     width: int
     height: int
@@ -45,19 +49,18 @@ class Room(NamedTuple):
     bottom: int
 
 
-def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zooms: bool = False) -> str:
-    """The element that shows *picture*; *name* is one that no other element of the page has.
+def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", zooms: bool = False) -> str:
+    """Return *picture* as an element of a page. *name* must be unique on it, and *label* is for screen readers.
 
-    *label* is for screen readers. The page's script draws any stretch of a picture that *zooms*, from its elements of
-    the class ``shape`` and its ``data-chart``.
+    If it *zooms*, the page's script redraws it from its ``data-chart`` and its elements of class ``shape``.
     """
     hatch = "hatch-" + re.sub(r"\W", "-", name)
     (start, end), (low, high) = picture.x_limits, picture.y_limits
-    across, upwards = (room.right - room.left) / (end - start), (room.bottom - room.top) / (high - low)
-    digits = max(2, math.ceil(-math.log10(across * FINEST_S))) if zooms else 2
+    across, upwards = (frame.right - frame.left) / (end - start), (frame.bottom - frame.top) / (high - low)
+    digits = max(2, math.ceil(-math.log10(across * RESOLUTION_S))) if zooms else 2
 
     def placed(point: Point) -> Point:
-        x, y = room.left + (point[0] - start) * across, room.bottom - (point[1] - low) * upwards
+        x, y = frame.left + (point[0] - start) * across, frame.bottom - (point[1] - low) * upwards
         return round(x, digits), round(y, 2)
 
     def row(reading: Reading, *shorter: str) -> dict[str, object]:
@@ -75,20 +78,22 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
     attributes = _labelled(label)
     if zooms:
         forms = [short_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
-        chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
-        attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # its many " stay short
+        chart = json.dumps({**frame._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
+        attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # avoids many &quot;
 
     ticks = [(placed((tick.x, low))[0], tick) for tick in picture.ticks]
     areas = [area._replace(polygons=[[*map(placed, corners)] for corners in area.polygons]) for area in picture.areas]
     lines = [line._replace(start=placed(line.start), end=placed(line.end)) for line in picture.lines]
-    axis = [Line((x, room.bottom), (x, room.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
-    axis.append(Line((room.left, room.bottom), (room.right, room.bottom), "faint", AXIS_WIDTH))
-    texts = [text._replace(at=placed(text.at)) for text in with_fitting_texts(picture, room.right - room.left).texts]
-    texts += [Text((x, room.bottom + TICK_LABELS), t.label, "faint", align=picture.align_of(t)) for x, t in ticks]
+    axis = [Line((x, frame.bottom), (x, frame.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
+    axis.append(Line((frame.left, frame.bottom), (frame.right, frame.bottom), "faint", AXIS_WIDTH))
+    texts = [text._replace(at=placed(text.at)) for text in with_fitting_texts(picture, frame.right - frame.left).texts]
+    texts += [
+        Text((x, frame.bottom + TICK_LABELS), tick.label, "faint", align=picture.align_of(tick)) for x, tick in ticks
+    ]
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {room.width} {room.height}"{attributes}>',
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {frame.width} {frame.height}"{attributes}>',
         *([_hatch(hatch)] if any(area.hatched for area in areas) else []),
-        *(_line(Line((x, room.bottom), (x, room.top), "line", GRID_WIDTH)) for x, _ in ticks),
+        *(_line(Line((x, frame.bottom), (x, frame.top), "line", GRID_WIDTH)) for x, _ in ticks),
         *(_area(area, hatch) for area in areas),
         *(_line(line, is_shape=line.start[1] == line.end[1]) for line in lines),
         *map(_line, axis),
@@ -99,10 +104,7 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
 
 
 def svg_file(picture: Picture, label: str = "") -> str:
-    """A picture in pixels, as a ``Sheet`` makes it, on its own paper and with its own colours, for any background.
-
-    *label* is for screen readers.
-    """
+    """Return the picture of a ``Sheet`` as standalone SVG with its own colours. *label* is for screen readers."""
     (_, width), (height, _) = picture.x_limits, picture.y_limits
     colours = "".join(f"--{name}:{colour};" for name, colour in LIGHT.items())
     areas = [
@@ -113,6 +115,7 @@ def svg_file(picture: Picture, label: str = "") -> str:
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
         f'style="{colours}font-family:sans-serif"{_labelled(label)}>',
         _hatch("hatch"),
+        DOTS,
         '<rect width="100%" height="100%" style="fill:var(--paper)"/>',
         *(_area(area, "hatch") for area in areas),
         *map(_line, picture.lines),
@@ -135,7 +138,9 @@ def _hatch(name: str) -> str:
 def _area(area: Area, hatch: str) -> str:
     outline = "".join(f"M{' '.join(f'{x:.11g},{y:g}' for (x, y), _ in groupby(corners))}Z" for corners in area.polygons)
     colour = f"var(--{area.colour})"
-    fills = [f"{colour};stroke:{colour}" if area.outlined else colour, *([f"url(#{hatch})"] if area.hatched else [])]
+    fills = [f"{colour};stroke:{colour}" if area.outlined else colour]
+    if area.hatched or area.dotted:
+        fills.append(f"url(#{hatch if area.hatched else 'dots'})")
     return "".join(f'<path class="shape" d="{outline}" style="fill:{fill}"/>' for fill in fills)
 
 

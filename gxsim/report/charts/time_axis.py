@@ -1,4 +1,4 @@
-"""Which part of a run a picture shows, and the marks of its time axis as times of day."""
+"""The time axis of a run's charts: the spans they show, their ticks, and the events they mark."""
 
 import math
 from typing import NamedTuple
@@ -8,12 +8,12 @@ from gxsim.report.text.formatting import DAY_S
 
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, DAY_S, 2 * DAY_S)
 LEAD_S, CLOSE_S = 30.0, 600.0
-LOSS_MARKS = {"lost_s": "lost", "noticed_s": "detected", "back_s": "back"}
-LETTER = 0.0135  # width of a letter in widths of a panel
+NODE_MARKS = {"lost_s": "failed", "noticed_s": "detected", "back_s": "recovered"}
+LETTER = 0.0135  # character width, as a share of the panel's width
 
 
 class Span(NamedTuple):
-    """A stretch of the run in seconds, and its name. A picture of it is empty after ``cut_s``."""
+    """A named interval of the run. Nothing is drawn after ``cut_s``."""
 
     title: str
     from_s: float
@@ -26,26 +26,28 @@ class Span(NamedTuple):
 
 
 def spans(result: Result) -> list[Span]:
-    """The first ten minutes after the first loss and the whole run; only the latter when it is about as short."""
+    """Return the ten minutes after the first failure and the whole run, or only the latter if it is short."""
     horizon_s = result.timeline.horizon_s
-    whole = Span("The whole run", 0.0, horizon_s)
+    whole = Span("Whole run", 0.0, horizon_s)
     first_s = first_loss_s(result)
     if first_s is None or horizon_s < 2 * CLOSE_S:
         return [whole]
     end_s = min(first_s + CLOSE_S, horizon_s)
-    return [Span("The first ten minutes", max(0.0, first_s - LEAD_S), end_s), whole]
+    return [Span("First 10 minutes", max(0.0, first_s - LEAD_S), end_s), whole]
 
 
 def first_loss_s(result: Result) -> float | None:
-    """When the first node or pod was lost; None when nothing was."""
+    """Return when the first node or pod failed, or None."""
     lost = [*result.tables["node_losses"].columns["lost_s"], *result.tables["pods"].columns["lost_s"]]
     return min(lost, default=None)
 
 
-def ticks(span: Span, start_s: float, most: int = 6) -> tuple[list[float], list[str]]:
-    """Positions in seconds of the run and their times of day, at round times, at most *most* of them."""
+def ticks(span: Span, start_s: float, max_count: int = 6) -> tuple[list[float], list[str]]:
+    """Return the positions and labels of up to *max_count* ticks at round times of day."""
     length_s = span.to_s - span.from_s
-    step_s = next((step for step in STEPS_S if length_s / step <= most), math.ceil(length_s / (most * DAY_S)) * DAY_S)
+    step_s = next(
+        (step for step in STEPS_S if length_s / step <= max_count), math.ceil(length_s / (max_count * DAY_S)) * DAY_S
+    )
     first = math.ceil((span.from_s + start_s) / step_s)
     last = math.floor((span.to_s + start_s) / step_s)
     on_wall = [step_s * i for i in range(first, last + 1)]
@@ -55,32 +57,34 @@ def ticks(span: Span, start_s: float, most: int = 6) -> tuple[list[float], list[
 
 
 def _label(second: int, step_s: int, new_day: bool) -> str:
-    """A time of day, with the day where it is another than that of the mark before."""
+    """Format a time of day, with the day if it differs from that of the previous tick."""
     day, rest = divmod(second, DAY_S)
     clock = f"{rest // 3600:02d}:{rest % 3600 // 60:02d}" + (f":{rest % 60:02d}" if step_s < 60 else "")
-    return f"day {day + 1}" if step_s >= DAY_S else f"{clock} +{day}d" if new_day else clock
+    if step_s >= DAY_S:
+        return f"day {day + 1}"
+    return f"{clock} +{day}d" if new_day else clock
 
 
 def all_marks(result: Result) -> list[tuple[float, str]]:
-    """Moments worth a line, in order: a node lost, detected, its pods evicted, back; another fault begins or ends."""
-    losses = list(result.tables["node_losses"].rows())
-    moments = [(row[column], name) for row in losses for column, name in LOSS_MARKS.items()]
+    """Return the time and label of each node failure, detection, eviction and recovery, and of other faults."""
+    failures = list(result.tables["node_losses"].rows())
+    moments = [(row[column], name) for row in failures for column, name in NODE_MARKS.items()]
     evicted = [second for second in result.tables["pods"].columns["evicted_s"] if second is not None]
     moments += [(min(evicted), "evicted")] if evicted else []
-    lost = {row["node"] for row in losses}
+    lost = {row["node"] for row in failures}
     moments += [
         (event.time_s, event.action if event.begins else f"{event.action} ends")
         for event in result.timeline.fault_events
         if lost.isdisjoint(event.targets)
     ]
-    return sorted(dict.fromkeys(m for m in moments if m[0] is not None), key=lambda moment: moment[0])
+    return sorted(dict.fromkeys(mark for mark in moments if mark[0] is not None), key=lambda moment: moment[0])
 
 
 def marks(result: Result, span: Span) -> list[tuple[float, str]]:
-    """The marks within *span*; of those too close together the first."""
+    """Return the marks within *span* whose labels do not overlap an earlier one."""
     shown: list[tuple[float, str]] = []
     for second, name in all_marks(result):
-        room_s = LETTER * (len(shown[-1][1]) + 1) * (span.to_s - span.from_s) if shown else 0.0
-        if span.from_s <= second <= span.to_s and (not shown or second - shown[-1][0] >= room_s):
+        label_s = LETTER * (len(shown[-1][1]) + 1) * (span.to_s - span.from_s) if shown else 0.0
+        if span.from_s <= second <= span.to_s and (not shown or second - shown[-1][0] >= label_s):
             shown.append((second, name))
     return shown

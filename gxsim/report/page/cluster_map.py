@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
+from typing import Any
 
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, AnyOutage, Damage, Method, worst_first
 from gxsim.analysis.survive.survive import Survival
@@ -16,17 +17,26 @@ from gxsim.report.common.footer import footer_document
 from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.render import render
-from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
+from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.templating import render_page
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
-from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE, Vertex
+from gxsim.simulation.reasons.causes import Cause, text_of_cause
+from gxsim.simulation.results.health import LEADS_TO
 
 MAX_LARGE_TILES = 18  # more nodes do not fit the first screen, and get small tiles
 LARGE_LABEL_LENGTH, SMALL_LABEL_LENGTH = 40, 10
-MAX_NAMES = 4  # in one row
 MAX_ROWS_IN_ALL = 5000  # of all failures together, which keeps the page near a megabyte
 MIN_ROWS, MAX_DETAIL_ROWS = 5, 300
+POD_CAUSES: dict[str, str] = {
+    Cause.TERMINATION: "stuck Terminating on the failed node",
+    Cause.VOLUME: "volume on the failed node",
+    Cause.VOLUME_ZONE: "volume in the failed zone",
+    Cause.ORDER: "waiting for an earlier StatefulSet pod",
+    Cause.NODE_NAME: "pinned by nodeName",
+    Cause.QUORUM: "etcd has no quorum",
+    Cause.NOT_EVICTED: "evictions are paused",
+}
 
 
 class Level(Enum):
@@ -199,34 +209,34 @@ def _facts(damage: Damage) -> Iterator[str]:
     if workloads := len(damage.workloads):
         yield f"{counted(workloads, 'workload')} without a Service {plural(workloads, 'goes', 'go')} down."
     if damage.pods_short:
-        yield f"{counted(damage.pods_short, 'pod')} {plural(damage.pods_short, 'is', 'are')} not replaced."
-    if pending := damage.metrics.get("pods_pending"):
-        yield f"No node fits {counted(pending, 'pod')}."
-    if waiting := damage.metrics.get("pods_waiting"):
-        yield f"{counted(waiting, 'pod')} {plural(waiting, 'waits', 'wait')} for a volume."
+        causes = [
+            f"{POD_CAUSES.get(cause, text_of_cause(cause))} ({count})"
+            for cause, count in damage.metrics["causes"].counts
+        ]
+        reasons = f": {', '.join(causes)}" if causes else ""
+        yield f"{counted(damage.pods_short, 'pod')} {plural(damage.pods_short, 'is', 'are')} not replaced{reasons}."
     if damage.method != Method.SIMULATED:
         yield "This failure was checked on the dependency graph, but not simulated."
 
 
 def _outage_grid(name: str, damage: Damage) -> Grid:
-    """Tabulate what goes down and why. Objects with the same downtime and cause share a row."""
-    causes = {
-        (cause["kind"], cause["object"], cause["state"] == STATES[FAILS]): cause["why"] for cause in damage.causes
-    }
-    groups = defaultdict[tuple[Cell, str], list[str]](list)
+    """Tabulate what goes down and why, permanent outages first."""
+    causes = {(cause["kind"], cause["object"]): cause for cause in damage.causes}
+    rows = []
     for outage in sorted(damage.outages, key=lambda outage: not outage.is_permanent):
-        groups[_downtime(outage), _cause(outage, causes)].append(_title(outage))
+        cause = _cause(damage, outage.vertex, causes.get((outage.vertex.kind, outage.name)))
+        rows.append(row(_title(outage.vertex), _downtime(outage), cause))
     for service in damage.may_fail:
-        groups[Cell("at risk", "warn"), causes.get((SERVICE, service, False), "uncertain dependency")].append(service)
-    rows = tuple(row(listed(names, MAX_NAMES), downtime, cause) for (downtime, cause), names in groups.items())
+        why = causes[SERVICE, service]["why"] if (SERVICE, service) in causes else "uncertain dependency"
+        rows.append(row(service, Cell("at risk", "warn"), why))
     columns = (Heading("Goes down"), Heading("Downtime"), Heading("Cause"))
-    return Grid(name="outages", title=f"Outages if {name} fails", columns=columns, rows=rows)
+    return Grid(name="outages", title=f"Outages if {name} fails", columns=columns, rows=tuple(rows))
 
 
-def _title(outage: AnyOutage) -> str:
-    if outage.vertex.kind == GROUP:
-        return f"{outage.name} quorum"
-    return outage.name if outage.vertex.kind == SERVICE else outage.vertex.title
+def _title(vertex: Vertex) -> str:
+    if vertex.kind == GROUP:
+        return f"{vertex.key} quorum"
+    return "control plane" if vertex == CONTROL_PLANE else vertex.key
 
 
 def _downtime(outage: AnyOutage) -> Cell:
@@ -235,9 +245,16 @@ def _downtime(outage: AnyOutage) -> Cell:
     return Cell(approximate_duration(outage.observed_s) if outage.observed_s else "unknown", "warn")
 
 
-def _cause(outage: AnyOutage, causes: Mapping[tuple[str, str, bool], str]) -> str:
-    if outage.vertex.kind == GROUP:
+def _cause(damage: Damage, vertex: Vertex, cause: Mapping[str, Any] | None) -> str:
+    """Explain an outage from its row of the table ``failing``, which quorums and screened failures lack."""
+    if vertex.kind == GROUP:
         return "too few members are left"
-    if outage.vertex == CONTROL_PLANE:
+    if vertex == CONTROL_PLANE:
         return "too few control-plane nodes are left"
-    return causes.get((outage.vertex.kind, outage.name, True), "its pods, or those of a dependency, run here")
+    if cause is None:
+        return "its pods, or those of a dependency, run here"
+    failed_nodes = {Vertex(NODE, "", node).written for node in damage.nodes}
+    is_direct = cause["by_itself"] and len(cause["chain"].split(LEADS_TO)) == 2
+    if is_direct and cause["first_cause"] in failed_nodes:
+        return "no ready pod elsewhere"
+    return str(cause["why"])

@@ -1,4 +1,4 @@
-"""The section Dashboards of the page of a run."""
+"""The dashboards on the page of a run."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from gxsim.analysis.scenario.dashboards import Graph
     from gxsim.monitoring.diagnosis.panels import Dashboard
 
-MOST_COARSE, MOST_FINE, FINE_S = 120, 240, 15  # times of evaluation: over the whole run, and after its faults
-ROW_HEIGHT, MOST_NAMES = 44, 8
-INSTEAD = "`gxsim run --openmetrics FILE` writes the series for Grafana"
+MAX_COARSE, MAX_FINE, FINE_S = 120, 240, 15  # evaluation times over the whole run, and after its faults
+ROW_HEIGHT, MAX_NAMES = 44, 8
+EXPORT_HINT = "Use `gxsim run --openmetrics FILE` to open the series in Grafana."
 
 
-class Drawn(NamedTuple):
-    """A panel with the SVG of its picture; *alike* names the series of each row that changes and has several."""
+class DrawnPanel(NamedTuple):
+    """A panel with its SVG. ``alike`` names the series of each changing row that stands for several."""
 
     title: str
     query: str
@@ -36,38 +36,38 @@ class Drawn(NamedTuple):
 
 
 class Board(NamedTuple):
-    """A dashboard; *missing* says which of its panels are not drawn, and why."""
+    """A dashboard. ``missing`` says which panels are not shown, and why."""
 
     title: str
-    panels: list[Drawn]
+    panels: list[DrawnPanel]
     missing: list[str]
 
 
 class Section(NamedTuple):
-    """Without *boards*, the *note* says why."""
+    """All dashboards. If there are no ``boards``, the ``note`` says why."""
 
     note: str
     boards: Sequence[Board] = ()
     assumptions: Sequence[str] = ()
 
-    def within(self, most_bytes: float) -> Section:
-        """This section if its pictures take at most *most_bytes*, else one that says so."""
-        if sum(len(panel.image) for board in self.boards for panel in board.panels) <= most_bytes:
+    def within(self, max_bytes: float) -> Section:
+        """Return this section, or a note instead if its pictures exceed *max_bytes*."""
+        if sum(len(panel.image) for board in self.boards for panel in board.panels) <= max_bytes:
             return self
-        return Section(f"Left out, as they would make this page too large; {INSTEAD}.")
+        return Section(f"Omitted to keep this page small. {EXPORT_HINT}")
 
 
 def dashboard_section(result: Result) -> Section:
-    """The dashboards of *result*; there are none if its monitoring cannot be read."""
+    """Return the dashboards of *result*. There are none if its monitoring configuration is invalid."""
     try:
         return _section(result)
     except ScenarioError as error:
         problem = _text(Note(category=LEFT_OUT, subject=error.path, reason=error.problem), result)
-        return Section(f"Left out, as the configuration of the monitoring cannot be read: {problem}")
+        return Section(f"Omitted because the monitoring configuration is invalid: {problem}")
 
 
 def _text(note: Note, result: Result) -> str:
-    """*note* with the names that documents have for the files of the input."""
+    """Format *note* without the folder names of this machine."""
     names = result.case.file_names
     files = tuple(file for file in names if file in note.subject or file in note.reason)
     renamed = note_in_documents(replace(note, files=files), names)
@@ -79,64 +79,62 @@ def _section(result: Result) -> Section:
     from gxsim.report.page.panel_pictures import Sampling, panel_picture  # start-up time: only a page needs series
 
     times_s, how_often = _times_s(result)
-    found = dashboards(result, times_s)
-    sampling = Sampling(found.times_s, found.away_s)
+    evaluated = dashboards(result, times_s)
+    sampling = Sampling(evaluated.times_s, evaluated.away_s)
 
-    def drawn(graph: Graph) -> Drawn:
+    def drawn(graph: Graph) -> DrawnPanel:
         title, picture = graph.panel.title, panel_picture(result, graph, sampling)
         panel = Panel(title, ROW_HEIGHT * len(graph.lines), lambda: picture, is_whole_run=True)
         label = f"{title}: {'; '.join(reading.label for reading in picture.readings)}"
         alike = [
-            listed(one.names, MOST_NAMES) for one in graph.lines if one.names[1:] and one.changes and not one.is_rest
+            listed(line.names, MAX_NAMES)
+            for line in graph.lines
+            if line.names[1:] and line.changes and not line.is_rest
         ]
-        part = f" (some {graph.panel.about})" if found.focus and graph.panel.about in ("nodes", "Services") else ""
-        return Drawn(title + part, graph.query, svg(panel, f"panel/{title}", label), alike)
+        part = f" (some {graph.panel.about})" if evaluated.focus and graph.panel.about in ("nodes", "Services") else ""
+        return DrawnPanel(title + part, graph.query, svg(panel, f"panel/{title}", label), alike)
 
     boards = [
         Board(dashboard.title, [drawn(graph) for graph in graphs if graph.lines], list(_missing(dashboard, graphs)))
-        for dashboard, graphs in found.graphs
+        for dashboard, graphs in evaluated.graphs
     ]
-    note = (
-        f"What Grafana would show of the series that Prometheus scrapes, evaluated {how_often}. A row is a line of "
-        "its panel, those that change most first; it is empty where the query gives no value."
-    )
-    if found.focus:
-        note += (
-            f" As the cluster is large, a panel of some nodes has {len(found.focus.nodes)} of its "
-            f"{len(result.timeline.state.nodes):,}: some with a fault, and others on which most pods change. "
-            f"One of some Services has those with a pod {'that changes or ' * found.focus.with_unsteady_pods}on these "
-            "nodes. The other panels are of the whole cluster."
-        )
+    notes = [f"What Grafana would show, evaluated {how_often}. Each row is one series."]
+    if evaluated.focus:
+        nodes = f"{len(evaluated.focus.nodes)} of {len(result.timeline.state.nodes):,} nodes"
+        notes.append(f"Panels marked 'some' cover {nodes}: failed ones, and those with the most pod changes.")
+    if evaluated.away_s:
+        notes.append("Grey means that Prometheus is down.")
     return Section(
-        f"{note}{' Grey: Prometheus is away.' * bool(found.away_s)} {INSTEAD}.",
+        " ".join([*notes, EXPORT_HINT]),
         [board for board in boards if board.panels or board.missing],
-        [_text(one, result) for one in found.notes],
+        [_text(note, result) for note in evaluated.notes],
     )
 
 
 def _times_s(result: Result) -> tuple[NDArray[np.float64], str]:
-    """When panels are evaluated, and that in words: more often in the ten minutes after each of the first marks."""
+    """Return the evaluation times and their description. They are denser for ten minutes after each mark."""
     horizon_s = result.timeline.horizon_s
-    step_s = next((step for step in STEPS_S if step >= max(FINE_S, horizon_s / MOST_COARSE)), horizon_s / MOST_COARSE)
+    step_s = next((step for step in STEPS_S if step >= max(FINE_S, horizon_s / MAX_COARSE)), horizon_s / MAX_COARSE)
     after_s, fine_s = np.arange(0.0, CLOSE_S + FINE_S, FINE_S), np.empty(0)
-    which = "the marks" if step_s > FINE_S else ""
+    which = "each marked event" if step_s > FINE_S else ""
     for mark_s, _ in all_marks(result) if which else ():
-        if len(fine_s) >= MOST_FINE:
-            which = "the first marks"
+        if len(fine_s) >= MAX_FINE:
+            which = "the first marked events"
             break
         fine_s = np.union1d(fine_s, mark_s // FINE_S * FINE_S + after_s)
     times_s = np.union1d(np.arange(0.0, horizon_s, step_s), fine_s[fine_s < horizon_s])
-    closer = f", and every {duration(FINE_S)} for ten minutes after {which} of the time axis" if len(fine_s) else ""
+    closer = f", and every {duration(FINE_S)} for ten minutes after {which}" if len(fine_s) else ""
     return np.append(times_s, horizon_s), f"every {duration(step_s)}{closer}"
 
 
 def _missing(dashboard: Dashboard, graphs: Sequence[Graph]) -> Iterator[str]:
-    """The panels that are not drawn, by reason, with what gives them series."""
+    """Yield a sentence per reason why panels are not shown."""
     titles = dict[tuple[str, str], list[str]]()
     for graph in graphs:
         if graph.why_not:
             titles.setdefault((graph.why_not, graph.panel.needs), []).append(graph.panel.title)
-    for (why_not, needs), own in titles.items():
-        yield f"Not drawn, as {why_not}: {listed(own, len(own))}.{f' That needs {needs}.' if needs else ''}"
+    for (why_not, needs), panels in titles.items():
+        requirement = f" This needs {needs}." if needs else ""
+        yield f"Not shown because {why_not}: {listed(panels, len(panels))}.{requirement}"
     if dashboard.not_simulated:
         yield f"Not simulated: {'; '.join(f'{title} ({cause})' for title, cause in dashboard.not_simulated.items())}."

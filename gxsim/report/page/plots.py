@@ -13,7 +13,7 @@ from gxsim.report.charts.picture_file import drawing
 from gxsim.report.charts.shapes import FONT_SIZE, HATCH_WIDTH, Picture
 from gxsim.report.charts.sheet import MOST_TITLE_LINES, wrapped
 from gxsim.report.charts.short_labels import with_fitting_texts
-from gxsim.report.charts.svg_picture import Room, svg_element
+from gxsim.report.charts.svg_picture import Frame, svg_element
 from gxsim.report.charts.time_axis import Span, first_loss_s, spans
 from gxsim.report.page.charts import (
     CONDITION_WORDS,
@@ -22,13 +22,15 @@ from gxsim.report.page.charts import (
     ledger_picture,
     load_picture,
     node_picture,
-    place_picture,
     quorum_picture,
+    replica_picture,
     service_picture,
 )
-from gxsim.report.page.pods_over_time import DEAD, node_pods, places
+from gxsim.report.page.pods_over_time import DEAD, failed_replicas, node_pods
 from gxsim.report.run.node_grids import MAX_NODES, rank_nodes
 from gxsim.report.text.formatting import time_of_day
+from gxsim.simulation.dependencies.graph import service_vertex
+from gxsim.simulation.results.health import dependent_counts
 from gxsim.simulation.results.nodes import coverage_at_start
 
 if TYPE_CHECKING:
@@ -181,7 +183,7 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
 def svg(panel: Panel, name: str, label: str = "") -> str:
     """Return *panel* as an SVG element that uses the page's colours. *name* must be unique on the page."""
     bottom = ABOVE + panel.height
-    frame = Room(WIDTH, bottom + BELOW, panel.margin, WIDTH - SIDE, ABOVE, bottom)
+    frame = Frame(WIDTH, bottom + BELOW, panel.margin, WIDTH - SIDE, ABOVE, bottom)
     return svg_element(panel.draw(), frame, name, label=label, zooms=panel.is_whole_run)
 
 
@@ -225,7 +227,16 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
         ("not yet detected", "down", True),
     )
     touched = [row for row in result.tables["services"].rows() if row["degraded_s"] or row["none_s"]]
-    touched.sort(key=lambda row: (-row["none_s"], -row["degraded_s"], row["service"]))
+    dependants = dependent_counts(result.tables["failing"].typed_rows())
+    touched.sort(
+        key=lambda row: (
+            not row["none_s"],
+            -dependants[service_vertex(row["service"]).written],
+            -row["none_s"],
+            -row["degraded_s"],
+            row["service"],
+        )
+    )
     shown = [row["service"] for row in touched[: extent.limit(max_rows)]]
     caption = "The upper bar is the actual state. The lower bar is the EndpointSlices, which route the traffic."
     panels = _over_time(result, service_picture, shown, 42, extent)
@@ -241,11 +252,11 @@ def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Ch
         (CONDITION_WORDS[DEAD], "bad", True),
         ("missing", "down", False),
     )
-    failed_pods = places(result.tables["pods"])
-    shown = failed_pods[: extent.limit(max_rows)]
+    replicas = failed_replicas(result.tables["pods"])
+    shown = replicas[: extent.limit(max_rows)]
     caption = "Each row follows a failed pod and its replacements."
-    panels = _over_time(result, place_picture, shown, 42, extent)
-    left_out = _left_out(len(shown), len(failed_pods), "failed pods")
+    panels = _over_time(result, replica_picture, shown, 42, extent)
+    left_out = _left_out(len(shown), len(replicas), "failed pods")
     return Chart("pods", "Failed pods", caption, legend, panels, overview=False, left_out=left_out, table="pods")
 
 

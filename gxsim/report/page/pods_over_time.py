@@ -1,4 +1,4 @@
-"""Pods over time for pictures: counted per node, and one by one where they were lost."""
+"""Pod conditions over time for the charts: counted per node, and followed per failed replica."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,16 +13,16 @@ from gxsim.model.base.table import Table
 from gxsim.util.kernels.intervals import at, combine, count, steps
 
 ANSWERING, ARRIVED, STARTING, DEAD, DOWN, WAITING = range(6)
-MOST_NODES_IN_NAME = 3
+MAX_NODES_IN_NAME = 3
 QUANTITIES = ("pod_exists", "pod_node", "pod_phase", "pod_ready", "pod_serving")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodePods:
-    """How many pods a node had; ``counts`` is (changes, 6), a column per condition, each row holding from its time on.
+    """The pods of a node. ``counts`` has a row per time in ``times_s`` and a column per condition.
 
-    Conditions: *answering* since the start, *arrived* (answering, created later), *starting* (not Ready yet), *dead*
-    while still believed Ready, *down* and known to be, *waiting* (Pending, bound nowhere).
+    The conditions are ANSWERING (since the start), ARRIVED (serving, created later), STARTING (not Ready yet), DEAD
+    (down but still Ready), DOWN and WAITING (Pending).
     """
 
     name: str
@@ -31,30 +31,31 @@ class NodePods:
 
 
 def pod_points(timeline: Timeline) -> tuple[NDArray, NDArray, NDArray, NDArray]:
-    """Time, pod, node and condition (-1: none) of each change of a pod, by pod and then by time."""
+    """Return time, pod, node and condition (-1 for none) of each change, sorted by pod and time."""
     changes = [timeline.changes(quantity) for quantity in QUANTITIES]
     times, rows, values = combine(
-        [(c.times_s, c.rows, c.values) for c in changes], [BLANKS.get(q, 0) for q in QUANTITIES]
+        [(series.times_s, series.rows, series.values) for series in changes],
+        [BLANKS.get(quantity, 0) for quantity in QUANTITIES],
     )
     return times, rows, values[:, 1].astype(np.int64), _conditions(timeline.state, rows, values)
 
 
-def node_pods(timeline: Timeline, most: int) -> list[NodePods]:
-    """The pods of the nodes where most changes, at most *most*, in the order of the input; Pending pods come last."""
+def node_pods(timeline: Timeline, max_nodes: int) -> list[NodePods]:
+    """Return the pods of the *max_nodes* nodes with the most changes, in input order, and then the Pending pods."""
     state = timeline.state
     times, rows, node, condition = pod_points(timeline)
-    chosen = sorted(busiest(node, times, len(state.nodes))[:most])
+    chosen = sorted(busiest(node, times, len(state.nodes))[:max_nodes])
     names = {PENDING: "Pending", **{i: state.nodes[i].name for i in chosen}}
-    of_nodes = []
+    series = []
     for index in (*chosen, PENDING):
         here = (node == index) & (condition >= 0)
         if here.any():
-            of_nodes.append(_pods_on(names[index], times, rows, np.where(here, condition, -1)))
-    return of_nodes
+            series.append(_pods_on(names[index], times, rows, np.where(here, condition, -1)))
+    return series
 
 
 def _conditions(state: ClusterState, rows: NDArray, values: NDArray) -> NDArray[np.int64]:
-    """(points,) the condition of the pod from that point on; -1 where there is none."""
+    """Return the condition of the pod from each point on, or -1 if it does not exist."""
     exists, ready, serving = values[:, 0] > 0, values[:, 3] > 0, values[:, 4] > 0
     bound = values[:, 1] != PENDING
     served = np.maximum.accumulate(np.where(serving, rows, -1)) == rows if len(rows) else serving  # rows are sorted
@@ -70,7 +71,7 @@ def _conditions(state: ClusterState, rows: NDArray, values: NDArray) -> NDArray[
 
 
 def busiest(node: NDArray, times: NDArray, nodes: int) -> list[int]:
-    """All nodes, those with most points after the start first, else in the order of the input."""
+    """Rank all nodes by their number of changes after the start."""
     points = np.bincount(node[(node >= 0) & (times > 0)], minlength=nodes)
     return np.argsort(-points, kind="stable").tolist()
 
@@ -90,16 +91,16 @@ def _stepped(times: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, ND
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """A pod and those that followed it, with each loss of any of them (rows of the table ``pods``)."""
+class Replica:
+    """A pod and its replacements. ``fates`` are their rows in the table ``pods``."""
 
     name: str
     moved: bool
     fates: tuple[Mapping[str, Any], ...]
 
 
-def places(fates: Table) -> list[Place]:
-    """The places of lost pods in the order of their first loss."""
+def failed_replicas(fates: Table) -> list[Replica]:
+    """Return the failed replicas in the order of their first failure."""
     chains: list[list[Mapping[str, Any]]] = []
     chain_of: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
     for fate in fates.rows():
@@ -109,10 +110,10 @@ def places(fates: Table) -> list[Place]:
         chain.append(fate)
         if fate["successor"]:
             chain_of[fate["workload"], fate["successor"]] = chain
-    return [_place(chain) for chain in chains]
+    return [_replica(chain) for chain in chains]
 
 
-def _place(chain: list[Mapping[str, Any]]) -> Place:
+def _replica(chain: list[Mapping[str, Any]]) -> Replica:
     nodes = [chain[0]["node"]]
     for fate in chain:
         if fate["successor_node"] not in ("", nodes[-1]):
@@ -120,7 +121,7 @@ def _place(chain: list[Mapping[str, Any]]) -> Place:
     first = chain[0]
     interchangeable = first["kind"] not in ("StatefulSet", "Pod")
     name = first["workload"].rpartition("/")[2] if interchangeable else first["pod"]
-    way = " → ".join(nodes)
-    if len(nodes) > MOST_NODES_IN_NAME:
-        way = f"{nodes[0]} → … → {nodes[-1]}, {len(nodes) - 1} moves"
-    return Place(f"{name}: {way}", len(nodes) > 1, tuple(chain))
+    route = " → ".join(nodes)
+    if len(nodes) > MAX_NODES_IN_NAME:
+        route = f"{nodes[0]} → … → {nodes[-1]}, {len(nodes) - 1} moves"
+    return Replica(f"{name}: {route}", len(nodes) > 1, tuple(chain))

@@ -13,7 +13,6 @@ from gxsim.report.run.node_grids import node_grids
 from gxsim.report.run.storage_grids import storage_grids
 from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
 from gxsim.report.run.workload_grids import workload_grids
-from gxsim.report.sections import quorum
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.consensus import consensus_grids
 from gxsim.report.sections.refused_connections import refusals_grid
@@ -64,7 +63,6 @@ def _single_run_grids(result: Result) -> Iterator[Grid]:
     yield from _traffic_grids(result)
     yield from node_grids(result)
     yield from consensus_grids(result)
-    yield quorum.groups_grid(tables)
     yield from storage_grids(result)
 
 

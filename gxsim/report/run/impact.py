@@ -143,12 +143,8 @@ class Impact:
             elif outage.kind == graph.CONTROL_PLANE.kind:
                 yield f"the control plane is down {_lasts([outage])}"
         if services := self.services_down:
-            count, permanent = len(services), sum(item.verdict is Verdict.PERMANENT_OUTAGE for item in services)
-            clause = f"{count} of {counted(self.service_count, 'Service')} {plural(count, 'goes', 'go')} down"
-            if 0 < permanent < count:
-                yield f"{clause}, {permanent} {UNTIL_THE_END}"
-            else:
-                yield f"{clause} {_lasts(services)}"
+            share = f"{len(services)} of {counted(self.service_count, 'Service')}"
+            yield f"{share} {plural(len(services), 'goes', 'go')} down {_lasts(services)}"
         for topic, noun in ((Topic.QUORUM, "quorum"), (Topic.CHANNEL, "channel"), (Topic.WORKLOAD, "workload")):
             if down := [outage for outage in self.outages if outage.topic is topic]:
                 subject = f"{noun} {self.short_name(down[0].name)} is" if len(down) == 1 else f"{len(down)} {noun}s are"
@@ -194,8 +190,8 @@ def _share_of_requests(share: float) -> str:
 
 
 def _lasts(outages: Sequence[Effect]) -> str:
-    if all(outage.verdict is Verdict.PERMANENT_OUTAGE for outage in outages):
-        return UNTIL_THE_END
+    if permanent := sum(outage.verdict is Verdict.PERMANENT_OUTAGE for outage in outages):
+        return UNTIL_THE_END if permanent == len(outages) else f"({permanent} {UNTIL_THE_END})"
     downtimes = {approximate_duration(outage.downtime_s) for outage in outages}
     longest = approximate_duration(max(outage.downtime_s for outage in outages))
     return f"for {longest}" if len(downtimes) == 1 else f"for up to {longest}"
