@@ -799,7 +799,7 @@ class Cluster:
 
         Examples
         --------
-        >>> gxsim.cluster("gx").ledger(rates=10).ledger.channel.tolist()
+        >>> gxsim.cluster("gx").ledger(rates=10).ledger_latency.channel.unique().tolist()
         ['mainnet']
         """
         from gxsim.analysis.scenario.ledger import ledger

@@ -31,13 +31,13 @@ NARROW = PAPERS["notebook"]._replace(width=660)  # fits a cell in an 800-pixel w
 
 def draw_figure(
     result: Result,
-    verdict_line: str,
+    title: str,
     *,
     size: Size = "notebook",
     sides: tuple[Placed, Placed] | None = None,
     first_day: date | None = None,
 ) -> ShownFigure:
-    """Draw *result* under its *verdict_line*. Raises ScenarioError if it has no figure.
+    """Draw *result* under *title*. Raises ScenarioError if it has no figure.
 
     *sides* are the two clusters of a diff, and *first_day* is the start of a forecast.
     """
@@ -54,7 +54,7 @@ def draw_figure(
     if not isinstance(size, str) or size not in PAPERS:
         raise ScenarioError(Argument("size", str(size)), f"unknown size; {unknown_name(size, PAPERS)}")
     paper = PAPERS[size]
-    title = title_of([verdict_line], paper)
+    title = title_of([title], paper)
     if isinstance(result, StorageForecast):
         return forecast_plot.answer_figure(result.levels, paper, title, first_day)
     if isinstance(result, RunResult) and not paper.is_fixed:

@@ -56,8 +56,9 @@ class Reply:
         """Draw the answer for a ``"notebook"`` or a ``"slide"``. The figure's ``savefig`` writes a file."""
         from gxsim.notebook.pictures import draw_figure
 
+        title = ": ".join(filter(None, (self._report.status_word, self._report.headline)))
         first_day = self._render_options.get("first_day")
-        return draw_figure(self.answer, self._report.verdict_line, size=size, sides=self._sides, first_day=first_day)
+        return draw_figure(self.answer, title, size=size, sides=self._sides, first_day=first_day)
 
     @cached_property
     def _report(self) -> Answer:

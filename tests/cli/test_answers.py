@@ -1,5 +1,6 @@
 """Every command that answers is a public function, and ``-o json`` prints the tables of its answer."""
 
+import inspect
 import json
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ import typer
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.cli import COMMANDS as FUNCTIONS
 from gxsim.cli import app
 from gxsim.report.common.document import plain
 from tests.released.offers import RECORDING, world
@@ -48,9 +50,12 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
     examples |= {"nodes": "two", "targets": "two", "pod": "front", "verb": "get", "resource": "secrets"}
     examples |= {"path": str(folder / "claims.yaml"), "study": str(folder / "study.yaml")}
-    main = ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path", "study")
-    needed = [one.name for one in COMMANDS[name].params if one.required or one.name in main]
-    return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
+    main = ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path", "study", "targets")
+    needed = [parameter.name for parameter in COMMANDS[name].params if parameter.required or parameter.name in main]
+    files = inspect.signature(FUNCTIONS[name]).parameters.get("filename")
+    if files is not None and files.default is files.empty:
+        needed.insert(0, "filename")
+    return {argument: examples[argument] for argument in needed}
 
 
 @pytest.mark.parametrize("name", ANSWERING)

@@ -8,11 +8,11 @@ from typer.testing import CliRunner
 
 from gxsim.analysis.review.bench import read_baseline
 from gxsim.cli import app
+from gxsim.errors import ScenarioError
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 
 CLUSTER = NODE + DEPLOYMENT.replace("2147483647", "1")
 SUITE = "apiVersion: gxsim/v1alpha1\nkind: BenchSuite\nspec:\n  cases:\n  - name: a\n    files: [cluster.yaml]\n"
-KEPT = "is a file of the input, and would be overwritten; name another"
 
 
 @pytest.fixture(autouse=True)
@@ -28,14 +28,19 @@ def scenario(**fault: object) -> str:
     return json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": spec})
 
 
-def refusal(command: str) -> str:
-    """The error of *command*; empty if it has none."""
-    return str(CliRunner().invoke(app, command.split()).exception or "")
+def protected_file(command: str) -> str:
+    """Run *command*, and return the file that it refuses to overwrite, or an empty string if it succeeds."""
+    error = CliRunner().invoke(app, command.split()).exception
+    if error is None:
+        return ""
+    assert isinstance(error, ScenarioError)
+    assert "overwrit" in error.problem
+    return error.path
 
 
 def test_a_run_does_not_write_over_its_scenario() -> None:
     Path("result.json").write_text(scenario())
-    assert refusal("run result.json --out .") == f"result.json: {KEPT} folder for the result"
+    assert protected_file("run result.json --out .") == "result.json"
     assert Path("result.json").read_text() == scenario()
 
 
@@ -43,30 +48,29 @@ def test_a_run_does_not_write_over_its_trace() -> None:
     Path("tables").mkdir()
     Path("tables/pods.csv").write_text("begin_s,duration_s\n1,2\n")
     Path("s.json").write_text(scenario(traceFile="tables/pods.csv"))
-    assert refusal("run s.json --no-report --out .") == f"tables/pods.csv: {KEPT} folder for the result"
+    assert protected_file("run s.json --no-report --out .") == "tables/pods.csv"
     assert Path("tables/pods.csv").read_text() == "begin_s,duration_s\n1,2\n"
 
 
 @pytest.mark.slow
 def test_a_run_replaces_the_earlier_result_in_the_folder_that_it_reads() -> None:
     Path("s.json").write_text(scenario())
-    assert [refusal("run -f . --no-report --out out") for _ in range(2)] == ["", ""]
+    assert [protected_file("run -f . --no-report --out out") for _ in range(2)] == ["", ""]
 
 
 @pytest.mark.parametrize("file", ["suite.yaml", "cluster.yaml"])
 def test_bench_updates_nothing_but_a_baseline(file: str) -> None:
     before = Path(file).read_text()
-    problem = "is no BenchBaseline, and would be overwritten; name another file, or delete it"
-    assert refusal(f"bench suite.yaml --baseline {file} --update") == f"{file}: {problem}"
+    assert protected_file(f"bench suite.yaml --baseline {file} --update") == file
     assert Path(file).read_text() == before
 
 
 @pytest.mark.parametrize("content", ["", '{"kind": "BenchBaseline",\n<<<<<<< HEAD\n'])
 def test_bench_updates_an_empty_or_damaged_baseline(content: str) -> None:
     Path("b.json").write_text(content)
-    assert refusal("bench suite.yaml --baseline b.json --update --no-speed") == ""
+    assert protected_file("bench suite.yaml --baseline b.json --update --no-speed") == ""
     assert list(read_baseline("b.json")) == ["a"]
 
 
 def test_bench_writes_no_report_over_its_suite() -> None:
-    assert refusal("bench suite.yaml --junit suite.yaml") == f"suite.yaml: {KEPT} file"
+    assert protected_file("bench suite.yaml --junit suite.yaml") == "suite.yaml"

@@ -1,4 +1,4 @@
-"""What the input lacks is said before the tables of every command, behind its verdict."""
+"""Every command names skipped objects and missing kinds in its default output."""
 
 from pathlib import Path
 
@@ -19,48 +19,44 @@ spec:
   faults: [{name: lost, kind: NodeChaos, action: node-crash, selector: {nodes: [node-0]}, at: 1m}]
 """
 SERVICE = "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{ports: [{{port: {port}}}]}}}}\n"
-MISSING = "Not in the input: "
-VERDICTS = {
-    "drain node-0 -f cluster.yaml": "The drain of node-0 takes ",
-    "headroom -f cluster.yaml": "With one node less",
-    "survive -f cluster.yaml": "of 3 nodes",
-    "place -f cluster.yaml": ", none Pending.\n",
-    "explain web -f cluster.yaml": " runs on ",
-    "whatif --remove-node node-2 -f cluster.yaml": "All new pods get ready",
-    "diff cluster.yaml cluster.yaml -v": "",
-    "run scenario.yaml --no-report": "node-0 is lost",
-}
+COMMANDS = (
+    "lose node-0 -f cluster.yaml",
+    "drain node-0 -f cluster.yaml",
+    "headroom -f cluster.yaml",
+    "survive -f cluster.yaml",
+    "place -f cluster.yaml",
+    "explain web -f cluster.yaml",
+    "whatif --remove-node node-2 -f cluster.yaml",
+    "run scenario.yaml --no-report",
+)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("command", VERDICTS)
-def test_what_is_missing_stands_between_verdict_and_tables(
-    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COLUMNS", "200")
-    Path("cluster.yaml").write_text(SNAPSHOT)
-    Path("scenario.yaml").write_text(SCENARIO)
-    for output, table in (("table", "─"), ("markdown", "| --- |")):
-        result = CliRunner().invoke(app, [*command.split(), "-o", output])
-        assert result.stdout.count(MISSING) == 1, result.output
-        before = result.stdout.partition(MISSING)[0]
-        assert table not in before
-        assert output == "markdown" or VERDICTS[command] in before
-
-
-@pytest.mark.parametrize("command", [*VERDICTS, "lose node-0 -f cluster.yaml"])
-def test_objects_that_do_not_count_are_named_once_before_the_tables(
-    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Write a snapshot without ReplicaSets, with Service a defined twice and an invalid Service b."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "400")
     services = [SERVICE.format(name=name, port=port) for name, port in (("a", 80), ("a", 81), ("b", 0))]
     Path("cluster.yaml").write_text("---\n".join([SNAPSHOT, *services]))
     Path("scenario.yaml").write_text(SCENARIO)
-    output = CliRunner().invoke(app, command.split()).stdout
-    for words in ("Service a (given twice", "Left out: Service b"):
-        assert output.count(words) == 1, output
-        assert not any(sign in output.partition(words)[0] for sign in ("─", " pods: "))
-    if command.startswith(("run", "lose")):
-        assert "given twice" in CliRunner().invoke(app, [*command.split(), "-q"]).stderr
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("output", ["table", pytest.param("markdown", marks=pytest.mark.slow)])
+def test_gaps_in_the_input_are_named_once_after_the_verdict(command: str, output: str) -> None:
+    verdict, _, rest = CliRunner().invoke(app, [*command.split(), "-o", output]).stdout.partition("\n")
+    shown = rest.partition("<details")[0]
+    for gap in ("Service a", "Service b", "ReplicaSets"):
+        assert (gap in verdict, shown.count(gap)) == (False, 1), rest
+
+
+def test_a_diff_lists_the_gaps_that_both_sides_share_with_v() -> None:
+    text = CliRunner().invoke(app, ["diff", "cluster.yaml", "cluster.yaml", "-v"]).stdout
+    assert all(gap in text for gap in ("Service a", "Service b", "ReplicaSet"))
+
+
+@pytest.mark.parametrize("command", [command for command in COMMANDS if command.startswith(("run", "lose"))])
+def test_a_quiet_answer_names_them_on_standard_error(command: str) -> None:
+    result = CliRunner().invoke(app, [*command.split(), "-q"])
+    assert len(result.stdout.splitlines()) == 1
+    assert all(gap in result.stderr for gap in ("Service a", "Service b", "ReplicaSets"))

@@ -84,22 +84,22 @@ def file(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("command", "first"),
+    ("command", "subject"),
     [
-        ("forecast --paths 100 --horizon 1y", "The claim shop/data-orderer-0 is full in 3 months."),
-        ("quorum", "shop-raft may lose 1 of 3 members."),
-        ("ledger", "A write to shop-orders takes"),
-        ("lose d", "d down until repaired: every Service in shop keeps"),
-        ("paths", "None of "),
-        ("run", "shop/web keeps its endpoint throughout"),
+        ("forecast --paths 100 --horizon 1y", "shop/data-orderer-0"),
+        ("quorum", "shop-raft"),
+        ("ledger", "shop-orders"),
+        ("lose d", "shop"),
+        ("paths", "960"),  # requests
+        ("run", "no outage"),
     ],
 )
-def test_sentences_rows_and_exit_code_are_of_the_namespace(file: str, command: str, first: str) -> None:
+def test_headline_rows_and_exit_code_are_of_the_namespace(file: str, command: str, subject: str) -> None:
     result = invoke(*command.split(), "-f", file, "-n", "shop", "-o", "rows")
     document = json.loads(result.stdout)
     rows = [row for table in document["tables"].values() for row in table]
-    assert document["answer"][0].startswith(first)
-    assert "blog" not in " ".join(document["answer"]).partition("Not judged")[0]
+    assert subject in document["answer"][0]
+    assert "blog" not in " ".join(document["answer"])
     assert not [row for row in rows if "blog" in str(next(iter(row.values())))]
     assert result.exit_code == 0
 
@@ -121,10 +121,8 @@ def test_expectations_are_judged_on_the_namespace(file: str, namespace: str, hel
 
 def test_a_run_without_any_verdict_says_what_it_has_not_judged(tmp_path: Path) -> None:
     words = ["run", "-f", cluster(tmp_path, EXPECT[1:2]), "--no-report", "--out", str(tmp_path / "out"), "-q", "-n"]
-    assert invoke(*words, "shop").stdout == (
-        "The scenario expects nothing of shop. "
-        "Not judged, as only of other namespaces: 1 expectation, no_endpoint(blog/*) == 0s.\n"
-    )
+    result = invoke(*words, "shop")
+    assert (result.exit_code, "No expectation" in result.stdout, "shop" in result.stdout) == (0, True, True)
 
 
 def test_what_holds_for_the_whole_cluster_holds_for_each_namespace(tmp_path: Path) -> None:
@@ -145,7 +143,7 @@ def test_paths_has_the_advice_of_run_for_the_services_at_which_requests_fail(fil
 
 @pytest.mark.slow
 def test_the_command_in_the_advice_of_paths_shows_its_gain(file: str) -> None:
-    text = invoke("paths", "-f", file, "-n", "blog").stdout
-    (command,) = re.findall(r"(?m)^    gxsim (paths .*)", text.replace("\\\n", ""))
+    text = invoke("paths", "-f", file, "-n", "blog", "-v").stdout
+    (command,) = re.findall(r"(?m)^ +gxsim (paths .*)", text.replace("\\\n", ""))
     assert "no ready endpoint" in " ".join(text.split())
-    assert "no ready endpoint" not in invoke(*shlex.split(command), "-q").stdout
+    assert "no ready endpoint" not in " ".join(invoke(*shlex.split(command)).stdout.split())

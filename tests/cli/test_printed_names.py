@@ -37,8 +37,8 @@ def test_a_page_and_its_pictures_show_names_as_they_are_written(scenario: str, t
     done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path / "out")])
     assert done.exit_code == 0, done.output
     page = (tmp_path / "out" / "report.html").read_text()
-    assert r"costs $\frac$: 2 members" in page
-    assert "<b>" not in page
+    assert NAMES[0] in page
+    assert ("<b>東京" in page, "&lt;b&gt;東京" in page) == (False, True)
     assert not OBEYED.search(page)
 
 

@@ -144,26 +144,26 @@ def test_a_pending_pod_counts_in_its_own_namespace_only(ask, words):
 
 
 def test_what_a_change_does_to_other_namespaces_is_said_behind_the_answer(ask):
-    lines = ask("diff old.json new.json -n shop").stdout.splitlines()
-    assert lines[:2] == [
-        "For shop, the change can be applied: no pod moves.",
-        "Not counted: trouble in mail, which the answer without -n shows.",
-    ]
+    verdict, _, rest = ask("diff old.json new.json -n shop").stdout.partition("\n")
+    assert (verdict.split()[0], "mail" in verdict, "mail" in rest) == ("OK", False, True)
 
 
 def test_a_field_is_set_in_the_namespace_and_on_a_node(ask):
     node = json.loads(ask("place -f old.json -o rows").stdout)["tables"]["nodes"][0]["node"]
     changes = f"--set web:spec.replicas=3 --set node/{node}:metadata.labels.rack=a"
-    assert "1 pod is new" in ask(f"whatif -f old.json {changes} -n shop -q").stdout
+    moves = json.loads(ask(f"whatif -f old.json {changes} -n shop -o rows").stdout)["tables"]["moves"]
+    assert [(move["workload"], move["old"], move["pods"]) for move in moves] == [("shop/web", "", 1)]
 
 
 def test_the_headroom_of_a_namespace_is_within_its_quota(ask):
-    assert re.match(r"3 more pods .* in shop fit, limited by quota few", ask("headroom -f old.json -n shop -q").stdout)
+    now = json.loads(ask("headroom -f old.json -n shop -o rows").stdout)["tables"]["headroom"][0]
+    assert (now["fits"], now["quota"]) == (3, "few")
 
 
 def test_a_change_names_the_cause_in_a_few_words_and_the_whole_message_with_v(ask):
-    assert "before: 2, as no node fits (node affinity" in ask("diff old.json new.json").stdout.replace("\n", " ")
-    assert "0/2 nodes are available" in ask("diff old.json new.json -v").stdout.partition("Pods that do not get")[2]
+    brief, verbose = (" ".join(ask(f"diff old.json new.json {flag}").stdout.split()) for flag in ("", "-v"))
+    assert ("node affinity" in brief, "0/2 nodes are available" in brief) == (True, False)
+    assert "0/2 nodes are available" in verbose
 
 
 def test_a_forecast_without_growth_gives_a_model_that_it_takes(ask, tmp_path):
@@ -198,7 +198,7 @@ def run_quietly(tmp_path):
 
 
 def test_a_quiet_run_without_expectations_gives_its_answer(run_quietly):
-    assert "2 pods do not come up" in run_quietly().stdout
+    assert run_quietly().stdout.startswith("OUTAGE")
 
 
 def test_a_service_that_never_serves_does_not_pass_as_available(run_quietly):

@@ -14,6 +14,7 @@ import gxsim
 from gxsim.analysis.headroom.shapes import offer
 from gxsim.analysis.placement.increments import Tenant
 from gxsim.cli import app
+from gxsim.report.common.caveats import ranked_caveats
 from gxsim.report.render import REPORTERS, render
 from tests.support.cases.remediation import SCALER, running
 from tests.support.cases.remediation import deployment as manifest_of
@@ -104,7 +105,9 @@ def test_a_tenant_is_a_copy_of_a_namespace_also_after_its_node_is_gone(cluster):
 @pytest.mark.slow
 def test_a_tenant_that_is_larger_than_a_node_takes_several(cluster):
     answer = cluster().scale("web", 28).headroom(tenant="shop")
-    assert "3 further nodes like node-0 (m5.xlarge, 420 USD a month) make room for one more." in answer._repr_html_()
+    like_first = answer.shapes.set_index("like").loc["node-0"]
+    assert (like_first.nodes_for_one, like_first.machine_type) == (3, "m5.xlarge")
+    assert "420 USD" in render(answer.answer).fixes[0].text
 
 
 @pytest.mark.parametrize(
@@ -124,7 +127,8 @@ def test_a_machine_type_of_the_cluster_gives_copies_in_the_emptiest_zones(cluste
 def test_a_node_without_a_price_makes_the_cost_unknown(cluster):
     c = cluster()
     review = c.diff(c.add_nodes("cpu=8,memory=32Gi"))
-    assert "420 USD → unknown (1 node added: unknown)" in review._repr_html_()
+    cost = review.cost.set_index("which").cost_per_month
+    assert (cost["before"], cost[["added", "after"]].isna().all()) == (420.48, True)
 
 
 def test_manifests_get_their_first_nodes(cluster):
@@ -134,7 +138,8 @@ def test_manifests_get_their_first_nodes(cluster):
 
 def test_the_removal_of_the_only_server_is_said(cluster):
     answer = cluster(CLUSTER + SERVER).remove("node-3").lose("node-0", advise=False)
-    assert "to which it has to be moved first" in answer._repr_html_()
+    (caveat,) = (text for text in ranked_caveats(render(answer.answer)) if "node-3" in text)
+    assert caveat in answer._repr_html_()
 
 
 def test_a_change_that_the_api_server_refuses_is_said(cluster):
@@ -218,7 +223,7 @@ def test_nodes_that_are_added_one_by_one_go_to_the_zones_of_those_added_at_once(
     c = cluster()
     at_once, in_turn = c.add_nodes("m6i.xlarge", 3), c.add_nodes("m6i.xlarge").add_nodes("m6i.xlarge", 2)
     assert sorted(in_turn.nodes.zone) == sorted(at_once.nodes.zone) == [*"aaabbb"]
-    assert c.add_nodes("cpu=8,memory=32Gi").notes.reason.str.startswith("in no zone").any()
+    assert "zone=" in c.add_nodes("cpu=8,memory=32Gi").notes.set_index("subject").reason["node-3"]
 
 
 def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_path):
@@ -247,14 +252,16 @@ def test_the_workload_is_named_for_which_no_further_node_helps(tmp_path):
         [manifest_of(replicas=1, resources={"requests": {"nvidia.com/gpu": 1}, "limits": {"nvidia.com/gpu": 1}})],
     )
     answer = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi").headroom(tenant="shop", buy="m6i.large")
-    assert "A node like m6i.large does not take the api of a copy: nvidia.com/gpu" in str(answer)
+    shape = answer.shapes.set_index("like").loc["m6i.large"]
+    assert (shape.blocked, shape.blocked_by) == ("api", "1 Insufficient nvidia.com/gpu")
 
 
 def test_the_reason_against_a_further_node_is_its_own(tmp_path):
     api = manifest_of(replicas=1, resources={"requests": {"cpu": "3"}})
     api["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "arm64"}
     c = gxsim.cluster(write_items(tmp_path / "m.json", [api]), node_shapes="m7g.xlarge")
-    assert str(c.headroom(tenant="shop", buy="m6i.xlarge")).endswith("the api of a copy: node affinity.")
+    shape = c.headroom(tenant="shop", buy="m6i.xlarge").shapes.set_index("like").loc["m6i.xlarge"]
+    assert (shape.blocked, shape.blocked_by) == ("api", "1 node(s) didn't match Pod's node affinity/selector")
 
 
 @pytest.mark.slow
@@ -290,8 +297,8 @@ def test_copies_get_volumes_where_the_snapshot_has_neither_claims_nor_classes(tm
 def test_a_further_node_is_a_change_with_an_effect(cluster):
     c = cluster()
     review = c.diff(c.add_nodes("cpu=1,memory=8Gi"))
-    assert (review.findings.empty, "no effect" in str(review)) == (True, False)
-    assert "25 → 35; with one node less: 15 → 25" in str(review)
+    assert (review.findings.empty, review.answer.has_effect) == (True, True)
+    assert re.findall(r"(\d+) → (\d+)", " ".join(render(review.answer).facts)) == [("25", "35"), ("15", "25")]
 
 
 @pytest.mark.slow

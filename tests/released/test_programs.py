@@ -145,7 +145,7 @@ def test_manifests_come_from_standard_input_and_have_variables(command: Command)
     text = Path("cluster.yaml").read_text().replace("namespace: default", "namespace: ${TEAM}")
     tables = json.loads(command("place -f - --set-var TEAM=blue -o json", text).stdout)["tables"]
     assert {pod.partition("/")[0] for pod in tables["placement"]["columns"]["pod"]} == {"blue"}
-    assert "| Pod |" in command("place -f cluster.yaml --seed 3 --output markdown").stdout
+    assert "| front | 2 | one, two |" in command("place -f cluster.yaml --seed 3 --output markdown").stdout
 
 
 def test_a_gate_reads_the_baseline_of_the_release(command: Command) -> None:

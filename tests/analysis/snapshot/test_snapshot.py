@@ -204,7 +204,7 @@ def test_one_namespace_comes_with_what_is_in_none(serve: Serve, refusals: dict[s
     ("context", "namespace", "problem"),
     [
         ("", "fabrik", "no such namespace; did you mean 'fabric'"),
-        ("", "--raw=/api", "--raw=/api: .*namespace name"),
+        ("", "--raw=/api", "--raw=/api.*namespace name"),
         ("--raw=/api", "", "context was not found for specified context: --raw=/api"),
     ],
 )
