@@ -25,7 +25,7 @@ from gxsim.report.capacity.headroom import (
     shapes_grid,
     situations_grid,
 )
-from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import resource_label, short_limits
 from gxsim.report.common.view import Answer, Fix
@@ -33,6 +33,8 @@ from gxsim.report.text.formatting import counted, plural
 from gxsim.report.text.grid import Grid
 from gxsim.simulation.reasons import brief_text
 
+CONTROL_PLANE_FIX = "Run three healthy control-plane nodes."
+WEBHOOK_FIX = "Run the admission webhook on at least two nodes."
 FULL_SHARE = 0.9  # of a resource that is requested; chosen
 
 
@@ -56,6 +58,10 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
     status, headline = _status(result, fits), _headline(result, fits)
     facts = list(_facts(result, fits, namespace))
     fixes = list(_node_fixes(result)) if buys or not _has_spare_capacity(by_requests) else []
+    if failure := fits.fatal_failure:
+        fixes.append(Fix(CONTROL_PLANE_FIX if failure["losses_of_control_plane"] else WEBHOOK_FIX))
+    if fits.now.is_quota and not fits.now.count:
+        fixes.append(Fix(f"Raise {fits.now.limit}."))
     if is_by_usage and by_usage is None:
         verdict, status, headline = Verdict.UNKNOWN, "", "Headroom by usage is unknown: no pod usage was measured."
         facts = [f"By requests, {_summary(by_requests)}."]
@@ -126,7 +132,7 @@ def _headline(result: Headroom, fits: Fits) -> str:
     if fits.pending:
         return f"{now}, but a node failure leaves {counted(fits.pending, 'pod')} Pending."
     if fits.fatal_failure:
-        return f"{now}, but none if {fits.fatal_failure['worst_loss']} fails."
+        return f"{now}, but none if {join_nodes([fits.fatal_failure['worst_loss']], 28)} fails."
     if fits.n_minus_1 is None:
         return f"{now}, but the cluster has only one node."
     return f"{now}; {fits.n_minus_1} with one node down."
@@ -156,7 +162,7 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         others = f" With any other node down: {fits.n_minus_1}." if fits.n_minus_1 else ""
-        yield f"Losing {failure['worst_loss']} takes down {cause}.{others}"
+        yield f"Losing {join_nodes([failure['worst_loss']], 28)} takes down {cause}.{others}"
     if fits.now.is_lower_bound:
         yield "The search stopped at its limit. Raise --max-limit to count further."
     elif fits.now.is_quota and fits.now.count:

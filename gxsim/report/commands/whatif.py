@@ -8,7 +8,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.headroom.quality import FIGURES
 from gxsim.analysis.review.diff import Review
-from gxsim.analysis.review.findings import ERROR, FINDINGS, WARNING
+from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.names import name_in
@@ -23,16 +23,15 @@ from gxsim.report.capacity.whatif import (
     steps_grid,
     unready_grid,
 )
+from gxsim.report.ci.findings import LEVELS, count_severities, findings_grid, format_headline, top_fixes
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.grid import Grid, Heading, row
 
 MAX_SIMILAR_FINDINGS = 2
-SEVERITY_LABELS = {WARNING: "WARN"}
-SEVERITY_TONES: dict[str, Tone] = {ERROR: "bad", WARNING: "warn"}
 
 
 def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
@@ -58,16 +57,16 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     return replace(
         answer,
         verdict=review.verdict,
-        status="UNSAFE" if review.verdict.is_error else "",
+        status="UNSAFE" if review.verdict.is_error and review.verdict is not Verdict.DATA_LOSS else "",
         headline=_headline(result, review, difference, namespace),
-        table=_findings_grid(review) if has_findings else next(iter(moves_grids(difference)), None),
+        table=_summary_grid(review) if has_findings else next(iter(moves_grids(difference)), None),
         facts=[
             *_cause_facts(difference),
             *_outage_facts(difference),
             *_capacity_facts(result, review),
             *cost_lines(difference.cost, unknown=False),
         ],
-        fixes=list(_fixes(difference)),
+        fixes=list(_fixes(review, difference)),
         next_command=_next_command(review, difference),
         caveats=[
             *_caveats(review, difference),
@@ -80,14 +79,13 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
 def _headline(result: WhatIf, review: Review, difference: Difference, namespace: str) -> str:
     subject = f"In {namespace}, the change" if namespace else "The change"
     harms = list(_harms(difference, result.more_waiting(namespace)))
-    severities = review.findings.columns["severity"]
-    if errors := severities.count(ERROR):
-        harms = harms or [f"adds {counted(errors, 'risk')}"]
+    if review.verdict is Verdict.DATA_LOSS or (review.verdict.is_error and not harms):
+        return format_headline(review.all_findings[0])
     if harms:
         return first_that_fits(*(f"{subject} {listed(harms[:count])}." for count in (3, 2, 1)))
     if review.verdict is Verdict.UNKNOWN:
         return f"{subject} cannot be fully checked; {moves_phrase(difference)}."
-    warnings = f" with {counted(len(severities), 'warning')}" if severities else ""
+    warnings = f" with {counts}" if (counts := count_severities(review.all_findings)) else ""
     return f"{subject} can be applied{warnings}; {moves_phrase(difference)}."
 
 
@@ -114,19 +112,17 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
 
 
-def _findings_grid(review: Review) -> Grid:
-    """Tabulate the findings. Many of the same rule and effect share the row of the worst."""
-    effects = {(finding.rule, finding.summary): finding.verdict for finding in review.all_findings}
+def _summary_grid(review: Review) -> Grid:
+    """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
-    for finding in review.findings.rows():
-        groups[finding["severity"], finding["rule"], effects.get((finding["rule"], finding["summary"]))].append(finding)
+    for finding in review.all_findings:
+        groups[finding.severity, finding.rule, finding.verdict].append(finding.summary)
     rows = []
-    for (severity, rule, _), findings in groups.items():
-        summaries = [finding["summary"] for finding in findings]
+    for (severity, rule, _), summaries in groups.items():
         if len(summaries) > MAX_SIMILAR_FINDINGS:
-            summaries = [f"{summaries[0]} (+{len(summaries) - 1} more)"]
-        label = Cell(SEVERITY_LABELS.get(severity, severity.upper()), SEVERITY_TONES.get(severity, ""))
-        rows += [row(label, rule, summary) for summary in summaries]
+            rows.append(row(LEVELS[severity], rule, f"{summaries[0]} (+{len(summaries) - 1} more)"))
+        else:
+            rows += [row(LEVELS[severity], rule, summary) for summary in summaries]
     columns = (Heading("Level"), Heading("Rule"), Heading("Finding"))
     return Grid(name=FINDINGS.name, title="Findings", columns=columns, rows=tuple(rows))
 
@@ -163,18 +159,22 @@ def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
         )
 
 
-def _fixes(difference: Difference) -> Iterator[Fix]:
-    if difference.loses_control_plane:
-        yield Fix("Keep a majority of the control-plane nodes.")
-    if rejected := difference.refused_updates.columns["object"]:
-        yield Fix(f"Correct {join_names(rejected, 80)}.")
-    obstacles = difference.drain_obstacles.columns["node"]
+def _fixes(review: Review, difference: Difference) -> Iterator[Fix]:
+    """Yield the fixes of the errors. Those of a node removal need the simulations that ``drain`` runs."""
+    obstructed = difference.drain_obstacles.columns["node"]
     removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
-    if removed and (obstacles or len(difference.drain_gaps) or len(difference.interrupted_services)):
-        nodes = list(dict.fromkeys(obstacles)) or removed
-        yield Fix(f"Run gxsim drain {nodes[0]} for the fixes to make first.")
-    if difference.newly_pending:
-        yield Fix("Add a node that the Pending pods fit (try --add-node), or reduce their requests.")
+    has_outages = len(difference.drain_gaps) or len(difference.interrupted_services)
+    covered_rules: tuple[str, ...] = ()
+    if removed and (obstructed or has_outages) and not difference.loses_control_plane:
+        covered_rules = ("drain", NO_ENDPOINT, NOT_READY)
+        yield Fix(f"Run gxsim drain {(obstructed or removed)[0]} for the fixes to make first.")
+    elif difference.newly_pending:
+        covered_rules = (NOT_READY,)
+        yield Fix("Add a node that the Pending pods fit (try --add-node), or relax their requirements.")
+    errors = [
+        finding for finding in review.all_findings if finding.severity == ERROR and finding.rule not in covered_rules
+    ]
+    yield from top_fixes(sorted(errors, key=lambda finding: finding.rule != "replicas"))
 
 
 def _next_command(review: Review, difference: Difference) -> Sequence[str]:
@@ -195,9 +195,7 @@ def _caveats(review: Review, difference: Difference) -> Iterator[str]:
 
 def _details(result: WhatIf, review: Review) -> Iterator[Grid]:
     if len(review.findings):
-        rows = tuple(row(finding["object"], finding["rule"], finding["message"]) for finding in review.findings.rows())
-        columns = (Heading("Object"), Heading("Rule"), Heading("Detail", stays=True))
-        yield Grid(name=FINDINGS.name, title="All findings", columns=columns, rows=rows)
+        yield findings_grid(review.all_findings)
         yield from moves_grids(result.difference)
     if len(result.steps) > 1:
         yield steps_grid(result)

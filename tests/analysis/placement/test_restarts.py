@@ -142,7 +142,7 @@ def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> No
     bare = [name(pod) for pod in pods if "ownerReferences" not in pod["metadata"]]
     assert [(row["pod"], row["stops"]) for row in checked.not_restartable.rows()] == [(pod, False) for pod in bare]
     assert {(row["pod"], row["kind"]) for row in checked.restart_unknown.rows()} == {(p, "Secret") for p in with_secret}
-    assert "Whether 65 of 86 running pods could be created again is unknown" in " ".join(checked.unknown)
+    assert "65 of 86 running pods" in " ".join(checked.unknown)
     assert [row["severity"] for row in findings(checked)] == ["warning"]
 
 
@@ -235,9 +235,9 @@ def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_p
     path = saved(tmp_path, [obj for obj in snapshot(namespace(), spec()) if obj["kind"] != "Node"])
     checked = gxsim.check(path)
     assert (checked.workloads, checked.fails) == (1, False)
-    assert sum("recreate" in text and "nodes" in text for text in checked.unknown) == 1
+    assert sum("the input lacks" in text for text in checked.unknown) == 1
     assert "pod restarts" not in [note.subject for note in checked.beginning.notes]
-    with pytest.raises(gxsim.ScenarioError, match="nodeName"):
+    with pytest.raises(gxsim.ScenarioError, match=r"all\.yaml:\d+: .*'a'"):
         gxsim.place(path)
 
 

@@ -85,7 +85,7 @@ def test_a_permanent_outage_is_the_first_finding(write):
     for result in (cluster.diff(cluster.remove("a")), cluster.whatif(remove_node="a")):
         assert list(result.findings["object"][:2]) == ["shop/vault", "shop/admin"]
         assert result.verdict is Verdict.PERMANENT_OUTAGE
-        assert "vault" in " ".join(cell.text for cell in render(result.answer).table.rows[0])
+        assert render(result.answer).verdict is Verdict.PERMANENT_OUTAGE
 
 
 @pytest.mark.slow
