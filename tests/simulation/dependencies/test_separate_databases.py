@@ -114,8 +114,8 @@ def test_pods_serve_again_without_their_data_after_a_force_delete(tmp_path):
     result = gxsim.simulate(gxsim.load([*files(tmp_path, SELECTOR, ONE_POD), scenario]))
     path = next(row for row in result.tables["failing"].rows() if row["kind"] == "Path")
     assert path["failing_s"] // 60 == 9
-    lost = [event.name for event in result.timeline.events if event.reason == "VolumeLost"]
-    assert lost == ["default/data-db-0", "default/data-db-1"], result.tables["events"].columns["reason"]
+    assert sorted(result.state.storage.deletions) == ["default/data-db-0", "default/data-db-1"]
+    assert not len(result.tables["unrecovered"])
 
 
 def stated(folder: Path, **fields) -> Path:

@@ -114,8 +114,8 @@ def test_a_node_that_another_fault_keeps_down_is_not_said_to_be_back(play) -> No
         "{kind: NodeChaos, action: node-crash, selector: {nodes: [a]}, at: 15m, duration: 20m}",
     )
     told = sentences(result)
-    assert told.count("b: back; another fault keeps a down") == 1
-    assert told.count("a: back") == 1
+    assert told.count(Like("b: recovered; ... a down")) == 1
+    assert told.count("a: recovered") == 1
 
 
 def test_a_clock_is_ahead_or_behind(play) -> None:

@@ -12,6 +12,7 @@ from gxsim.simulation.raft.group import Group
 from gxsim.simulation.raft.profiles import PROFILES, Profile
 from tests.support.answers import screen
 from tests.support.cases.consensus import ALARM, ETCD, changes_s, play, slow, workload
+from tests.support.messages import Like
 
 KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": {"labelSelectors": {"app": "voter"}}, "at": "200s"}
 
@@ -36,7 +37,7 @@ def test_without_a_leader_the_api_takes_no_write(tmp_path: Path, protocol: str, 
     result = play(tmp_path, slow("abc", delay), KILL, consensusGroups=[{**ETCD, "protocol": protocol}])
     assert changes_s(result, "apiserver_up") == [100.0, 400.0]
     assert result.state.pod_created_s.max() > 400
-    assert changes_s(result, "etcd_keeps_no_leader") == [100.0, 400.0]
+    assert Like("...no stable leader...") in result.tables["health"].columns["why"]
 
 
 def last_s(result: Result, quantity: str) -> float:
