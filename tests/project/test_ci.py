@@ -139,7 +139,7 @@ def run_action(
 def test_the_action_comments_annotates_and_fails(repository: Path, server: GitHub) -> None:
     code, log, summary = run_action(repository, server)
     assert code == 1
-    assert "**shop/api**: 3 → 1 replicas (`apps/api.yaml:5`)" in summary
+    assert "Deployment shop/api (apps/api.yaml:5)" in summary
     assert server.bodies == [f"<!-- gxsim: placement -->\n{summary.strip()}"]
     assert "\n::error file=apps/api.yaml,line=5,title=gxsim%3A replicas::shop/api: 3 → 1 replicas" in log
 
@@ -166,9 +166,10 @@ def with_chart(repository: Path, helm: str) -> None:
 def test_the_action_takes_values_and_a_suite(repository: Path, server: GitHub, with_chart: None) -> None:
     inputs = {"base": "before", "values": "the values.yaml\n", "releases": "api=shop/api\n", "suite": "the suite.yaml"}
     _, log, summary = run_action(repository, server, **inputs)
-    assert "3 → 1 replicas (`the values.yaml:1`). Exception until 2999-01-01: One licence" in summary
+    assert "(the values.yaml:1)" in summary
+    assert "3 → 1 replicas. Exception until 2999-01-01: One licence" in summary
     assert re.findall(r"^::(\w+) .*title=gxsim%3A ([\w-]+)", log, re.MULTILINE) == [("error", "node-loss")]
-    assert run_action(repository, server, "Compare the figures", **inputs)[0] == 0
+    assert run_action(repository, server, "Compare the metrics", **inputs)[0] == 0
 
 
 @pytest.mark.slow
@@ -185,7 +186,7 @@ def test_a_change_that_cannot_be_judged_replaces_the_old_verdict(repository: Pat
     server.bodies.append("<!-- gxsim: placement -->\nsafe")
     assert run_action(repository, server, base="origin/other")[0] == 2
     (body,) = server.bodies
-    assert "could not be judged" in body
+    assert "could not be checked" in body
     assert "git fetch" in body
 
 
@@ -204,9 +205,17 @@ def test_no_effect_only_updates_a_comment(
 
 
 def test_ten_annotations_have_one_line_each() -> None:
-    row = {"object": "a", "rule": "r", "severity": "warning", "file": "a,b", "line": None, "message": "5%\nmore"}
+    row = {
+        "object": "a",
+        "rule": "r",
+        "severity": "warning",
+        "file": "a,b",
+        "line": None,
+        "message": "5%\nmore",
+        "fix": "f",
+    }
     found = github.annotations({name: [value] * 11 for name, value in row.items()})
-    assert list(found) == ["::warning file=a%2Cb,title=gxsim%3A r::a: 5%25%0Amore"] * 10
+    assert list(found) == ["::warning file=a%2Cb,title=gxsim%3A r::a: 5%25%0Amore. Fix: f."] * 10
 
 
 @pytest.mark.slow

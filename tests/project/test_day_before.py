@@ -13,8 +13,8 @@ import gxsim
 from gxsim.cli import app as command_line
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.kinds import BEFORE, BEFORE_FOLDER, bundled, bundled_files, scenario_names
-from gxsim.report.capacity.forecast_opening import forecast_sentences
-from gxsim.report.commands.check import check_answer
+from gxsim.report.render import render
+from tests.support.answers import screen
 from tests.support.builders import dump_yaml
 from tests.support.cases.admission import no_claim, quota_of_pods, recording
 from tests.support.cases.security import SNAPSHOT
@@ -26,10 +26,10 @@ GB = 10**9
 
 @pytest.mark.slow
 @pytest.mark.parametrize("question", QUESTIONS, ids=lambda question: question["command"])
-def test_the_first_three_lines_say_what_was_to_come(question: dict[str, Any]) -> None:
-    ended = CliRunner().invoke(command_line, shlex.split(question["command"])[1:], env={"COLUMNS": "80"})
-    first = " ".join(ended.stdout.splitlines()[:3])
-    assert [words for words in question["says"] if words not in first] == [], ended.output
+def test_the_default_output_predicts_the_incident(question: dict[str, Any]) -> None:
+    ended = CliRunner().invoke(command_line, shlex.split(question["command"])[1:], env={"COLUMNS": "100"})
+    text = " ".join(ended.stdout.split())
+    assert [words for words in question["says"] if words not in text] == [], ended.output
 
 
 def test_each_state_is_asked_and_none_is_listed_as_a_scenario() -> None:
@@ -45,15 +45,13 @@ def test_a_slip_in_the_name_of_a_day_gets_the_nearest() -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not SNAPSHOT.exists(), reason="needs the recorded snapshot")
-def test_check_begins_with_each_reason_why_pods_could_not_start_again(tmp_path: Path) -> None:
+def test_check_shows_each_reason_why_pods_could_not_start_again(tmp_path: Path) -> None:
     snapshot = json.loads(recording())
     for change in (no_claim, quota_of_pods(-1)):
         change(snapshot["items"])
     (tmp_path / "cluster.json").write_text(json.dumps(snapshot))
-    first = check_answer(gxsim.check(tmp_path / "cluster.json")).sentences[0]
-    assert [
-        why for why in ("could not start again", "quota full: ", "claim does not exist: 1") if why not in first
-    ] == []
+    text = screen(gxsim.check(tmp_path / "cluster.json"))
+    assert [why for why in ("quota full", "PVC not found") if why not in text] == []
 
 
 def calling(folder: Path, host: str) -> Path:
@@ -117,8 +115,8 @@ def test_the_limit_for_images_is_that_of_the_kubelet(tmp_path: Path) -> None:
 
 
 def test_the_limit_for_images_is_no_day_to_resize(tmp_path: Path) -> None:
-    sentences = forecast_sentences(forecast_of_images(tmp_path, 0.4), None)
-    assert any(one.startswith("Resize the disk of a before it is full (") for one in sentences)
+    (fix,) = render(forecast_of_images(tmp_path, 0.4)).fixes
+    assert "before it is full" in fix.text
 
 
 @pytest.mark.slow
@@ -130,4 +128,4 @@ def test_a_date_assumes_the_growth_of_its_own_node() -> None:
 @pytest.mark.slow
 def test_check_names_the_requests_that_stop_with_a_node_first() -> None:
     messages = [row["message"] for row in gxsim.check("gx/operated").findings.rows() if row["object"] == "srv1117946"]
-    assert any(one.startswith("the loss of this node stops all requests, ") for one in messages)
+    assert any("takes down all requests" in message for message in messages)

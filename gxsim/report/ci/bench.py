@@ -31,7 +31,7 @@ def describe_failure(finding: Finding) -> str:
         return f"{finding.figure} fails ({finding.detail})"
     if finding.verdict == "gone":
         return "in the baseline, but missing from the suite"
-    return f"{metric_title(finding.figure)} went from {format_number(finding.before)} to {format_number(finding.now)}"
+    return f"{metric_title(finding.figure)}: {format_number(finding.before)} → {format_number(finding.now)}"
 
 
 def failures_table(findings: Sequence[Finding], suite: Path) -> Table:

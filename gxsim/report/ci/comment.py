@@ -17,7 +17,9 @@ def format_comment(answer: Answer, namespace: str = "") -> str:
     """
     if answer.beginning is not None:
         answer = replace(answer, beginning=answer.beginning.in_documents())
-    title = f"### gxsim: {SIGNS.get(answer.tone, '')}{answer.status_word}: {escaped(answer.headline)}"
+    is_error = answer.verdict is not None and answer.verdict.is_error
+    sign = SIGNS.get("bad" if is_error else answer.tone, "")
+    title = f"### gxsim: {sign}{answer.status_word}: {escaped(answer.headline)}"
     closing = [
         *map(escaped, answer.facts),
         *(f"**Fix:** {escaped(fix.text)}" for fix in answer.fixes),

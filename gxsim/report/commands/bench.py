@@ -61,7 +61,7 @@ def _headline(result: BenchAnswer, failures: Sequence[Finding]) -> str:
         return f"Measured {cases} without a baseline."
     if not failures:
         return f"No regression in {cases}."
-    headline = f"Case {failures[0].case}: {describe_failure(failures[0])}."
+    headline = f"Case {failures[0].case} fails ({describe_failure(failures[0])})."
     if len(headline) <= MAX_HEADLINE_LENGTH:
         return headline
     return f"{counted(len(failures), 'check')} failed, the first in case {failures[0].case}."

@@ -181,7 +181,7 @@ def _subject(grant: Grant) -> str:
 
 def _scope(grant: Grant) -> str:
     scope = grant["namespace"] or "cluster"
-    return f"{scope} (only {listed(grant['names'].items, 2)})" if grant["names"] else scope
+    return f"{scope} (only {grant['names']})" if grant["names"] else scope
 
 
 def _workloads(grant: Grant) -> str:

@@ -40,7 +40,7 @@ from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
 
-SIGNS = {Action.ADD: Cell("+", "good"), Action.UPDATE: Cell("~", "warn"), Action.REMOVE: Cell("-", "bad")}
+SIGNS = {Action.ADD: "+", Action.UPDATE: "~", Action.REMOVE: "-"}  # without colour, which is for severities
 CHANGES_TABLE = "changes"
 MAX_ROWS = 14  # above this, each object shows fewer fields and findings
 MAX_LINE_LENGTH = 89  # of the second column
@@ -60,7 +60,7 @@ def diff_answer(review: Review, namespace: str = "", *, is_complete: bool = Fals
     return Answer(
         verdict=scoped.verdict,
         status="UNSAFE" if is_unsafe else "",
-        headline=_headline(scoped),
+        headline=_headline(scoped, namespace),
         table=_changes_grid(scoped, is_complete=is_complete),
         facts=[fact for fact in (_plan(scoped), _rollout(scoped), _side_effects(scoped)) if fact],
         fixes=_fixes(scoped.all_findings),
@@ -98,7 +98,7 @@ def _relevant_input(review: Review) -> Beginning | None:
     return replace(review.beginning, notes=notes, unknown_needs=(0, 0))
 
 
-def _headline(review: Review) -> str:
+def _headline(review: Review, namespace: str) -> str:
     worst = _worst_finding(review)
     if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
         return format_headline(worst)
@@ -113,7 +113,7 @@ def _headline(review: Review) -> str:
         return "The change has no effect on placement, resilience or capacity."
     if review.all_findings:
         return "Exceptions accept all findings of the change."
-    return "The change adds no risk."
+    return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
 
 
 def _worst_finding(review: Review) -> Finding | None:
@@ -274,7 +274,7 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
         for finding in _edits_first(shown)
     ]
     if hidden := findings[len(shown) :]:
-        rows.append(row(LEVELS[hidden[0].severity], Cell(f"  … {count_severities(hidden)} more (-v)", "quiet")))
+        rows.append(row(LEVELS[hidden[0].severity], Cell(f"  … plus {count_severities(hidden)} (-v)", "quiet")))
     return rows
 
 

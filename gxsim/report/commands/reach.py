@@ -151,11 +151,11 @@ def _report_expectations(answer: Answer, expected: Table) -> Answer:
             Cell(result["verdict"], EXPECTATION_TONES[result["verdict"]]),
             str(result["line"]),
             result["expectation"],
-            f"{result['failing']} of {result['pairs']}",
+            f"{result['failing']} of {result['pairs']}" if result["pairs"] else "–",
         )
         for result in unmet
     )
-    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs failing", True))
+    columns = (Heading("Result"), Heading("Line", True), Heading("Expectation"), Heading("Pairs", True))
     is_explained = bool(unmet) and unmet[0]["failing"]
     return replace(
         answer,

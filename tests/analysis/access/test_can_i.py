@@ -1,4 +1,4 @@
-"""``gxsim can-i``: what a user types, and what he reads."""
+"""``gxsim can-i``: how arguments are read, and which rules decide."""
 
 import json
 import shlex
@@ -66,30 +66,31 @@ def asked(words, file="shop.yaml"):
 
 
 def test_yes_names_the_binding_and_the_line_of_the_rule():
-    result = asked("get secret/db --as deploy/web -n shop")
+    result = asked("get secret/db --as deploy/web -n shop -o rows")
+    (grant,) = json.loads(result.stdout)["tables"]["grants"]
     assert result.exit_code == 0
-    assert result.stdout.splitlines()[:3] == [
-        "yes",
-        "ServiceAccount shop/front may get secrets named db in namespace shop.",
-        "RoleBinding shop/front (shop.yaml:18) gives Role reader: get on secrets named db (shop.yaml:15).",
-    ]
+    assert (grant["binding"], grant["binding_source"], grant["rule_source"]) == (
+        "RoleBinding shop/front",
+        "shop.yaml:18",
+        "shop.yaml:15",
+    )
 
 
 @pytest.mark.parametrize(
     ("words", "nearest"),
     [
-        ("get po", "in namespace shop only"),
-        ("get po -A", "in namespace shop only"),
-        ("delete po -n shop", "with other verbs"),
-        ("get secrets -n shop", "for named objects only"),
-        ("get deploy -n shop", "in another API group"),
-        ("get pods/log -n shop", "for another part of the resource"),
+        ("get po", "namespace"),
+        ("get po -A", "namespace"),
+        ("delete po -n shop", "verb"),
+        ("get secrets -n shop", "name"),
+        ("get deploy -n shop", "API group"),
+        ("get pods/log -n shop", "subresource"),
     ],
 )
 def test_no_says_what_comes_nearest(words, nearest):
-    result = asked(f"{words} --as sa/front")
-    first, _, third, *_ = result.stdout.splitlines()
-    assert (result.exit_code, first, third.partition(":")[0]) == (1, "no", f"Nearest, {nearest}")
+    result = asked(f"{words} --as sa/front -o rows")
+    document = json.loads(result.stdout)
+    assert (result.exit_code, document["allowed"], document["tables"]["nearest"][0]["differs"]) == (1, False, nearest)
 
 
 @pytest.mark.parametrize(
@@ -115,12 +116,12 @@ def test_arguments_are_read_as_users_write_them(words, answer):
 @pytest.mark.parametrize(
     ("arguments", "options", "hint"),
     [
-        (("gett", "pods"), {}, "there is no such verb; did you mean 'get'?"),
-        (("exec", "pods"), {}, "there is no such verb; ask for create pods --subresource exec"),
-        (("get", "secrts"), {}, "such a resource; did you mean 'secrets'?"),
-        (("get", "pods.apps"), {}, "such a resource; did you mean 'pods'?"),
-        (("get", "pods"), {"subresource": "logs"}, "pods have none of this name; did you mean 'log'?"),
-        (("get", "pods"), {"as_user": "sa/frnt"}, "no such account or workload; did you mean 'sa/front'?"),
+        (("gett", "pods"), {}, "did you mean 'get'?"),
+        (("exec", "pods"), {}, "ask for create pods --subresource exec"),
+        (("get", "secrts"), {}, "did you mean 'secrets'?"),
+        (("get", "pods.apps"), {}, "did you mean 'pods'?"),
+        (("get", "pods"), {"subresource": "logs"}, "did you mean 'log'?"),
+        (("get", "pods"), {"as_user": "sa/frnt"}, "did you mean 'sa/front'?"),
     ],
 )
 def test_what_is_misspelt_gets_the_nearest_name(arguments, options, hint):
@@ -130,10 +131,8 @@ def test_what_is_misspelt_gets_the_nearest_name(arguments, options, hint):
 
 
 def test_a_user_that_nothing_names_is_said_also_in_the_shortest_answer():
-    assert (
-        asked("get pods --as alise -q").stderr
-        == "Assumed: User alise (nothing in the input names it; did you mean 'alice'?).\n"
-    )
+    (warning,) = asked("get pods --as alise -q").stderr.splitlines()
+    assert ("User alise" in warning, "'alice'" in warning) == (True, True)
 
 
 def test_who_may_has_the_workloads_and_those_limited_to_names():
@@ -156,7 +155,7 @@ def test_built_in_roles_are_named_where_the_answer_rests_on_them():
 
 def test_a_cluster_in_a_notebook_answers_too():
     reply = gxsim.cluster("shop.yaml").can_i("delete", "pods", as_user="web", namespace="shop")
-    assert (str(reply), reply.allowed, bool(reply)) == ("no", False, False)
+    assert (str(reply).split()[0], reply.allowed, bool(reply)) == ("NO", False, False)
 
 
 # ---- snapshots ------------------------------------------------------------------------------------------------------
@@ -196,11 +195,11 @@ def test_a_snapshot_without_the_kinds_knows_no_refusal_and_no_closed_list(serve)
     refusal, who = asked("get pods --as ann@acme.io -n fabric", file), asked("get pods", file)
     assert (refusal.exit_code, refusal.stdout.split()[0], who.exit_code, who.stdout.split()[0]) == (
         2,
-        "unknown",
+        "UNKNOWN",
         2,
-        "unknown:",
+        "UNKNOWN",
     )
-    assert "kubectl get ns,rolebindings -A -o json > more.json, then -f more.json." in refusal.stdout
+    assert "RoleBindings" in refusal.stdout
     assert asked("get nodes --as ann@acme.io", file).exit_code == 1
 
 

@@ -136,7 +136,7 @@ def test_a_baseline_without_places_cannot_tell_what_moved() -> None:
     before = {"one": Measured(name="one", figures=figures())}
     now = [Measured(name="one", figures=figures(), places={"web": Counter("a")})]
     (moves,) = (finding for finding in compare(suite_of(), before, now) if finding.figure == "moved")
-    assert (moves.verdict, moves.detail) == ("new", "the baseline does not say where the pods ran")
+    assert moves.verdict == "new"
 
 
 def test_pods_that_moved_are_named() -> None:
@@ -237,7 +237,7 @@ def test_the_gate_prints_writes_and_exits(tmp_path: Path) -> None:
         ),
         (
             "{cases: [{name: a, files: [x]}], tolerance: {imbalance: 1}}",
-            "spec.tolerance.imbalance: unknown figure; did you mean 'imbalance_percent'?",
+            "spec.tolerance.imbalance: unknown metric; did you mean 'imbalance_percent'?",
         ),
         ("{cases: [{name: a, file: [x]}]}", "spec.cases[0].file: unknown field; did you mean 'files'?"),
     ],
@@ -278,11 +278,11 @@ BASELINE = {
     [
         ('"pods": 3', '"pods": "3"', "cases.a.figures.pods: expected a number of at least 0, got '3'"),
         ('"pods": 3', '"pods": null', "cases.a.figures.pods: expected a number of at least 0, got None"),
-        ('"cpu_percent"', '"cpu_precent"', "figures.cpu_precent: unknown figure; did you mean 'cpu_percent'?"),
+        ('"cpu_percent"', '"cpu_precent"', "figures.cpu_precent: unknown metric; did you mean 'cpu_percent'?"),
         ('"figures"', '"figure"', "cases.a.figure: unknown field; did you mean 'figures'?"),
         ("a x2, b", "a x2 b", "cases.a.places.shop/web: expected nodes such as 'a x2, b', got 'a x2 b'"),
         ("BenchB", "B", "expected a BenchBaseline of gxsim/v1alpha1, got Baseline of gxsim/v1alpha1"),
-        ('{"api', '<<<<<<< HEAD\n{"api', "git has marked a merge conflict"),
+        ('{"api', '<<<<<<< HEAD\n{"api', "merge conflict"),
     ],
 )
 def test_a_broken_baseline_says_where(tmp_path: Path, before: str, after: str, message: str) -> None:

@@ -52,7 +52,7 @@ def test_a_commit_has_one_line_also_when_it_is_measured_twice():
 
 
 def test_outside_git_the_commit_has_to_be_named():
-    with pytest.raises(ScenarioError, match="git knows no commit"):
+    with pytest.raises(ScenarioError, match="no git commit"):
         run("--history", "history")
     run("--history", "history", "--commit", "v1")
     assert [(one.commit, one.date) for one in read_history(Path("history"), "test")] == [("v1", None)]

@@ -32,7 +32,7 @@ def reviewed(folder: Path, old: list[Object], new: list[Object], local_before: l
         (web(), web(image="web:2"), LOCAL, "image web:2 is not on"),
         (web(strategy="Recreate"), web(strategy="Recreate", image="web:2"), LOCAL, "image web:2 is not on"),
         (web("a"), web("a", image="web:2"), LOCAL, "image web:2 is not on"),
-        (web(), web(imagePullPolicy="Always"), LOCAL, "its imagePullPolicy is Always"),
+        (web(), web(imagePullPolicy="Always"), LOCAL, "imagePullPolicy is Always"),
         (web(), web(""), LOCAL, "image web:1 is not on"),
         (web(""), web(""), [], "image web:1 is not on"),
     ],
@@ -52,7 +52,7 @@ def test_a_restart_with_the_image_on_all_nodes_has_no_effect(tmp_path: Path) -> 
 def test_a_change_that_gets_stuck_like_any_restart_is_a_warning_with_the_reason(tmp_path: Path) -> None:
     old, new = web(imagePullPolicy="Always"), web(imagePullPolicy="Always", env=[{"name": "X", "value": "1"}])
     (row,) = (row for row in reviewed(tmp_path, old, new).findings.rows() if "will not roll out" in row["message"])
-    assert (row["severity"], "no registry has image web:1" in row["message"]) == ("warning", True)
+    assert (row["severity"], "image web:1" in row["message"]) == ("warning", True)
 
 
 def test_the_protocol_belongs_to_a_target_port(tmp_path: Path) -> None:

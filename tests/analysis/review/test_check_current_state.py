@@ -9,7 +9,6 @@ import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.errors import ScenarioError
 from gxsim.report.ci.finding_files import code_quality, sarif
-from gxsim.report.commands.check import check_answer
 from tests.support import builders
 from tests.support.builders import container, deployment, resource, running, service, snapshot
 
@@ -26,8 +25,8 @@ def summarise(checked):
     return [(finding.severity, finding.rule, finding.object) for finding in checked.all_findings]
 
 
-def entries(checked, *, full=False):
-    return [line for line in check_answer(checked, full=full).lines if line.startswith(("Error", "Warning"))]
+def root_causes(checked):
+    return {finding.root_cause for finding in checked.all_findings}
 
 
 def waiting(pod, reason):
@@ -59,7 +58,8 @@ def test_service_whose_pods_all_fail(check, reason):
     checked = check(*snapshot(*NODES, *owners, waiting(first, reason), waiting(second, reason), service("shop/web")))
     assert summarise(checked) == [("error", "no-endpoint", "shop/web"), ("error", "not-ready", "shop/web")]
     assert checked.verdict is Verdict.PERMANENT_OUTAGE
-    assert [reason in line for line in entries(checked)] == [True]
+    assert root_causes(checked) == {("Deployment", "shop", "web")}
+    assert {finding.why for finding in checked.all_findings} == {reason}
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_failed_node_is_one_root_cause(check):
     apps = [*running(deployment("shop/db"), "d"), *running(deployment("shop/web"), "abd"), service("shop/db")]
     checked = check(*snapshot(*NODES, builders.node("d", ready="Unknown"), *apps))
     assert summarise(checked)[:2] == [("error", "no-endpoint", "shop/db"), ("error", "node-not-ready", "d")]
-    assert (len(entries(checked)), checked.verdict) == (1, Verdict.OUTAGE)
+    assert (root_causes(checked), checked.verdict) == ({("Node", "", "d")}, Verdict.OUTAGE)
 
 
 def test_lost_quorum(check):
@@ -210,7 +210,7 @@ def test_copied_selector_is_one_entry(check):
     spread = {"maxSkew": 1, "topologyKey": builders.HOSTNAME, "whenUnsatisfiable": "ScheduleAnyway"}
     pod_spec = {"topologySpreadConstraints": [spread | {"labelSelector": {"matchLabels": {"app": "web"}}}]}
     checked = check(*NODES, *(deployment(f"shop/{name}", 2, pod_spec=pod_spec) for name in ("web", "api", "cart")))
-    assert (len(checked.findings), len(entries(checked)), len(entries(checked, full=True))) == (2, 1, 2)
+    assert (len(checked.findings), len(root_causes(checked) - {None})) == (2, 1)
 
 
 @pytest.mark.parametrize(

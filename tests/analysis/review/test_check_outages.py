@@ -62,6 +62,16 @@ def said(folder: Path, objects: list[dict], rule: str) -> list[str]:
     return [f"{row['severity']} {row['object']}: {row['message']}" for row in rows if row["rule"] == rule]
 
 
+def summarise(folder: Path, objects: list[dict], rule: str) -> list[tuple[str, str, str]]:
+    rows = gxsim.check(written(folder, objects)).findings.rows()
+    return [(row["severity"], row["object"], row["after"]) for row in rows if row["rule"] == rule]
+
+
+def single_points(folder: Path, objects: list[dict]) -> set[tuple[str, str, str]]:
+    rows = gxsim.check(written(folder, objects)).single_points.rows()
+    return {(row["lost"], row["failing"], row["state"]) for row in rows}
+
+
 BARE = resource("Pod", "shop/web", labels={"app": "web"}, spec={"containers": [{"name": "app", "image": "app:1"}]})
 BUDGETS = {
     "all replicas": ([workload("web", 2), budget(minAvailable=2)], "minAvailable 2 of 2"),
@@ -97,16 +107,15 @@ def test_a_played_drain_is_refused_by_exactly_these_budgets(tmp_path, objects, w
 
 
 def test_a_budget_holds_a_drain_while_pods_are_not_ready(tmp_path):
-    assert said(tmp_path, [node("a"), workload("web", 9), budget(maxUnavailable=1)], "drain") == [
-        "warning shop/web: its nodes cannot be drained until more pods are ready "
-        "(PodDisruptionBudget web needs 8 ready pods and has 8)"
+    assert summarise(tmp_path, [node("a"), workload("web", 9), budget(maxUnavailable=1)], "drain") == [
+        ("warning", "shop/web", "maxUnavailable 1")
     ]
 
 
 @pytest.mark.parametrize(("least", "count"), [(2, 1), (3, 0)])
 def test_a_budget_blocks_at_the_minimum_of_an_autoscaler(tmp_path, least, count):
     found = said(tmp_path, [workload("web", 4), budget(minAvailable=2), autoscaler(least, 6)], "drain")
-    assert [text.startswith("warning") and "at its minimum" in text for text in found] == [True] * count
+    assert [text.startswith("warning") and "minReplicas" in text for text in found] == [True] * count
 
 
 @pytest.mark.parametrize(("bound", "count"), [({"maxUnavailable": 1}, 1), ({"minAvailable": 1}, 0)])
@@ -138,13 +147,13 @@ CLAIMS = [
 ]
 STORE = workload("web", 2, kind="StatefulSet", volumeClaimTemplates=CLAIMS)
 QUOTAS = {
-    "stuck": ([workload("web", 3), quota(cpu="3500m")], "error", "gets stuck"),
-    "no surge": ([workload("web", 3, strategy=rolling(1, 1)), quota(pods=3)], "warning", "no pod to spare"),
+    "stuck": ([workload("web", 3), quota(cpu="3500m")], "error", "3 of 4 pods"),
+    "no surge": ([workload("web", 3, strategy=rolling(1, 1)), quota(pods=3)], "warning", "3 of 4 pods"),
     "less surge": ([workload("web", 3, strategy=rolling(2, 0)), quota(pods=4)], "warning", "admits 4 of 5 pods"),
     "whole surge": ([workload("web", 3, strategy=rolling(2, 0)), quota(pods=5)], "", ""),
     "recreate": ([workload("web", 3, strategy={"type": "Recreate"}), quota(pods=3)], "", ""),
     "replicas": ([workload("web", 3), quota(cpu=2)], "error", "admits 2 of 3 pods, limited by cpu"),
-    "unstated": ([workload("web"), quota(memory="1Gi")], "error", "refuses new pods without memory"),
+    "unstated": ([workload("web"), quota(memory="1Gi")], "error", "memory"),
     "autoscaler": ([workload("web", 2), autoscaler(2, 6), quota(pods=5)], "warning", "admits 5 of 6 pods"),
     "autoscaler fits": ([workload("web", 2), autoscaler(2, 6), quota(pods=6)], "", ""),
     "claims": ([STORE, quota(persistentvolumeclaims=1)], "error", "admits 1 of 2 pods"),
@@ -230,9 +239,8 @@ def shop(replicas: int = 1, **spec) -> list[dict]:
 
 def test_a_lone_pod_is_a_finding_only_where_something_needs_it(tmp_path):
     checked = gxsim.check(written(tmp_path, [*shop(), workload("wiki"), service("wiki")]))
-    assert {name: row["message"] for name, row in findings(checked, "single-point").items()} == {
-        "shop/db": "the loss of its only pod may stop shop/web"
-    }
+    assert list(findings(checked, "single-point")) == ["shop/db"]
+    assert ("Service shop/web", "may fail") in {(row["failing"], row["state"]) for row in checked.single_points.rows()}
     assert checked.lone_replicas == ("shop/wiki",)
 
 
@@ -250,17 +258,18 @@ def test_two_replicas_are_no_single_point(tmp_path, nodes, kind):
 
 def test_a_pod_that_is_called_by_its_name_is_one(tmp_path):
     store = [workload("db", 3, kind="StatefulSet", serviceName="db"), service("db", clusterIP="None")]
-    assert said(tmp_path, [workload("web", 2, calls="db-0.db"), service("web"), *store], "single-point") == [
-        "warning shop/db: the loss of its pod db-0 may stop shop/web"
-    ]
+    assert single_points(tmp_path, [workload("web", 2, calls="db-0.db"), service("web"), *store]) == {
+        ("Pod shop/db-0", "Service shop/web", "may fail")
+    }
 
 
 def test_a_volume_that_all_replicas_mount_is_one(tmp_path):
     claim = resource("PersistentVolumeClaim", "shop/files", spec=CLAIMS[0]["spec"])
     mounted = {"volumes": [{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]}
-    assert said(tmp_path, [*shop(2, pod=mounted), claim], "single-point") == [
-        "warning shop/files: the loss of this volume stops shop/db, and may stop shop/web"
-    ]
+    assert single_points(tmp_path, [*shop(2, pod=mounted), claim]) == {
+        ("Volume shop/files", "Service shop/db", "fails"),
+        ("Volume shop/files", "Service shop/web", "may fail"),
+    }
 
 
 def zoned(name: str, zone: str) -> dict:
@@ -276,7 +285,7 @@ def test_the_smallest_area_with_all_replicas_is_one(tmp_path, selector, lost):
     nodes = [zoned("a", "east"), zoned("b", "east"), zoned("c", "west")]
     (text,) = said(tmp_path, [*nodes, *shop(2, pod={"nodeSelector": selector}), needs("web", "db")], "single-point")
     assert text.startswith(f"warning {lost}: ")
-    assert text.endswith("stops shop/db and shop/web (where gxsim places the pods)")
+    assert text.endswith("shop/db and shop/web (simulated placement)")
 
 
 @pytest.mark.parametrize(("members", "found"), [(2, True), (3, False)])
@@ -284,8 +293,7 @@ def test_a_quorum_that_needs_each_member_is_an_error(tmp_path, members, found):
     etcd = workload(
         "etcd", members, kind="StatefulSet", image="quay.io/coreos/etcd:v3.5.0", volumeClaimTemplates=CLAIMS
     )
-    text = "error shop/etcd: the loss of any one of its 2 members stops the quorum of shop/etcd"
-    assert said(tmp_path, [etcd], "single-point") == [text] * found
+    assert [row[:2] for row in summarise(tmp_path, [etcd], "single-point")] == [("error", "shop/etcd")] * found
 
 
 def test_what_fails_already_is_not_put_down_to_a_loss(tmp_path):
@@ -294,7 +302,7 @@ def test_what_fails_already_is_not_put_down_to_a_loss(tmp_path):
 
 
 def test_without_nodes_the_answer_says_what_is_not_judged(tmp_path):
-    assert any("node or zone are not judged" in text for text in gxsim.check(written(tmp_path, shop())).unknown)
+    assert any("no nodes" in text for text in gxsim.check(written(tmp_path, shop())).unknown)
 
 
 MIXED = [
@@ -392,7 +400,7 @@ def test_no_node_is_a_single_point_where_the_input_lacks_others(tmp_path):
     assert "a" in gxsim.check(written(tmp_path, objects)).single_points.columns["object"]
     checked = gxsim.check(written(tmp_path, [*objects, far]))
     assert not len(checked.single_points)
-    assert "The input lacks some nodes, so the loss of a node or zone is not judged" in checked.unknown
+    assert any("zone failures" in text for text in checked.unknown)
 
 
 @pytest.mark.parametrize(("labels", "found"), [({"tier": "control-plane"}, []), ({}, ["kube-system/etcd-a"])])

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.cli.commands.diff import _doubts
 from gxsim.loader.apply.immutable_fields import refused_updates
 from gxsim.loader.files.documents import read
+from gxsim.loader.render.placeholders import ABOUT_STAND_INS
 from tests.support.builders import write_files
 from tests.support.cases.diffs import NODES, WEB
 
@@ -65,7 +65,7 @@ def test_an_edit_that_a_second_definition_overrides_is_a_warning_with_both_files
 def test_an_answer_without_effect_names_the_skipped_files_that_are_edited_and_no_others():
     old = dict.fromkeys(("edited.yaml.txt", "same.yaml.txt", "overlays/prod/web.yaml"), WEB)
     found = review(old, dict.fromkeys(("edited.yaml.txt", "overlays/prod/web.yaml"), WEB + "#"))
-    said = " ".join(_doubts(found))
+    said = " ".join(note.subject for note in found.notes if note.about == ABOUT_STAND_INS)
     assert [name in said for name in ("edited.yaml.txt", "overlays", "same.yaml.txt")] == [True, True, False]
 
 

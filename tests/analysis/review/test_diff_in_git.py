@@ -66,7 +66,7 @@ def test_a_shallow_clone_gets_the_command_that_brings_the_base(tmp_path, monkeyp
     commit(apps=ONE)
     git(f"clone --depth 1 --branch change {shlex.quote(Path.cwd().as_uri())} ../clone")
     monkeypatch.chdir(tmp_path / "clone")
-    with pytest.raises(ScenarioError, match="bring it with: git fetch --unshallow") as refusal:
+    with pytest.raises(ScenarioError, match="fetch it with: git fetch --unshallow") as refusal:
         git_findings("-f", ".", base="origin/main")
     git(str(refusal.value).rpartition(": git ")[2])
     assert "replicas" in git_findings("-f", ".", base="origin/main")
@@ -96,7 +96,7 @@ def test_a_moved_path_is_compared_with_where_it_came_from(path, is_staged):
     git("add -A" if is_staged else "status")
     rules, notes = doubts(path)
     assert "replicas" in rules
-    assert notes[path].startswith(f"taken as moved from {path.replace('deploy', 'apps')},")
+    assert notes[path].startswith(f"moved from {path.replace('deploy', 'apps')}")
 
 
 def test_a_link_leads_where_it_did_on_each_side():
@@ -129,5 +129,5 @@ def test_a_submodule_is_compared_with_its_old_commit(tmp_path, monkeypatch):
     assert (finding["file"], finding["line"]) == ("vendor/web/all.yaml", 5)
     assert not git_findings("-f", "cluster", "-f", "vendor/web", base="HEAD")
     git("submodule deinit vendor")
-    with pytest.raises(ScenarioError, match="submodule vendor; bring it with: git submodule update --init"):
+    with pytest.raises(ScenarioError, match="submodule vendor; fetch it with: git submodule update --init"):
         git_findings("-f", "cluster", "-f", "vendor", base="HEAD~")

@@ -76,9 +76,9 @@ def test_each_side_takes_nested_dependencies_from_its_own_folders():
 @pytest.mark.parametrize(
     ("old", "new", "said", "listed", "archives"),
     [
-        ("1.0.0", "2.0.0", "the change from 1.0.0 to 2.0.0 is not judged", ["2.0.0"], 1),
+        ("1.0.0", "2.0.0", "the change from 1.0.0 to 2.0.0 is not checked", ["2.0.0"], 1),
         ("2.0.0", "2.0.0", "", ["2.0.0"], 1),
-        ("1.0.0", "", "not judged", [], 0),
+        ("1.0.0", "", "not checked", [], 0),
         ("", "2.0.0", "", [], 0),
     ],
 )
@@ -127,7 +127,7 @@ def test_a_chart_gets_a_version_that_it_allows(known, is_first):
     write_files(CHART | {"bin/helm": f'#!/bin/sh\ncase "$*" in *v1.33.0*) exit;; esac\necho "{refusal}" >&2; exit 1\n'})
     Path("bin/helm").chmod(0o755)
     [note] = renderings_of(["apps"], capabilities=Capabilities(kube_version=known))[0].notes
-    assert (note.reason.partition(",")[0], note.first) == ("taken as v1.33.0", is_first)
+    assert ("v1.33.0" in note.reason, note.first) == (True, is_first)
 
 
 def test_the_version_of_the_model_counts_before_that_of_the_nodes():

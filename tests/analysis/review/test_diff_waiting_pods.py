@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.report.ci.diff import rollout_sentence
+from gxsim.report.render import render
 
 NODE = "{apiVersion: v1, kind: Node, metadata: {name: a}, status: {allocatable: {cpu: 4, memory: 8Gi, pods: 9}}}"
 CLASS = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast%s}, provisioner: ebs.csi.aws.com}"
@@ -71,7 +71,7 @@ def test_a_class_exists_unless_a_snapshot_lists_the_classes(review, named, class
 def test_pods_that_run_on_neither_side_are_judged_as_written(review, old, new, expected):
     answer = review(old, new)
     assert rules(answer) == {**expected, "not-judged": "warning"}
-    assert not rollout_sentence(answer)
+    assert not any(fact.startswith("Rollout") for fact in render(answer).facts)
 
 
 @pytest.mark.parametrize("new", [db(tag=2), db(cpu="1000m"), db().replace("{name: db}", "{name: db, labels: {a: b}}")])

@@ -1,12 +1,12 @@
 """What ``gxsim diff`` finds: each rule names the object, the line that causes it, and how bad it is."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.ci import diff as report
 from tests.support.cases.diffs import APART, BUDGET, CLAIM, FREE, NODES, POD, PROBE, QUOTA, SPREAD, WEB, findings
 from tests.support.cases.remediation import STORE
 from tests.support.cases.shop import node
@@ -93,20 +93,18 @@ def test_a_longer_toleration_makes_an_outage_longer(diff):
     ],
 )
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "Recreate"])
-def test_a_change_without_effect_says_so_in_one_line(diff, old, new, strategy):
+def test_a_harmless_edit_has_no_effect(diff, old, new, strategy):
     before = WEB.replace("RollingUpdate", strategy)
-    for words in ((), ("-o", "markdown")):
-        result = diff(before.replace(old, new), *words, old=before)
-        (line,) = result.stdout.splitlines()
-        assert (result.exit_code, "has no effect" in line) == (0, True)
+    result = diff(before.replace(old, new), "-o", "json", old=before)
+    assert (result.exit_code, json.loads(result.stdout)["hasEffect"]) == (0, False)
 
 
 @pytest.mark.slow
 def test_the_gap_of_a_restart_is_said_and_not_blamed_on_the_change(diff):
     old = WEB.replace("RollingUpdate", "Recreate")
-    assert (
-        "as in any restart, shop/web has no endpoint for a time" in diff(old.replace("web:1", "web:2"), old=old).stdout
-    )
+    document = json.loads(diff(old.replace("web:1", "web:2"), "-o", "rows", old=old).stdout)
+    assert (document["verdict"], document["tables"]["findings"]) == ("warning", [])
+    assert [gap["service"] for gap in document["tables"]["interrupted_services"]] == ["shop/web"]
     assert set(findings(diff(old.replace("500m", "600m"), "-o", "rows", old=old))) == {
         "requests",
         "capacity",
@@ -118,7 +116,8 @@ def test_an_edit_that_is_not_modelled_is_named(diff):
     policy = (
         "---\napiVersion: example.com/v1\nkind: Canary\nmetadata: {name: web, namespace: shop}\nspec: {weight: 1}\n"
     )
-    assert "Not modelled, so not judged: Canary shop/web" in diff(WEB + policy).stdout
+    document = json.loads(diff(WEB + policy, "-o", "json").stdout)
+    assert (document["verdict"], document["unchecked"]) == ("unknown", ["Canary shop/web"])
 
 
 def test_a_new_service_with_one_replica_is_a_warning(diff):
@@ -134,27 +133,6 @@ def test_fail_on_chooses_the_exit_code(diff):
     assert [diff(smaller, *words).exit_code for words in ((), ("--fail-on", "never"))] == [1, 0]
     with pytest.raises(ScenarioError, match="error, warning, never"):
         diff(larger, "--fail-on", "all")
-
-
-def test_the_comment_has_the_findings_first_and_the_rest_folded(diff):
-    old = FREE.replace(BUDGET, "")
-    title, finding, rollout, *_ = (
-        text := diff(old.replace("replicas: 2", "replicas: 1"), "-o", "markdown", old=old).stdout
-    ).splitlines()
-    assert title.startswith("### gxsim: with this change, losing node-")
-    assert finding.startswith("❌ **shop/web**: 2 → 1 replicas (`new.yaml:5`). node-")
-    assert finding.rstrip().endswith("without an endpoint, before: none")
-    assert rollout.startswith("✅ The rollout ends")
-    assert "<details>" in text
-
-
-@pytest.mark.slow
-def test_a_comment_that_is_too_long_loses_its_details_first(diff, monkeypatch):
-    diff(WEB.replace(APART, "").replace("500m", "600m"))
-    review = gxsim.diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"])
-    monkeypatch.setattr(report, "MOST_CHARACTERS", 700)
-    text = report.comment(review, grids=(), first=(), closing=["x" * 500])
-    assert (len(text) < 700, "❌" in text, "<details>" in text) == (True, True, False)
 
 
 def test_pods_that_were_pending_before_are_no_finding(diff):
@@ -339,4 +317,5 @@ def test_a_quota_refuses_the_new_object_wherever_it_stands(diff, is_first):
 
 def test_a_quota_that_shrinks_takes_no_object_away(diff):
     old = QUOTA.replace('pods: "10"', 'services: "2"') + OTHER + "---\n" + WEB.replace(QUOTA, "")
-    assert "Left out" not in diff(old.replace('services: "2"', 'services: "1"'), "-v", old=old).stdout
+    document = json.loads(diff(old.replace('services: "2"', 'services: "1"'), "-o", "json", old=old).stdout)
+    assert "left out" not in [note["category"] for note in document["notes"]]

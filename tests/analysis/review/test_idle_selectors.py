@@ -19,7 +19,7 @@ from tests.support.paths import TESTS
 from tests.support.sampling import slow_except
 
 MONITORING = "monitoring.coreos.com/v1"
-DOUBT = "selects$|^whether (nodes differ|the jobs exist)"  # in the subjects of notes
+DOUBT = "^(selectors? of|topologyKey|jobs in) "  # in the subjects of notes
 HTTP = [{"name": "http", "containerPort": 8080}]
 
 

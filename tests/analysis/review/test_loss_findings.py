@@ -13,7 +13,7 @@ from tests.support import builders
 from tests.support.builders import service
 
 HOST, ZONE, SERVER = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "node-role.kubernetes.io/control-plane"
-LEADER = "node-0 (leader of the control plane) lost: "
+LEADER = "node-0 (control-plane leader)"
 
 
 def node(number, cpu=4, **labels):
@@ -88,7 +88,8 @@ ETCD = {"name": "etcd", "controlPlane": True, "source": "chosen"}
 def test_a_control_plane_that_one_loss_stops_is_an_error(losses, old, new):
     found = losses(old, new, served("web", 2))
     assert (set(found), found["control plane"]["severity"]) == ({"control plane"}, "error")
-    assert found["control plane"]["message"].startswith(f"{LEADER}stopped until repaired")
+    assert found["control plane"]["after"] == "until repaired"
+    assert LEADER in found["control plane"]["message"]
 
 
 def test_a_cluster_without_its_only_server_is_an_error(losses):
@@ -97,7 +98,8 @@ def test_a_cluster_without_its_only_server_is_an_error(losses):
 
 def test_servers_that_come_into_one_zone_are_an_error(losses):
     old, new = ([node(n, **{SERVER: "", ZONE: zone}) for n, zone in enumerate(zones)] for zones in ("abc", "abb"))
-    assert losses(old, new, served("web", 3))["control plane"]["summary"] == "losing zone b stops the control plane"
+    finding = losses(old, new, served("web", 3))["control plane"]
+    assert (finding["rule"], "zone b" in finding["summary"]) == ("zone-loss", True)
 
 
 @pytest.mark.slow
@@ -109,7 +111,7 @@ def test_servers_that_still_bear_a_loss_are_no_finding(losses):
 @pytest.mark.usefixtures("any_size")
 def test_a_pod_on_the_leader_is_not_replaced_without_a_second_server(losses):
     found = losses(nodes(3, 3), nodes(3, 1), served("web"))["web"]
-    assert found["message"].startswith(f"{LEADER}without an endpoint until repaired, before: ")
+    assert (found["after"], LEADER in found["message"]) == ("until repaired", True)
 
 
 @pytest.mark.usefixtures("any_size")
@@ -136,7 +138,7 @@ def test_a_quorum_of_several_workloads_loses_a_member(losses):
     members = [deployment(f"db{number}", app="db", **on(number)) for number in range(3)]
     group = {"name": "raft", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
     found = losses(members, members[:2], [*nodes(3), model(consensusGroups=[group])])
-    assert "without a majority" in found["raft"]["message"]
+    assert "no quorum" in found["raft"]["message"]
 
 
 @pytest.mark.usefixtures("any_size")

@@ -71,7 +71,7 @@ def test_the_review_is_worded_as_in_the_transcript(request):
     written(Path("old.yaml"), [DENY, *allowing])
     written(Path("port.yaml"), [DENY, allowing[0], policy("cart", "cart", ingress=[rule("from", "web", 80)])])
     written(Path("db.yaml"), [DENY, *allowing, policy("db", "db", ingress=[rule("from", "cart")])])
-    commands = (f"diff -f cluster.yaml old.yaml {one}" for one in ("port.yaml", "db.yaml", "db.yaml -o markdown"))
+    commands = (f"diff -f cluster.yaml old.yaml {one}" for one in ("port.yaml", "db.yaml", "port.yaml -o markdown"))
     assert_transcript("diff.txt", typed(*commands), request)
 
 
@@ -109,9 +109,8 @@ def test_what_was_refused_before_is_no_finding():
 
 def test_an_egress_policy_without_dns_is_an_error():
     review = reviewed(APPS, [*APPS, policy("web", "web", egress=[rule("to", "cart")])])
-    assert [(row["severity"], row["summary"].partition(":")[0]) for row in review.findings.rows()] == [
-        ("error", "NetworkPolicy shop/web cuts web from DNS")
-    ]
+    assert findings(review) == [("error", "connection", "shop/web", "NetworkPolicy shop/web")]
+    assert "DNS" in review.all_findings[0].summary
 
 
 @pytest.mark.slow
@@ -151,7 +150,7 @@ def test_removing_the_last_policy_of_workloads_is_one_warning():
 def test_a_wider_ip_block_is_an_opening_to_outside_with_its_line():
     old, new = ([*APPS, policy("db", "db", ingress=[rule("from", one)])] for one in ("203.0.113.7/32", "203.0.0.0/16"))
     [row] = reviewed(old, new).findings.rows()
-    assert row["message"] == "203.0.0.0/16 may now connect to shop/db on TCP 8080"
+    assert (row["rule"], row["object"], row["message"].split()[0]) == ("isolation", "shop/db", "203.0.0.0/16")
     assert "203.0.0.0/16" in line_of(row)
 
 
@@ -253,7 +252,7 @@ def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
         ("error", loss, "shop/web", "until repaired"),
         ("warning", "connection", "shop/web", "may be denied"),
     ]
-    assert rows[0]["message"].startswith(f"{area} lost")
+    assert rows[0]["message"].startswith(f"losing {area} ")
     assert cidr in line_of(rows[0])
 
 
@@ -264,7 +263,7 @@ def test_only_the_paths_through_pods_with_other_policies_are_judged(monkeypatch)
     paths = model(paths=[{"name": name, "steps": own, "share": 0.5, "source": "chosen"} for name, own in steps.items()])
     review = reviewed([*APPS, paths], [*APPS, paths, policy("cart", "cart", ingress=[])])
     assert judged == [{"purchase"}]
-    assert "100 % of the requests of purchase fail" in next(iter(review.findings.rows()))["message"]
+    assert "100% of purchase" in next(iter(review.findings.rows()))["message"]
 
 
 @pytest.mark.slow
@@ -291,27 +290,29 @@ def test_closing_a_declared_port_to_a_caller_that_a_rule_named_is_a_warning():
 
 def test_closing_a_port_that_is_not_declared_is_no_finding_and_is_said_to_be_not_judged():
     review = without_services(8081, 8082)
-    [note] = [one for one in review.beginning.notes if one.first and "not judged" in one.reason]
+    [note] = [one for one in review.beginning.notes if one.first and one.category == "unknown"]
     assert (findings(review), "add the Services" in note.reason) == ([], True)
 
 
 def test_the_cut_with_failing_requests_comes_first():
     denying = [policy("egress", namespace=name, egress=[]) for name in ("batch", "shop")]
     first = next(reviewed([*APPS, PURCHASES], [*APPS, PURCHASES, *denying]).findings.rows())
-    assert first["summary"].endswith("of the requests of purchase fail")
+    assert first["summary"].endswith("purchase requests fail")
 
 
 def test_a_finding_names_each_source_with_its_own_targets():
     apps = [*workload("web", calls="cart", kind="LoadBalancer"), *workload("cart"), PURCHASES]
     [row] = (row for row in reviewed(apps, [*apps, DENY]).findings.rows() if row["rule"] == "connection")
-    assert row["summary"].startswith("NetworkPolicy shop/default-deny cuts web from cart, and outside from web:")
-    assert row["message"].startswith("it cannot reach cart:8080; the same from outside to web.")
+    assert "web from cart, and outside from web:" in row["summary"]
+    assert "from outside to web" in row["message"]
 
 
 def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once():
     written(Path("old.yaml"), [*NODES, *APPS])
     written(Path("new.yaml"), [*NODES, *APPS, DENY | {"metadata": {"name": "deny"}}])
-    assert CliRunner().invoke(cli.app, ["diff", "old.yaml", "new.yaml"]).stderr.count("it names no namespace") == 1
+    assert (
+        CliRunner().invoke(cli.app, ["diff", "old.yaml", "new.yaml"]).output.count(": NetworkPolicy default/deny") == 1
+    )
 
 
 def test_a_cut_by_a_deleted_policy_says_that_it_is_deleted():

@@ -68,7 +68,7 @@ def test_check_has_an_error_at_the_policy_that_names_what_stops(tmp_path, spec, 
     first = connections(checked)[0]
     assert checked.fails
     assert (first["severity"], first["line"]) == ("error", 1)
-    assert f"That stops {stopped}" in first["message"]
+    assert stopped in first["summary"] + first["message"].rpartition(". ")[2]
     assert f"s/{denied}" not in checked.lone_replicas
 
 
@@ -85,5 +85,7 @@ def test_a_refused_peer_for_which_another_stands_in_is_a_warning(tmp_path):
 def test_diff_names_the_organisation_and_says_that_the_channel_stops(tmp_path):
     stated = model(tmp_path, CHANNEL)
     review = gxsim.diff([cluster(tmp_path), stated], [cluster(tmp_path, "p2"), stated])
-    summary = "NetworkPolicy s/deny cuts p1 from p2 (organisation b of channel ch): channel ch stops"
-    assert [row["summary"] for row in connections(review)] == [summary]
+    (row,) = connections(review)
+    assert (row["severity"], row["object"], row["cause"]) == ("error", "s/p1", "NetworkPolicy s/deny")
+    assert "organisation b" in row["summary"]
+    assert row["summary"].endswith("channel ch stops")

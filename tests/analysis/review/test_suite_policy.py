@@ -69,8 +69,8 @@ def test_a_new_service_has_to_keep_the_bound():
 
 
 def test_what_fails_as_before_is_named_and_no_error():
-    result = diff(ONE, ONE.replace("1Gi", "2Gi"), "-f", "nodes.yaml", "--suite", suite(expect=[BOUND]))
-    assert (result.exit_code, f"As before, {BOUND} does not hold" in result.stdout) == (0, True)
+    result = diff(ONE, ONE.replace("1Gi", "2Gi"), "-f", "nodes.yaml", "--suite", suite(expect=[BOUND]), "-o", "rows")
+    assert (result.exit_code, json.loads(result.stdout)["tables"]["expected"][0]["verdict"]) == (0, "as before")
 
 
 @pytest.mark.parametrize(("least", "verdict"), [(4, "holds"), (5, "broken"), (9, "broken")])
@@ -103,16 +103,16 @@ def test_a_suite_in_a_folder_is_said_to_have_no_effect():
     Path("gate").mkdir()
     Path(suite(expect=[BOUND])).rename("gate/suite.yaml")
     Path("nodes.yaml").rename("gate/nodes.yaml")
-    assert "only where --suite names it" in " ".join(diff(TWO, ONE, "-f", "gate").stdout.split())
+    assert "gate/suite.yaml" in diff(TWO, ONE, "-f", "gate").stdout
 
 
 @pytest.mark.parametrize(
     ("spec", "message"),
     [
-        ({"expect": ["headroom_n >= 3"]}, r"expect\[0\]: unknown measure 'headroom_n'; did you mean 'headroom_n1'"),
+        ({"expect": ["headroom_n >= 3"]}, r"expect\[0\]: .*'headroom_n'; did you mean 'headroom_n1'"),
         ({"expect": ["unavailable(default/wep) < 1m"]}, "no Service matches; did you mean 'default/web'"),
         ({"exceptions": [UNTIL_MARCH | {"rule": "replica"}]}, "rule: unknown rule 'replica'; did you mean 'replicas'"),
-        ({"exceptions": [UNTIL_MARCH | {"lastDay": "31.3.2020"}]}, "lastDay: expected a day such as"),
+        ({"exceptions": [UNTIL_MARCH | {"lastDay": "31.3.2020"}]}, "lastDay: expected a date such as"),
     ],
 )
 def test_a_wrong_suite_says_where(spec, message):
@@ -136,7 +136,7 @@ def test_bench_judges_expectations_without_a_baseline(manifests, exceptions, ver
 @pytest.mark.slow
 def test_headroom_is_counted_in_pods_of_the_old_median_size():
     finding = found(TWO, LARGER, "-f", "nodes.yaml")["headroom"]
-    assert (finding["before"], finding["after"]) == ("10; with one node less 6", "8; with one node less 4")
+    assert (finding["before"], finding["after"]) == ("10 (N-1: 6)", "8 (N-1: 4)")
 
 
 def test_more_requests_take_more_of_the_price_of_the_nodes():
@@ -151,13 +151,13 @@ def test_one_more_node_costs_its_list_price_though_that_of_the_others_is_unknown
         .replace(": a", ": d")
         .replace("labels: {", "labels: {node.kubernetes.io/instance-type: m5.large, ")
     )
-    result = diff(f"{SUITE_NODES}\n---{TWO}", f"{SUITE_NODES}\n---\n{typed}\n---{TWO}")
+    result = diff(f"{SUITE_NODES}\n---{TWO}", f"{SUITE_NODES}\n---\n{typed}\n---{TWO}", "-v")
     text = " ".join(result.stdout.split())
-    assert (result.exit_code, "the nodes cost 70.08 USD more a month" in text, "list prices" in text) == (0, True, True)
+    assert (result.exit_code, "70.08 USD" in text, "list prices" in text) == (0, True, True)
 
 
 def test_a_price_that_is_no_number_is_refused():
-    with pytest.raises(ScenarioError, match="expected a price for an hour"):
+    with pytest.raises(ScenarioError, match="got 'cheap'"):
         diff(TWO, TWO, "--node-shape", "cpu=4,memory=8Gi,price=cheap")
 
 
@@ -166,7 +166,11 @@ def test_a_note_on_a_file_of_both_sides_in_git_names_it_once():
     suite(expect=[BOUND])
     subprocess.run("git init -q && git add .", shell=True, check=True)
     commit_on("2020-03-31")
-    subjects = [note.subject for note in gxsim.diff(".", base="HEAD").notes if "no cluster" in note.reason]
+    subjects = [
+        note.subject
+        for note in gxsim.diff(".", base="HEAD").notes
+        if note.subject.endswith("suite.yaml") and not note.first
+    ]
     assert subjects == ["suite.yaml"]
 
 
@@ -177,7 +181,7 @@ def test_bench_writes_what_fails_for_code_scanning():
     (issue,) = json.loads(Path("q.json").read_text())
     (finding,) = json.loads(Path("s.json").read_text())["runs"][0]["results"]
     assert (result.exit_code, finding["ruleId"], issue["location"]["path"]) == (1, "expectation", file)
-    assert issue["description"].startswith(f"all: {BOUND} does not hold (default/web: 5m")
+    assert issue["description"].startswith(f"all: {BOUND} fails (default/web: 5m")
 
 
 def test_a_change_of_the_median_pod_breaks_no_bound_on_headroom():

@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.suite.suite import is_suite
-from gxsim.report.ci.diff import verdict
 
 NODE = "{apiVersion: v1, kind: Node, metadata: {name: a}, status: {allocatable: {cpu: 4, memory: 8Gi, pods: 9}%s}}"
 HIGH = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 1000}"
@@ -41,12 +41,17 @@ def review(tmp_path):
     [
         ([cron("priorityClassName: high")], [cron()], "warning", "high → none"),
         ([cron("priorityClassName: high")], [cron("priorityClassName: low")], "warning", "high → low"),
-        ([HIGH, cron()], [HIGH, cron("priorityClassName: hihg")], "warning", "the nearest is high"),
-        ([SANDBOX, cron()], [SANDBOX, cron("runtimeClassName: sandbx")], "warning", "the nearest is sandbox"),
-        ([SANDBOX, cron("runtimeClassName: sandbox")], [cron("runtimeClassName: sandbox")], "error", "names it"),
-        ([cron()], [cron("nodeSelecter: {a: b}")], "warning", "the nearest is nodeSelector"),
+        ([HIGH, cron()], [HIGH, cron("priorityClassName: hihg")], "warning", "high?"),
+        ([SANDBOX, cron()], [SANDBOX, cron("runtimeClassName: sandbx")], "warning", "sandbox?"),
+        (
+            [SANDBOX, cron("runtimeClassName: sandbox")],
+            [cron("runtimeClassName: sandbox")],
+            "error",
+            "CronJob default/sum",
+        ),
+        ([cron()], [cron("nodeSelecter: {a: b}")], "warning", "nodeSelector"),
         ([cron()], [cron(version="v1beta1")], "error", "Kubernetes 1.25 and later"),
-        ([cron()], [cron(version="v7")], "warning", "write batch/v1"),
+        ([cron()], [cron(version="v7")], "warning", "batch/v1"),
         ([job("m", 1, "")], [job("m", 2, "")], "error", "immutable"),
         ([job("m, uid: x", 1)], [job("m", 2)], "error", "immutable"),
     ],
@@ -65,13 +70,14 @@ def test_a_likely_harm_is_a_finding(review, old, new, severity, words):
         ([cron("serviceAccountName: own")], [cron()], "ServiceAccount default/own"),
         ([], [CLAIM], "StorageClass fast"),
         ([cron()], [cron("securityContext: {runAsUser: 1}")], "CronJob default/sum (securityContext)"),
-        ([job("m", 1)], [job("m", 2)], "whether Job default/m is gone"),
+        ([job("m", 1)], [job("m", 2)], "Job default/m"),
     ],
 )
-def test_an_unknown_effect_is_named_in_the_one_line(review, old, new, words):
+def test_an_unknown_effect_is_named(review, old, new, words):
     answer = review(old, new)
     assert not answer.has_effect
-    assert f"so not judged: {words}" in verdict(answer)
+    assert answer.verdict is Verdict.UNKNOWN
+    assert (*answer.unjudged, *answer.lacking)[0].endswith(words)
 
 
 @pytest.mark.parametrize(
@@ -82,7 +88,8 @@ def test_an_unknown_effect_is_named_in_the_one_line(review, old, new, words):
     ],
 )
 def test_a_harmless_edit_gets_no_remark(review, old, new):
-    assert verdict(review([old], [new])) == "The change has no effect on placement, resilience or capacity."
+    answer = review([old], [new])
+    assert (answer.verdict, answer.has_effect) == (Verdict.OK, False)
 
 
 def test_a_version_that_the_nodes_still_serve_is_no_finding(review):

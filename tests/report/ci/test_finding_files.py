@@ -81,5 +81,5 @@ def test_a_change_without_findings_gets_its_files_too():
 
 
 def test_an_input_is_not_overwritten():
-    with pytest.raises(ScenarioError, match="is a file of the input"):
+    with pytest.raises(ScenarioError, match=r"old\.yaml: .*overwritten"):
         written(ONE, "--sarif", "old.yaml")

@@ -32,8 +32,8 @@ from gxsim.monitoring.config.operator_selection import labels_in
 from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE
 from gxsim.monitoring.config.stock_jobs import job_labels, jobs_named_in
 from gxsim.monitoring.diagnosis.not_firing import missed_parts
+from gxsim.monitoring.promql.series import QueryError
 from gxsim.monitoring.promql.syntax import Binary, Call, Expression, Selector, children, parse, selectors
-from gxsim.monitoring.promql.vectors import QueryError
 
 OF_KUBERNETES = ("kube_", "container_", "kubelet_")  # beginnings of metrics whose labels name objects
 KINDS = {  # by the labels that name them

@@ -109,7 +109,7 @@ def _blind_scrapers(cuts: Sequence[Cut]) -> dict[str, str]:
     for name, own in targets.items():
         namespaces = sorted({one.namespace for one in own})
         where = f"{counted(len(own), 'workload')} in {counted(len(namespaces), 'namespace')}"
-        sentences[name] = f"cannot scrape {where} ({listed(namespaces, MOST_NAMED)}), so their alerts cannot fire"
+        sentences[name] = f"cannot scrape {where}, so their alerts cannot fire"
     return sentences
 
 

@@ -54,7 +54,7 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
     names = ", ".join(map(name_of, taken[:MOST_NAMED])) + f" and {len(taken) - MOST_NAMED} more" * (
         len(taken) > MOST_NAMED
     )
-    cause = shorten(re.split(r" Use --debug|; if it lacks", first)[0], 200, placeholder=" …")  # without remedies
+    cause = shorten(re.split(r" Use --debug|; if a value", first)[0], 200, placeholder=" …")  # without remedies
     return [doubt(names, f"not checked, because the old version cannot be read ({cause})")]
 
 

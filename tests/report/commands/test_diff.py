@@ -1,0 +1,92 @@
+"""The report of ``gxsim diff``, and its pull request comment."""
+
+from pathlib import Path
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.object_changes import Action
+from gxsim.report.ci import comment
+from gxsim.report.commands.diff import diff_answer
+from tests.support import builders
+from tests.support.answers import assert_fits_screen, assert_transcript, screen
+from tests.support.cases.diffs import BUDGET, FREE, NODES, PROBE, WEB
+from tests.support.paths import SHARED
+
+DUMPS = (
+    *("kubeops/dump.json", "eks/dump.yaml", "fury-aws/dump", "kublr-aws/dump"),
+    *("oneke-rke2/dump.tar.gz", "own-openshift/dump.yaml"),
+)
+SECRET = "---\n{apiVersion: v1, kind: Secret, metadata: {name: db, namespace: shop}, stringData: {password: %s}}\n"
+ONE_REPLICA = FREE.replace("replicas: 2", "replicas: 1")
+
+
+@pytest.fixture
+def diff(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def compare(old, new):
+        builders.write_files({"nodes.yaml": NODES, "old.yaml": old, "new.yaml": new})
+        return gxsim.diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"])
+
+    return compare
+
+
+def test_unsafe_change(diff, request):
+    review = diff(FREE, ONE_REPLICA.replace("web:1", "web:2") + SECRET % "a")
+    assert_transcript(request, "diff_unsafe", screen(review))
+    assert_transcript(request, "diff_comment", comment.format_comment(diff_answer(review, is_complete=True)) + "\n")
+
+
+def test_new_image(diff, request):
+    assert_transcript(request, "diff_new_image", screen(diff(WEB, WEB.replace("web:1", "web:2"))))
+
+
+def test_each_object_has_its_action(diff):
+    review = diff(WEB, WEB.replace(BUDGET, "").replace("web:1", "web:2") + SECRET % "a")
+    actions = {change.key[0]: change.action for change in review.object_changes}
+    assert actions == {"Deployment": Action.UPDATE, "PodDisruptionBudget": Action.REMOVE, "Secret": Action.ADD}
+
+
+def test_credentials_are_never_shown(diff):
+    template = (
+        WEB.replace(PROBE, "        args: [--key=VALUE]\n        env: [{name: A, value: VALUE}]\n") + SECRET % "VALUE"
+    )
+    review = diff(template.replace("VALUE", "hunter1"), template.replace("VALUE", "hunter2"))
+    assert sum(len(change.fields) for change in review.object_changes) == 3
+    assert "hunter" not in screen(review, verbose=True) + comment.format_comment(diff_answer(review, is_complete=True))
+
+
+def test_errors_in_other_namespaces_are_a_caveat(diff):
+    other = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: blog}}\n"
+    answer = diff_answer(diff(FREE + other, ONE_REPLICA + other), "blog")
+    assert answer.verdict is Verdict.OK
+    assert "shop" in answer.caveats[0]
+
+
+def test_a_long_comment_loses_its_details_before_its_findings(diff, monkeypatch):
+    answer = diff_answer(diff(FREE, ONE_REPLICA), is_complete=True)
+    summary = comment.format_comment(answer).partition("\n\n<details>")[0]
+    monkeypatch.setattr(comment, "MAX_CHARACTERS", len(summary) + 110)
+    assert comment.format_comment(answer) == summary
+    monkeypatch.setattr(comment, "MAX_CHARACTERS", len(summary) - 10)
+    assert len(comment.format_comment(answer)) <= len(summary) - 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["gx", *DUMPS])
+def test_fits_the_screen(name, tmp_path):
+    path = "gx" if name == "gx" else SHARED / "truth" / "dumps" / name
+    if name != "gx" and not Path(path).exists():
+        pytest.skip("the snapshots are not beside this checkout")
+    old, new = (
+        builders.write_yaml(
+            tmp_path / f"{replicas}.yaml",
+            [builders.deployment("shop/web", replicas, cpu=cpu), builders.service("shop/web")],
+        )
+        for replicas, cpu in ((2, "10m"), (1, "200m"))
+    )
+    review = gxsim.diff([path, old], [path, new])
+    assert review.fails
+    assert_fits_screen(screen(review))
