@@ -14,9 +14,10 @@ from gxsim.model.k8s.names import name_in
 from gxsim.report.common.advice import as_sentence, instruction, short_instruction
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.view import Answer, Fix
-from gxsim.report.failures.lose import ABOUT_LOSSES, shorten
+from gxsim.report.failures.lose import ABOUT_LOSSES
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.short_names import shorten
 
 Row = Mapping[str, Any]
 TABLE_WIDTH = 96  # 100 columns less the gaps

@@ -33,6 +33,7 @@ from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.units import duration_argument, human_bytes, human_duration
 
 MAX_FACTS = 3
+MAX_QUORUM_NAME = 16  # a longer one would wrap the headline; the table has it
 AREA_KINDS = ("Zone", "Region", DOMAIN)
 
 
@@ -141,8 +142,10 @@ def _outage_clause(result: LossAnswer) -> str:
     parts = []
     if by_kind[OutageKind.CONTROL_PLANE]:
         parts.append("the control plane")
+    elif len(quorums) == 1 and len(name := name_in(quorums[0].name)) <= MAX_QUORUM_NAME:
+        parts.append(f"{name} quorum")
     elif quorums:
-        parts.append(f"{name_in(quorums[0].name)} quorum" if len(quorums) == 1 else counted(len(quorums), "quorum"))
+        parts.append(counted(len(quorums), "quorum"))
     main = services or workloads
     if len(main) == 1:
         parts.append(main[0].name)
@@ -285,7 +288,10 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
 
 
 def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
-    """Yield remedies for pods that are not replaced although their Service stays up."""
+    """Yield remedies for pods that lose their vote, or are not replaced although their Service stays up."""
+    lost_quorums = {outage.name for outage in result.outages if outage.kind is OutageKind.QUORUM}
+    if voters := [name_in(voter["pod"]) for voter in result.lost_voters.rows() if voter["group"] not in lost_quorums]:
+        yield Fix(f"If it happens, remove and re-add {listed(voters, 2)}, which cannot vote without the Raft log.")
     by_remedy: dict[str, dict[str, None]] = {}
     for pods in result.missing_pods.typed_rows():
         if not pods["is_outage"] and isinstance(pods["why"], Reason):

@@ -13,11 +13,11 @@ from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.common.view import Answer
-from gxsim.report.failures.lose import fit_names
 from gxsim.report.failures.score import score_notes
 from gxsim.report.failures.survive import area_noun, describe_impact
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.short_names import fit_names
 
 NAME_AND_IMPACT_WIDTH = 52  # what the other columns and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24

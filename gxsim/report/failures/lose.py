@@ -1,6 +1,7 @@
 """The table of ``lose``: what goes down, for how long and why, ranked by damage and grouped by cause."""
 
 import math
+import textwrap
 from bisect import bisect
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -13,6 +14,7 @@ from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.entry_nodes import senders
 from gxsim.simulation.dependencies.graph import DNS, ENTRY, GROUP, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
@@ -122,7 +124,7 @@ def impact_grid(impacts: Sequence[Impact]) -> Grid:
         groups.setdefault(key, []).append(impact)
     namespaces = {impact.namespace for impact in impacts} - {""}
     shared = namespaces.pop() if len(namespaces) == 1 else ""
-    effects = [(_downtime_cell(group), shorten(group[0].cause, MAX_CAUSE_WIDTH)) for group in groups.values()]
+    effects = [(_downtime_cell(group), _fit_cause(group[0].cause)) for group in groups.values()]
     downtime_width = max((len(downtime.text) for downtime, _ in effects), default=0)
     name_width = (
         TABLE_WIDTH - max(downtime_width, len("Downtime")) - max((len(cause) for _, cause in effects), default=0)
@@ -143,23 +145,6 @@ def impact_details(impacts: Sequence[Impact]) -> Grid:
     )
     columns = (Heading("Affected"), Heading("Downtime", stays=True), Heading("Cause", stays=True))
     return Grid(name="failing", title="Causes in full", columns=columns, rows=tuple(rows))
-
-
-def fit_names(names: Sequence[str], width: int) -> str:
-    """Join as many of *names* as fit *width*, and count the others: ``postgres, redis, 4 others``."""
-    if len(text := ", ".join(names)) <= width:
-        return text
-    suffix = f", {counted(len(names) - 1, 'other')}" if len(names) > 1 else ""
-    shown = [shorten(names[0], width - len(suffix))]
-    for name in names[1:]:
-        if len(", ".join([*shown, name])) + len(suffix) <= width:
-            shown.append(name)
-    return ", ".join([*shown, counted(len(names) - len(shown), "other")] if suffix else shown)
-
-
-def shorten(text: str, width: int) -> str:
-    """Cut *text* to *width* characters, ending with an ellipsis if anything is left out."""
-    return text if len(text) <= width else f"{text[: width - 1].rstrip(' ,;:')}…"
 
 
 def short_cause(reason: Reason | str, here: str = "on this node", *, outlasts_failure: bool = False) -> str:
@@ -204,6 +189,10 @@ def _short_text(reason: Reason, here: str) -> str:
     if reason.code in SHORT_CAUSES:
         return SHORT_CAUSES[reason.code].format(here=here, name=name_in(reason.object), **reason.details)
     return brief_text(reason)
+
+
+def _fit_cause(cause: str) -> str:
+    return textwrap.shorten(cause, MAX_CAUSE_WIDTH, placeholder="…")
 
 
 def _magnitude(impact: Impact) -> int:

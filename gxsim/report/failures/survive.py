@@ -20,9 +20,9 @@ from gxsim.analysis.outage.damage import (
 )
 from gxsim.analysis.survive.survive import REGION, ZONE_LABELS, Survival
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
-from gxsim.report.failures.lose import fit_names
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.dependencies.states import FAILS, STATES
 from gxsim.simulation.reasons.causes import text_of_cause
@@ -80,7 +80,8 @@ def describe_impact(damage: Damage, width: int) -> str:
 
 def _outage_rank(outage: AnyOutage) -> tuple[bool, ...]:
     kind = outage.vertex.kind
-    return kind != CONTROL_PLANE.kind, kind not in QUORUM_KINDS, kind != SERVICE
+    is_twin = outage.name.endswith("-headless")  # by convention, the second Service of a workload
+    return kind != CONTROL_PLANE.kind, kind not in QUORUM_KINDS, is_twin, kind != SERVICE
 
 
 def _downtime_s(outage: AnyOutage) -> float:

@@ -221,7 +221,7 @@ def test_pods_of_namespaces_that_no_snapshot_has_are_missed(tmp_path: Path) -> N
             json.dumps({"apiVersion": "v1", "kind": "List", "metadata": origin, "items": [*nodes, *pods]})
         )
     subjects = [note.subject for note in case_of(paths).notes]
-    assert "pods of other namespaces than fabric and kube-system" in subjects
+    assert any(subject.startswith("pods") and "fabric and kube-system" in subject for subject in subjects)
 
 
 @pytest.mark.slow

@@ -173,7 +173,7 @@ def test_a_new_workload_preempts_those_of_lower_priority(tmp_path: Path) -> None
     nodes = {row["pod"].partition("-")[0]: row["node"] for row in placed.pods().rows()}
     assert nodes == {"shop/pay": "a", "shop/web": ""}
     assert [note.reason for note in placed.case.notes if note.subject == "Deployment shop/web"] == [
-        "1 pod preempted to make room for the manifests beside the snapshot"
+        "1 pod preempted by the manifests beside the snapshot"
     ]
 
 

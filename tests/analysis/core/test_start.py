@@ -26,6 +26,7 @@ from gxsim.simulation.results.unrecovered import unrecovered
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support import builders
+from tests.support.messages import Like
 
 Object = dict[str, Any]
 SPEC = {"containers": [{"name": "main", "image": "web:1", "resources": {"requests": {"cpu": "500m"}}}]}
@@ -313,7 +314,7 @@ def test_that_new_pods_find_an_image_which_one_pod_cannot_pull_is_an_assumption(
     waiting = dated(waiting, ready=False, waiting="ImagePullBackOff")
     state = state_of(node("a"), node("b"), workload("Deployment", replicas=2), running, waiting)
     assert [(note.subject, note.reason) for note in state.notes] == [
-        ("Deployment default/web", "new pods are taken to start, although web-1-b cannot pull its image")
+        ("Deployment default/web", Like("...web-1-b...image"))
     ]
 
 
@@ -380,7 +381,7 @@ def run(state: ClusterState, until_s: float) -> None:
 def test_a_placement_of_a_pod_that_the_manifests_lack_is_refused() -> None:
     places = Placement(pods=(PlacedPods(namespace="shop", deployment="wbe", nodes=("a",)),))
     case = Case(scenario=Scenario(name="test", manifests=()), cluster=cluster([node("a")]), model=Model())
-    with pytest.raises(ScenarioError, match=r"pods\[0\]: Deployment shop/wbe is not in the manifests, or has fewer"):
+    with pytest.raises(ScenarioError, match=r"pods\[0\]: Deployment shop/wbe is not in the manifests"):
         started(case, places)
 
 

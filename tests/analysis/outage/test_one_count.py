@@ -6,7 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import LOST_VOTER
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
@@ -14,7 +13,8 @@ from gxsim.analysis.explain.explain_failure import explain_failure
 from gxsim.analysis.headroom.quality import quality
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.survive.survive import survive
-from gxsim.report.run.expectations import expectation_caveats
+from gxsim.report.render import render
+from tests.support.answers import grid_rows
 from tests.support.cases.dependencies import (
     application,
     intervals,
@@ -25,7 +25,6 @@ from tests.support.cases.dependencies import (
     shop,
     stateful,
     stop,
-    text,
 )
 from tests.support.cases.web_app import saved
 
@@ -54,14 +53,14 @@ def test_an_upgrade_that_takes_every_log_loses_the_majority_for_good(tmp_path: P
 def test_ready_pods_without_their_logs_are_no_majority(tmp_path: Path, group: str, lost: str, fewest: int) -> None:
     answer = gxsim.lose(etcd(tmp_path, group), list(lost), duration_s="20m")
     assert [(row["fewest_ready"], row["none_to_s"]) for row in answer.without_majority] == [(fewest, None)]
-    assert f"shop/kv {fewest} of 3 for good" in text(answer)
+    assert grid_rows(render(answer).table)[0]["Downtime"] == "permanent"
 
 
 @named_or_not
 def test_a_member_that_cannot_vote_again_is_named(tmp_path: Path, group: str) -> None:
     answer = gxsim.lose(etcd(tmp_path, group), "x", duration_s="20m")
     assert (list(answer.lost_voters.columns["group"]), answer.is_outage) == ([group], False)
-    assert "Cannot vote until removed and added again: shop/kv-" in text(answer)
+    assert any("kv-0" in fix.text for fix in render(answer).fixes)
 
 
 @pytest.mark.slow
@@ -80,7 +79,7 @@ def test_a_drain_says_that_members_which_wait_for_the_uncordon_do_not_vote_then(
 @pytest.mark.slow
 def test_a_group_that_never_had_a_majority_does_not_lose_it(tmp_path: Path) -> None:
     files = etcd(tmp_path, "kv", nodes="")
-    assert upgrade(case_of(files)).verdict < Verdict.OUTAGE
+    assert "kv" not in [outage.name for outage in gxsim.lose(files, "a", advise=False).outages]
     assert set(gxsim.run(scenario(files)).tables["quorum"].columns["up"]) == {0}
     assert len(gxsim.quorum(files).tables["consensus_groups"]) == 1
 
@@ -97,9 +96,8 @@ def test_a_service_that_has_moved_goes_on_failing_without_what_it_needs(tmp_path
     preferred = [{"weight": 100, "preference": on_b}]
     pod["affinity"] = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
     answer = gxsim.lose(shop(tmp_path, need("moving", "db"), more=[moving, in_front]), "b")
-    line = next(line for line in text(answer).splitlines() if line.startswith("  shop/moving"))
-    assert "until repaired" in line
-    assert "then it needs Service shop/db" in line
+    assert "shop/moving" in [outage.name for outage in answer.outages if outage.is_permanent]
+    assert "shop/db" in answer.outlasting["shop/moving"]
 
 
 @pytest.mark.parametrize("more", [[], [{"from": "Deployment/web", "to": "nothing"}]])
@@ -134,7 +132,7 @@ def test_the_verdict_says_that_jobs_may_fail(tmp_path: Path, expectation: str, i
     cron = {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "backup", "namespace": "shop"}}
     result = gxsim.run(scenario(shop(tmp_path, more=[cron | {"spec": spec}]), stop("b"), expect=[expectation]))
     assert result.verdicts[0].holds
-    assert any("shop/backup" in text for text in expectation_caveats(result)) == is_doubted
+    assert ("shop/backup" in result.verdicts[0].may_fail_s) == is_doubted
 
 
 @pytest.mark.parametrize(("least", "is_doubted"), [("99%", True), ("10%", False)])

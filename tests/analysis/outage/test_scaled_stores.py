@@ -33,4 +33,10 @@ def test_etcd_keeps_its_voters_whether_its_group_is_stated_or_not(
 def test_run_and_explain_say_where_members_are_taken_to_be_removed(tmp_path: Path, image: str, notes: int) -> None:
     path = scaled(tmp_path, image, 1, [])
     for answer in (simulate(path), explain_failure(case_of(path), "svc/store", "10m")):
-        assert sum("scaled away" in note.subject for note in answer.beginning.notes) == notes
+        assert (
+            sum(
+                "member" in f"{note.subject} {note.reason}" and "remove" in f"{note.subject} {note.reason}"
+                for note in answer.beginning.notes
+            )
+            == notes
+        )

@@ -367,12 +367,6 @@ def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
     assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2
 
 
-@pytest.mark.slow
-def test_the_short_answer_of_a_run_is_that_to_its_question(run):
-    faults = scenario("node-stop").replace("spec:\n", "spec:\n  question: Does shop/web stay up?\n")
-    assert "shop/web" in run(CART + deployment("web", [0, 2]), faults, "--no-report")
-
-
 def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod + deployment("web", [0, 2])

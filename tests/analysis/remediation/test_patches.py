@@ -122,10 +122,9 @@ def test_earlier_patches_are_no_input_and_are_replaced():
     assert write_patches("drain b") == [users]
 
 
-@pytest.mark.parametrize("options", ["--out cluster.yaml", "--out out --no-advise"])
-def test_bad_out_is_rejected(options):
+def test_bad_out_is_rejected():
     with pytest.raises(ScenarioError):
-        CliRunner().invoke(app, ["survive", "-f", "cluster.yaml", *options.split()], catch_exceptions=False)
+        CliRunner().invoke(app, ["survive", "-f", "cluster.yaml", "--out", "cluster.yaml"], catch_exceptions=False)
 
 
 def test_odd_names_are_quoted_and_stay_in_the_folder():

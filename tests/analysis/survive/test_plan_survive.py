@@ -25,6 +25,7 @@ from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.report.render import render
+from gxsim.simulation.reasons import Cause
 from tests.support.loading import scenario_case
 from tests.support.messages import Like
 from tests.support.model_builders import (
@@ -170,7 +171,7 @@ def test_a_drain_of_the_documented_cluster_waits_for_two_budgets() -> None:
         "backend-mainnet/outbox-submitter",
         "backend-mainnet/projector",
     ]
-    pinned = [row["pod"] for row in plan.obstacles.rows() if row["why"].startswith("its volume")]
+    pinned = [row["pod"] for row in plan.obstacles.rows() if row["cause"] == Cause.VOLUME]
     assert "backend-mainnet/postgres-0" in pinned
     assert len(pinned) == 9
 
@@ -340,6 +341,8 @@ def test_a_worker_ends_with_its_parent() -> None:
     assert time.monotonic() - began_s < 60
 
 
-def test_the_command_of_a_remedy_has_a_line_of_its_own() -> None:
+def test_the_first_fix_has_the_command_of_the_remedy() -> None:
     fixes = render(drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)).fixes
-    assert "kubectl scale --namespace default deployment/web --replicas=3" in fixes[0].commands
+    assert "kubectl scale --namespace default deployment/web --replicas=3" in " ".join(
+        [fixes[0].text, *fixes[0].commands]
+    )

@@ -295,7 +295,7 @@ def test_no_node_is_blamed_for_a_service_that_fails_without_a_loss_too(tmp_path:
 
 
 def test_a_cluster_has_to_be_named() -> None:
-    assert survive().exit_code == 2
+    assert isinstance(survive().exception, ScenarioError)
 
 
 @pytest.mark.slow

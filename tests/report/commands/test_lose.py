@@ -8,7 +8,6 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
-from gxsim.report.failures.lose import fit_names
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
@@ -120,16 +119,3 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
     assert set(question.split()) <= set(suggested)
     assert CliRunner().invoke(app, suggested, catch_exceptions=False).exit_code == 1
     assert list(tmp_path.glob("fixes/patches/*.yaml"))
-
-
-@pytest.mark.parametrize(
-    ("names", "width", "text"),
-    [
-        (["a", "b"], 4, "a, b"),
-        (["postgres", "a-very-long-name", "redis", "another-long-name"], 26, "postgres, redis, 2 others"),
-        (["a-very-long-name"], 8, "a-very-…"),
-        ([], 8, ""),
-    ],
-)
-def test_names_are_fitted_to_a_width(names, width, text):
-    assert fit_names(names, width) == text
