@@ -62,7 +62,7 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
 
 
 def _headline(result: Improvements) -> str:
-    counts, parts = Counter(result.gains.columns["goal"]), []
+    counts, parts = Counter(result.gains.columns["goal"]), list[str]()
     for goal, verbs in EFFECTS.items():
         if count := counts[goal]:
             parts.append(f"{count if parts else counted(count, 'change')} {plural(count, *verbs)}")

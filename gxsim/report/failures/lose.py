@@ -258,7 +258,7 @@ class _OutageImpacts:
             label = "until new node"
         elif outage.is_permanent and self.result.duration_s is not None:
             label = "permanent"
-        defaults = {
+        defaults: dict[str, Any] = {
             "severity": Severity.PERMANENT if outage.is_permanent else Severity.TEMPORARY,
             "downtimes_s": self._downtimes_s(outage),
             "label": label,
