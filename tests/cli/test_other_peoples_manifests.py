@@ -1,7 +1,7 @@
-"""Other people's manifests through every command about placement; the first lines of each answer stand in transcripts.
+"""Other people's manifests through every placement command. Transcripts pin each verdict and exit code.
 
-``pytest --rewrite`` writes them anew: read what changed. The manifests are not part of this project, and are used
-where they lie beside it.
+``pytest --rewrite`` updates them; review what changed. The manifests are not part of this project, and are read from
+a folder beside it.
 """
 
 import shlex
@@ -27,7 +27,7 @@ COMMANDS = (
     "lose node-0",
 )
 NODES = "--node-shape count=3,cpu=8,memory=32Gi"
-FIRST_LINES = 10
+FIRST_LINES = 6  # the verdict and the worst rows
 
 
 def transcript(folder: Path) -> str:

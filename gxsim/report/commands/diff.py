@@ -240,7 +240,7 @@ def _changes_grid(review: Review, *, is_complete: bool) -> Grid:
 
 
 def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
-    sources = (*findings, *([change] if change else []))
+    sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
     location = next((format_location(source.file, source.line) for source in sources if source.file), "")
     subject = f"{key[0]} {name_of(key)}" if key else "Cluster or Model"
     return row(SIGNS[change.action if change else Action.UPDATE], f"{subject} ({location})" if location else subject)

@@ -2,7 +2,7 @@
 
 import json
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, islice
 from typing import Any
@@ -127,7 +127,7 @@ def _connection_facts(connection: Connection) -> Iterator[str]:
         yield f"Open ports: {_format_ports(connection.ports)}."
 
 
-def _allow(policies: Sequence[dict[str, Any]]) -> Fix:
+def _allow(policies: Sequence[Mapping[str, Any]]) -> Fix:
     names = listed([policy["metadata"]["name"] for policy in policies])
     return Fix(
         f"To allow it, apply {plural(len(policies), 'NetworkPolicy', 'NetworkPolicies')} {names} (see -v).",
