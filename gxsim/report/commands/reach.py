@@ -108,7 +108,7 @@ def _ruling_row(ruling: Ruling) -> tuple[Cell, ...]:
     action = ACTIONS.get(ruling.action, Cell("passes"))
     if ruling.policy is None:
         return row(ruling.side, action, _format_port_set(ruling.ports), "none applies", "")
-    rule = ruling.rule.path if ruling.rule else "no rule matches"
+    rule = ruling.rule.path if ruling.rule else "no match"
     policy = ruling.policy.title.removeprefix("NetworkPolicy ")
     return row(ruling.side, action, _format_port_set(ruling.ports), f"{policy} ({rule})", ruling.place)
 
