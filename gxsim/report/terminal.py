@@ -60,7 +60,7 @@ def next_command(answer: Answer, input_options: Sequence[str]) -> str:
 
 
 def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
-    header, rows = lay_out(grid, screen.width, wide=screen.wide)
+    header, rows, hidden = lay_out(grid, screen.width, wide=screen.wide)
     shown = len(rows)
     if max_lines is not None and len(header) + sum(map(len, rows)) > max_lines:
         used, shown = len(header) + 1, 0  # one line counts the hidden rows
@@ -70,6 +70,8 @@ def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
     lines = [*header, *(line for row in rows[:shown] for line in row)]
     if shown < len(rows):
         lines.append([Span(f"… {len(rows) - shown} more (-v)", "quiet")])
+    if hidden and screen.verbose:
+        lines += _paragraph(f"With -o wide: {', '.join(hidden)}.", screen.width, "quiet")
     return lines
 
 

@@ -381,7 +381,8 @@ def counted(count: int, noun: str) -> str:
 def listed(names: Sequence[str], most: int = 4, conjunction: str = "and") -> str:
     """``a``, ``a and b``, ``a, b and 5 more``."""
     if len(names) > most:
-        names = [*names[: most - 1], f"{len(names) - most + 1} more"]
+        shown = max(most - 1, 1)
+        names = [*names[:shown], f"{len(names) - shown} more"]
     if len(names) < 2:
         return names[0] if names else "none"
     return f"{', '.join(names[:-1])} {conjunction} {names[-1]}"

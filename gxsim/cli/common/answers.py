@@ -2,47 +2,32 @@
 
 import os
 import sys
-from collections.abc import Iterable
 from dataclasses import replace
 from shutil import get_terminal_size
 from typing import Any
 
 import msgspec
 
-from gxsim.cli.common.output import echo, echo_text, show
+from gxsim.cli.common.output import echo, echo_text
 from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
 from gxsim.report.common import document
 from gxsim.report.common.caveats import input_gaps, note_caveats
-from gxsim.report.common.footer import footer, footer_document, input_lines, with_missing
+from gxsim.report.common.footer import footer_document
 from gxsim.report.common.one_namespace import NamespaceFilter
 from gxsim.report.common.view import Answer
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines, verdict_lines
-from gxsim.report.text.advice_text import AdviceList, advice_lines, advice_markdown
-from gxsim.report.text.grid import Grid
 from gxsim.report.text.terminal_table import line_text
 from gxsim.simulation.results.scope import unknown_namespace
 
-MOST_TITLES = 4  # of the details that a line names
-
 
 def show_answer(answer: Answer, view: View) -> None:
-    """Print *answer*; raises ScenarioError for a namespace or a table that it does not have.
-
-    What the input lacks stands right behind the sentences and lines, where the pods came from and the notes at the end.
-    """
+    """Print *answer* in the format of *view*. Raises ScenarioError for an unknown namespace or table."""
     only = _namespace_filter(answer, view)
     if view.is_data:
         _show_data(answer, view, only)
-    elif answer.headline:
-        _show_report(answer, view, only)
-    elif view.quiet:
-        echo(*answer.sentences)
-        if only and not answer.of_all_namespaces:
-            echo(_of_all_namespaces(answer, only), err=True)
-        _warn_of_input(answer)
     else:
-        _show_text(answer, view, only)
+        _show_report(answer, view, only)
 
 
 def _show_report(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
@@ -121,11 +106,7 @@ def _warn_of_input(answer: Answer) -> None:
 
 
 def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
-    whole = answer.document()
-    if answer.headline:
-        whole = whole | {"answer": [answer.headline, *answer.facts]}
-    elif answer.sentences:
-        whole = whole | {"answer": list(answer.sentences)}
+    whole = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
         notes = document.plain(footer_document(answer.beginning, about=answer.about))
         whole = whole | {name: value for name, value in notes.items() if name not in whole}
@@ -157,55 +138,3 @@ def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[
     if name not in tables and (name or view.output == Format.csv):
         raise ScenarioError("--table", f"this answer has no table {name!r}; it has {', '.join(tables) or 'none'}")
     return {name: tables[name]} if name else tables
-
-
-def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
-    grids, details = list(answer.grids()), [grid for grid in answer.details() if grid.rows]
-    if only:
-        grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
-        details = [kept for grid in details if (kept := only.grid(grid)).rows]
-    opening, closing, beginning = [*answer.sentences, *answer.lines], list(answer.closing), answer.beginning
-    if view.verbose:
-        grids += details
-    elif details:
-        closing.append(f"With -v: {_titles(details)}.")
-    if only:
-        opening.append(_of_all_namespaces(answer, only))
-    if beginning is not None:
-        beginning = beginning.in_documents() if view.output == Format.markdown else beginning
-        namespace = view.namespace if answer.of_all_namespaces else ""
-        closing += footer(beginning, about=answer.about, full=view.verbose, missing=False, namespace=namespace)
-        if opening or not grids:
-            opening += input_lines(beginning, about=answer.about, full=view.verbose)
-        else:
-            grids = with_missing(grids, beginning, about=answer.about, full=view.verbose)
-    if view.output == Format.markdown:
-        from gxsim.report.text.markdown import summary
-
-        advice = "\n".join(advice_markdown(answer.advice))
-        echo(*summary(grids, opening=[*opening, *answer.recorded], closing=closing, marked=advice).split("\n"))
-    else:
-        if answer.recorded:
-            opening += ["", *answer.recorded, *[""] * any(advice.items for advice in answer.advice)]
-        _show_in_terminal(opening, answer.advice, grids, closing, view)
-
-
-def _show_in_terminal(
-    opening: list[str], advice: Iterable[AdviceList], grids: list[Grid], closing: Iterable[str], view: View
-) -> None:
-    from gxsim.report.text.rich_table import FittedGrid, text_line  # start-up time
-
-    for line in opening:
-        show(text_line(line))
-    if lines := [*advice_lines(advice, get_terminal_size().columns), *[""] * bool(opening and grids)]:
-        echo(*lines)
-    for grid in grids:
-        show(FittedGrid(grid, most_rows=len(grid.rows), wide=view.output == Format.wide, brief=not view.verbose))
-    for line in closing:
-        show(text_line(line))
-
-
-def _titles(grids: Iterable[Grid]) -> str:
-    """The first titles of *grids*, and how many follow; a title may have a comma or an "and" of its own."""
-    titles = list(dict.fromkeys(grid.title for grid in grids))
-    return "; ".join([*titles[:MOST_TITLES], *[f"{len(titles) - MOST_TITLES} more"] * (len(titles) > MOST_TITLES)])

@@ -7,17 +7,15 @@ import signal
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from gxsim.cli.common.progress import without_progress
 from gxsim.errors import ScenarioError
-from gxsim.report.text.printable import printable, printable_line
+from gxsim.report.text.printable import printable_line
 
 if TYPE_CHECKING:
-    from rich.console import Console, ConsoleOptions, RenderResult
-
     from gxsim.loader.case import Case
 
 
@@ -123,30 +121,3 @@ def close_output() -> None:
     """Discard pending output to a closed or full stream, which Python would otherwise complain about on exit."""
     with suppress(OSError, ValueError, AttributeError):  # standard output may have no descriptor
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-
-
-def show(renderable: Any) -> None:
-    """Print something rich can render; coloured on a terminal only, and with names as `echo` prints them."""
-    from rich.console import Console
-    from rich.segment import Segments
-
-    console = Console(highlight=False)
-    console.on_broken_pipe = _raise_again  # type: ignore[method-assign]  # rich would end with 1, which means something else
-    laid_out = Segments(console.render(_Printable(renderable)))  # which takes long for a large table
-    with without_progress():
-        console.print(laid_out, soft_wrap=False, crop=False)
-
-
-def _raise_again() -> None:
-    raise
-
-
-class _Printable:
-    """What rich has laid out, each piece of text as `printable` gives it."""
-
-    def __init__(self, renderable: Any):
-        self.renderable = renderable
-
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        for segment in console.render(self.renderable, options):
-            yield segment if segment.control else segment._replace(text=printable(segment.text))

@@ -15,7 +15,7 @@ from gxsim.model.base.notes import (
     UNKNOWN,
     Note,
 )
-from gxsim.model.k8s.export_command import EXPORTED_KINDS
+from gxsim.model.k8s.export_command import EXPORTED_KINDS, NEEDED_WITH
 from gxsim.report.common.view import Answer
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -50,10 +50,37 @@ def input_gaps(beginning: Beginning, about: Collection[str] = ()) -> Iterator[st
     """Yield a sentence on skipped objects, and one on the kinds that the input lacks."""
     if skipped := [note for note in beginning.notes if note.category == LEFT_OUT]:
         yield _summarise(LEFT_OUT, skipped)
+    if kinds := missing_kinds(beginning, about):
+        yield missing_kinds_caveat(kinds)
+
+
+def missing_kinds(beginning: Beginning, about: Collection[str]) -> list[str]:
+    """List the object kinds that the input lacks and that an answer *about* these subjects depends on."""
     relevant = (note for note in beginning.notes if not note.about or note.about in about)
-    if kinds := list(dict.fromkeys(kind for note in relevant for kind in note.missing)):
-        plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
-        yield f"The input lacks {listed([plurals.get(kind, kind) for kind in kinds], 3)}."
+    return list(dict.fromkeys(kind for note in relevant for kind in note.missing))
+
+
+def missing_kinds_caveat(kinds: Sequence[str], max_names: int = 3) -> str:
+    """Say that the input lacks *kinds*."""
+    plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
+    return f"The input lacks {listed([plurals.get(kind, kind) for kind in kinds], max_names)}."
+
+
+def export_hint(beginning: Beginning, kinds: Collection[str]) -> str:
+    """Say how to add the missing *kinds* to the input, and who has the permissions to do so."""
+    needed = list(kinds)
+    for kind in needed:  # grows while it is read: a kind is of no use without those that it refers to
+        needed += [other for other in NEEDED_WITH.get(kind, ()) if other in beginning.incomplete - {*needed}]
+    # Namespaces carry the UID by which files of another cluster are rejected.
+    resources = ",".join(kind.short for kind in EXPORTED_KINDS if kind.name in {"Namespace", *needed})
+    names = ("more.json", *(f"more-{number}.json" for number in range(2, len(beginning.files) + 2)))
+    file = next(name for name in names if name not in beginning.files)
+    command = f"kubectl get {resources} -A -o json > {file}, then add -f {file}."
+    if denial := next((why for kind, why in beginning.not_listed.items() if kind in kinds), ""):
+        return f"The snapshot says that {denial}. With permission, run {command}"
+    if beginning.is_limited:
+        return f"The snapshot covers one namespace. With cluster-wide access, run {command}"
+    return f"Use gxsim snapshot, or run {command}"
 
 
 def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
@@ -156,8 +183,8 @@ def _initial_state_rows(beginning: Beginning) -> Iterator[tuple[str, str, str]]:
             yield "Already down", listed(names, len(names)), detail
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
-    if any(note.missing for note in beginning.notes):
-        yield "Missing", "object kinds", "gxsim snapshot saves every kind that gxsim reads"
+    if kinds := list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing)):
+        yield "Missing", listed(kinds, len(kinds)), export_hint(beginning, kinds)
     unknown, workloads = beginning.unknown_needs
     if unknown:
         yield "Unknown", f"dependencies of {unknown} of {counted(workloads, 'workload')}", "see gxsim graph"

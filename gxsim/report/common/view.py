@@ -6,7 +6,6 @@ from typing import Any
 
 from gxsim.analysis.core.input_summary import Beginning
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.report.text.advice_text import AdviceList
 from gxsim.report.text.grid import Grid, Tone
 
 STATUS_WORDS = {
@@ -88,7 +87,7 @@ class Answer:
 
     verdict: Verdict | None = None
     status: str = ""
-    headline: str = ""
+    headline: str
     table: Grid | None = None
     facts: Sequence[str] = ()
     fixes: Sequence[Fix] = ()
@@ -106,13 +105,6 @@ class Answer:
     has_own_rows: bool = False
     whole_tables: Collection[str] = ()
     new_namespaces: Collection[str] = ()
-    # Superseded by the fields above.
-    sentences: Sequence[str] = ()
-    lines: Sequence[str] = ()
-    recorded: Sequence[str] = ()
-    advice: Sequence[AdviceList] = ()
-    grids: Callable[[], Iterable[Grid]] = tuple
-    closing: Sequence[str] = ()
 
     @property
     def status_word(self) -> str:

@@ -3,8 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-
-from rich.cells import chop_cells
+from itertools import product
 
 from gxsim.report.text.wrapping import name_parts, width_of
 
@@ -48,9 +47,10 @@ def shared_width(columns: Sequence[MeasuredColumn], width: int) -> tuple[list[in
     The widest columns give way first.
     """
     naturals = [column.natural for column in columns]
-    for gap in GAPS:
-        if sum(naturals) + gap * (len(columns) - 1) <= width:
-            return naturals, gap
+    with_unbroken_titles = [max(column.natural, width_of(column.title)) for column in columns]
+    for widths, gap in product((with_unbroken_titles, naturals), GAPS):
+        if sum(widths) + gap * (len(columns) - 1) <= width:
+            return widths, gap
     room = width - GAPS[-1] * (len(columns) - 1)
     for most in range(min(max(naturals), width), 0, -1):
         widths = [one.least if one.numeric else max(one.least, min(one.natural, most)) for one in columns]
@@ -68,9 +68,19 @@ def folded(text: str, width: int) -> list[str]:
         if width_of((lines[-1] + piece).rstrip()) <= width:
             lines[-1] += piece
         else:
-            lines += chop_cells(piece.rstrip(), width)
+            lines += _chop(piece.rstrip(), width)
             lines[-1] += piece[len(piece.rstrip()) :]
     return [line.rstrip() for line in lines if line]
+
+
+def _chop(word: str, width: int) -> list[str]:
+    """Cut *word* into parts of at most *width* terminal columns."""
+    parts = [""]
+    for character in word:
+        if parts[-1] and width_of(parts[-1] + character) > width:
+            parts.append("")
+        parts[-1] += character
+    return parts
 
 
 def _pieces(text: str, width: int) -> Iterator[str]:

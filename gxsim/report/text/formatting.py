@@ -37,7 +37,7 @@ def approximate_duration(seconds: float) -> str:
     if seconds < 57.5 * 60:
         return f"~{max(2, round(seconds / 60))}m"
     if seconds < 47.5 * 3600:
-        return f"~{seconds / 3600:.2g}h"
+        return f"~{max(1, seconds / 3600):.2g}h"
     return f"~{seconds / DAY_S:.0f}d"
 
 

@@ -26,10 +26,11 @@ Line = list[Span]
 
 
 class TableLayout(NamedTuple):
-    """The lines of a table's header, and those of each row."""
+    """The lines of a table's header, and those of each row. ``hidden`` names the columns that did not fit."""
 
     header: list[Line]
     rows: list[list[Line]]
+    hidden: list[str]
 
 
 def line_text(line: Line, *, colour: bool = False) -> str:
@@ -60,14 +61,16 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     if grid.narrow and not fits_well(shown, width):
         return lay_out(grid.narrow, width)
     rows = [[cells[index] for index in columns] for cells in rows]
+    hidden = [heading.title for index, heading in enumerate(grid.columns) if index not in columns]
     layout = shared_width(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None
     if layout is None:
-        return TableLayout([], [list(_record(shown, cells, width)) for cells in rows])
+        return TableLayout([], [list(_record(shown, cells, width)) for cells in rows], hidden)
     widths, gap = layout
     header = _row_lines([Cell(column.title) for column in shown], shown, widths, gap)
     return TableLayout(
         [[Span(line_text(line), is_bold=True)] for line in header],
         [_row_lines(cells, shown, widths, gap) for cells in rows],
+        hidden,
     )
 
 

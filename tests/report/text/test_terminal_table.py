@@ -1,17 +1,16 @@
 """Tables on the terminal measure their cells: nothing is cut."""
 
-import io
 import random
 import re
 from collections import Counter
 
 import pytest
 from rich.cells import cell_len
-from rich.console import Console
 
+from gxsim.report.common.view import Answer
+from gxsim.report.terminal import Screen, terminal_lines
 from gxsim.report.text.column_widths import folded
 from gxsim.report.text.grid import Grid, Heading, row, telling
-from gxsim.report.text.rich_table import FittedGrid
 from gxsim.report.text.wrapping import wrapped
 
 WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
@@ -23,9 +22,8 @@ def grid_of(columns, *rows):
 
 
 def printed(grid, width, **options):
-    file = io.StringIO()
-    Console(file=file, width=width).print(FittedGrid(grid, **options), crop=False)
-    return file.getvalue()
+    answer = Answer(headline="Title", table=grid, document=dict)
+    return "\n".join(terminal_lines(answer, Screen(width=width, verbose=True, **options)))
 
 
 @pytest.mark.slow
@@ -101,19 +99,3 @@ def test_a_command_in_a_sentence_stays_in_one_line(command):
 def test_a_command_in_the_last_column_stays_in_one_line():
     command = f"kubectl drain {'long-' * 12}name --ignore-daemonsets"
     assert command in printed(grid_of(("kubectl",), (command,)), 80)
-
-
-def test_a_column_that_is_not_shown_is_not_explained():
-    columns = (
-        "Pod",
-        Heading("Node", meaning="where"),
-        Heading("Why", False, 200, "cause"),
-        Heading("Age", meaning="old"),
-    )
-    text = printed(grid_of(columns, ("a" * 30, "n" * 30, "no room " * 9, "–")), 80)
-    assert text.splitlines()[1] == "Node: where."
-
-
-def test_a_brief_legend_has_two_lines_at_most():
-    grid = grid_of([Heading(title, meaning="word " * 13 + "end") for title in "ABC"], "abc")
-    assert [printed(grid, 80, brief=brief).count("end.") for brief in (True, False)] == [2, 3]

@@ -1,0 +1,90 @@
+"""Which remarks about the input appear beside the verdict, in -v and in JSON."""
+
+from dataclasses import replace
+
+from gxsim.analysis.core.input_summary import Beginning, beginning
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SCHEDULER, ORIGIN_SNAPSHOT
+from gxsim.loader.case import Case
+from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_START_UPS, ASSUMED, LEFT_OUT, Note
+from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled
+from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.selectors import LabelSelector, Requirement
+from gxsim.model.spec.model import Model
+from gxsim.model.spec.scenario import Scenario
+from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, input_grid, ranked_caveats
+from gxsim.report.common.footer import footer_document
+from gxsim.report.common.view import Answer
+from tests.support.answers import grid_rows
+
+ROOM = {"cpu": 4000, "memory": 8 << 30, "pods": 10}
+WEB = PodTemplate(namespace="shop", labels={"app": "web"}, requests={"cpu": 500})
+HUGE = PodTemplate(namespace="shop", labels={"app": "huge"}, requests={"cpu": 64_000})
+CLUSTER = Cluster(nodes=(Node(name="n1", allocatable=ROOM, capacity=ROOM),))
+
+
+def begun(cluster: Cluster, origins: tuple[int, ...], *notes: Note, pending: int = 0) -> Beginning:
+    """Return the initial state with one ready pod on n1 for each of *origins*, and *pending* pods that fit nowhere."""
+    state = ClusterState(cluster)
+    for number, origin in enumerate(origins):
+        pod = state.create(f"web-{number}", WEB)
+        state.bind(pod, 0)
+        state.start(pod, 0.0)
+        state.mark_pod_ready(pod, 0.0)
+        state.pod_origin[pod] = origin
+    for number in range(pending):
+        state.create(f"huge-{number}", HUGE)
+    return beginning(
+        Case(scenario=Scenario(name="s", manifests=()), cluster=cluster, model=Model(), notes=notes), state
+    )
+
+
+def caveats(initial, **fields):
+    return ranked_caveats(Answer(headline="", beginning=initial, document=dict, **fields))
+
+
+def test_a_clean_snapshot_has_no_caveat():
+    assert caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,) * 3), about=[ABOUT_START_UPS]) == []
+
+
+def test_simulated_placement_is_a_caveat_only_for_outages():
+    placed = begun(CLUSTER, (ORIGIN_SCHEDULER,) * 2)
+    assert (len(caveats(placed)), len(caveats(placed, about=[ABOUT_START_UPS]))) == (0, 1)
+
+
+def test_pods_are_counted_by_origin():
+    mixed = begun(CLUSTER, (ORIGIN_SNAPSHOT, ORIGIN_SNAPSHOT, ORIGIN_PLACEMENT, ORIGIN_SCHEDULER), pending=1)
+    document = footer_document(mixed)["beginning"]
+    assert document["pods"] == {"all": 5, "running": 2, "given": 1, "placed": 1, "pending": 1}
+    assert [pod["pod"] for pod in document["pending"]] == ["shop/huge-0"]
+
+
+def test_existing_problems_are_caveats_unless_the_answer_reports_them():
+    cart = Service(namespace="shop", name="cart", selector=LabelSelector((Requirement("app", "In", ("cart",)),)))
+    broken = begun(replace(CLUSTER, services=(cart,)), (ORIGIN_SNAPSHOT,), pending=2)
+    assert caveats(broken) == ["Already down: shop/cart.", "Already Pending: 2 pods."]
+    assert caveats(broken, reports_baseline=True) == []
+
+
+def test_skipped_objects_come_first_and_fit_a_line():
+    notes = [Note(category=LEFT_OUT, subject=f"Deployment shop/{name * 30}", reason="x" * 80) for name in "abc"]
+    first, second = caveats(begun(CLUSTER, (ORIGIN_SNAPSHOT,), *notes), caveats=["Another."])
+    assert "shop/aaa" in first
+    assert len(first) <= MAX_CAVEAT_LENGTH
+    assert second == "Another."
+
+
+def test_unsimulated_objects_are_only_in_the_details():
+    kafka = tuple(Unmodelled(kind="Kafka", name=f"events-{i}", source=f"a.yaml:{i}") for i in range(2))
+    initial = begun(replace(CLUSTER, unmodelled=kafka), (ORIGIN_SNAPSHOT,))
+    assert caveats(initial) == []
+    assert "Kafka events-1 (a.yaml:1)" in grid_rows(input_grid(initial))[-1]["Subject"]
+
+
+def test_a_missing_kind_counts_only_where_the_answer_depends_on_it():
+    note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolume",), about=ABOUT_NODE_LOSS)
+    initial = begun(CLUSTER, (ORIGIN_SNAPSHOT,), note)
+    assert (caveats(initial), footer_document(initial)["missing"]) == ([], "")
+    assert "PersistentVolumes" in caveats(initial, about=[ABOUT_NODE_LOSS])[0]
+    assert "kubectl get ns,pv -A -o json" in footer_document(initial, about=[ABOUT_NODE_LOSS])["missing"]

@@ -1,0 +1,66 @@
+"""The layout that every command shares: one screen, worst first, and the rest behind -v."""
+
+import math
+
+import pytest
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.common.view import Answer, Fix
+from gxsim.report.markdown import MAX_BYTES, answer_markdown
+from gxsim.report.terminal import SCREEN_LINES, Screen, terminal_lines
+from gxsim.report.text.formatting import approximate_duration, approximate_range
+from gxsim.report.text.grid import Grid, Heading, row
+
+
+def answer(rows=0, padding="", **fields):
+    cells = tuple(row(f"pod-{number}{padding}") for number in range(rows))
+    table = Grid(name="pods", title="Pods", columns=(Heading("Pod"),), rows=cells)
+    return Answer(verdict=Verdict.OUTAGE, headline="Down.", table=table, document=dict, **fields)
+
+
+@pytest.mark.parametrize("rows", [1, 17, 18, 19, 500])
+def test_table_is_cut_from_the_end_to_fit_the_screen(rows):
+    report = answer(rows, facts=["A fact."], fixes=[Fix("Scale it.")])
+    lines = terminal_lines(report)
+    shown = [line for line in lines if line.startswith("pod-")]
+    assert len(lines) <= SCREEN_LINES
+    assert shown == [f"pod-{number}" for number in range(len(shown))]
+    assert len(shown) == rows or f"… {rows - len(shown)} more (-v)" in lines
+    assert sum(line.startswith("pod-") for line in terminal_lines(report, Screen(verbose=True))) == rows
+
+
+def test_caveats_take_two_lines_and_count_the_rest():
+    caveats = [f"{letter * 60}." for letter in "abcd"]
+    assert terminal_lines(answer(caveats=caveats))[2:] == [caveats[0], f"{caveats[1]} 2 more: -v"]
+    assert terminal_lines(answer(caveats=caveats), Screen(verbose=True))[2:] == caveats
+
+
+def test_safeguard_precedes_a_destructive_command():
+    report = answer(fixes=[Fix("Restore.", ["kubectl delete pvc a"], ["kubectl patch pv a"], is_destructive=True)])
+    assert "kubectl" not in "\n".join(terminal_lines(report))
+    for text in ("\n".join(terminal_lines(report, Screen(verbose=True))), answer_markdown(report)):
+        assert text.index("kubectl patch") < text.index("Destructive") < text.index("kubectl delete")
+
+
+def test_next_command_repeats_the_input_and_quotes_it():
+    lines = terminal_lines(answer(next_command=["lose", "a"]), Screen(input_options=["-f", "my cluster.json"]))
+    assert lines[-1] == "Next: gxsim lose a -f 'my cluster.json'"
+
+
+def test_markdown_stays_below_the_size_at_which_github_drops_it():
+    text = answer_markdown(answer(8000, padding="ü" * 100, facts=["Last."]))
+    assert 0.9 * MAX_BYTES < len(text.encode()) < MAX_BYTES
+    assert text.endswith("Last.")
+
+
+@pytest.mark.parametrize(
+    ("seconds", "text"),
+    [(0, "none"), (0.4, "<1s"), (47, "~45s"), (351, "~6m"), (3550, "~1h"), (5400, "~1.5h"), (math.inf, "until repair")],
+)
+def test_durations_are_rounded(seconds, text):
+    assert approximate_duration(seconds) == text
+
+
+@pytest.mark.parametrize(("durations", "text"), [([350, 365], "~6m"), ([355, 471], "6-8m"), ([45, 360], "45s-6m")])
+def test_ranges_share_their_unit(durations, text):
+    assert approximate_range(durations) == text
