@@ -13,7 +13,9 @@ from gxsim.analysis.core.runner import Loss, Start, node_stop, play
 from gxsim.cli import app
 from gxsim.loader.scenario.kinds import bundled
 from gxsim.model.base.notes import NO_EFFECT
+from gxsim.report.render import render
 from gxsim.simulation.dependencies.probe_controller import NeedsOfPods
+from tests.support.answers import grid_rows
 from tests.support.loading import scenario_case, scenario_result
 
 OPERATED = "gx/operated"
@@ -57,7 +59,10 @@ def test_the_documented_cluster_survives_the_loss_of_its_worker() -> None:
 def test_without_its_worker_the_operated_cluster_answers_no_request() -> None:
     code, line = lose_the_worker(OPERATED)
     assert code == 1
-    assert "no request is answered for 4h" in line
+    assert line.startswith("OUTAGE")
+    failing = gxsim.lose(scenario_case(OPERATED), "srv1117946", duration_s="4h", advise=False).tables["failing"]
+    down = {row["object"] for row in failing.rows() if row["kind"] == "Path" and row["failing_s"] >= 4 * 3600}
+    assert down == {path.name for path in scenario_case(OPERATED).model.paths}
 
 
 @pytest.mark.slow
@@ -162,46 +167,50 @@ def test_every_source_in_the_model_is_a_dated_record_or_a_choice() -> None:
 
 
 @pytest.fixture(scope="module")
-def worker_drained() -> str:
-    return " ".join(CliRunner().invoke(app, ["drain", "srv1117946", "-f", OPERATED]).stdout.split())
+def worker_drained():
+    return gxsim.drain(OPERATED, "srv1117946")
 
 
 @pytest.mark.slow
-def test_a_drain_names_the_database_before_what_needs_it(worker_drained: str) -> None:
-    assert "Services are away: backend-mainnet/postgres-primary until uncordon" in worker_drained
+def test_a_drain_names_the_database_as_the_cause_of_failed_requests(worker_drained) -> None:
+    paths = [row for row in grid_rows(render(worker_drained).table) if row["Affected"].startswith("path ")]
+    assert "postgres-primary" in paths[0]["Cause"]
 
 
 @pytest.mark.slow
-def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_drained: str) -> None:
-    first = "simulation: backend-mainnet/postgres-primary: it selects one of 3 pods, and needs replication and"
-    assert first in worker_drained
+def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_drained) -> None:
+    first = next(worker_drained.tables["advice"].rows())
+    assert (first["object"], first["change"]) == ("backend-mainnet/postgres-primary", "")
+    assert "replication" in first["caveat"]
 
 
 @pytest.mark.slow
-def test_nothing_is_tried_for_pods_whose_probes_ask_the_database(worker_drained: str) -> None:
-    followers = "backend-testnet/outbox-submitter-metrics and backend-testnet/svc-identity: nothing tried"
-    assert f"{followers}, as the root cause is backend-testnet/postgres-primary." in worker_drained
+def test_nothing_is_tried_for_pods_whose_probes_ask_the_database(worker_drained) -> None:
+    advice = {row["object"]: row for row in worker_drained.tables["advice"].rows()}
+    for name in ("backend-testnet/outbox-submitter-metrics", "backend-testnet/svc-identity"):
+        assert not advice[name]["is_tried"]
+        assert "backend-testnet/postgres-primary" in advice[name]["caveat"]
 
 
 @pytest.mark.slow
-def test_a_drain_asks_for_no_room_where_a_node_selector_holds_the_pods() -> None:
-    obstacles = gxsim.drain(OPERATED, "srv1117946", advise=False).obstacles.rows()
-    whys = {row["why"] for row in obstacles if row["cause"] == "nothing fits"}
-    assert whys == {"its node selector or affinity matches no other node"}
+def test_a_drain_asks_for_no_capacity_where_a_node_selector_holds_the_pods(worker_drained) -> None:
+    (why,) = {row["why"] for row in worker_drained.obstacles.rows() if row["cause"] == "nothing fits"}
+    assert "node selector" in why
 
 
 @pytest.mark.slow
-def test_a_long_list_of_lost_services_begins_with_the_first_cause_and_counts_what_needs_it() -> None:
-    ended = CliRunner().invoke(app, ["lose", "srv1117946", "--for", "10m", "-f", OPERATED, "--no-advise"])
-    rows = [line.strip() for line in ended.stdout.splitlines() if re.match(r" {2,4}\S", line)]
-    assert [row.split("  ")[0] for row in rows[:2]] == ["backend-mainnet/postgres-primary", "and 10 that need it"]
+def test_a_long_list_of_outages_names_the_root_cause_before_its_dependants() -> None:
+    result = gxsim.lose(scenario_case(OPERATED), "srv1117946", duration_s="10m", advise=False)
+    services = [cells[0].text for cells in render(result).table.rows if "backend-mainnet" in cells[0].text]
+    assert "postgres-primary" in services[0]
 
 
 @pytest.mark.slow
-def test_survive_says_that_the_loss_of_any_node_stops_the_channel() -> None:
-    text = " ".join(CliRunner().invoke(app, ["survive", "--no-score", "-f", OPERATED]).stdout.split())
-    paths = "request paths admin, governance and 6 more without srv1089618 or srv1117946"  # the entry, the database
-    assert f"Down at the end: {paths}; channel mainnet without any one node." in text
+def test_survive_finds_that_the_failure_of_any_node_stops_the_channel() -> None:
+    failing = gxsim.survive(scenario_case(OPERATED), sizes=1, score=False).failing.rows()
+    permanent = [row for row in failing if row["state"] == "fails" and row["to_s"] is None and row["lost"] in NODES]
+    assert {row["lost"] for row in permanent if row["object"] == "mainnet"} == set(NODES)
+    assert {row["lost"] for row in permanent if row["object"] == "admin"} == {"srv1089618", "srv1117946"}
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from gxsim.analysis.scenario.expectations import Verdict
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import bundled, incident_names, scenario_names
+from tests.support.answers import assert_fits_screen, screen
 from tests.support.loading import judge_expectations, scenario_case, scenario_result
 from tests.support.sampling import slow_except
 
@@ -61,12 +62,19 @@ def with_expected_data_plane(case: Case) -> Case:
 
 
 @pytest.mark.parametrize("name", slow_except(QUICK, NAMES))
-def test_a_scenario_meets_its_expectations(name: str) -> None:
+def test_a_scenario_meets_its_expectations_and_fits_the_screen(name: str) -> None:
     if name.startswith("gx/nodes-loss-"):  # test_data_plane.py simulates the whole day's ledger for one of the pairs
         result = simulate(with_expected_data_plane(scenario_case(name)))
     else:
         result = scenario_result(name)
     assert missed(result.verdicts) == []
+    assert_fits_screen(screen(result))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", incident_names())
+def test_the_replay_of_an_incident_fits_the_screen(name: str) -> None:
+    assert_fits_screen(screen(scenario_result(name)))
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ from gxsim.report.text.formatting import DAY_S
 
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, DAY_S, 2 * DAY_S)
 LEAD_S, CLOSE_S = 30.0, 600.0
-NODE_MARKS = {"lost_s": "failed", "noticed_s": "detected", "back_s": "recovered"}
+NODE_MARKS = {"lost_s": "down", "noticed_s": "detected", "back_s": "recovered"}
 LETTER = 0.0135  # character width, as a share of the panel's width
 
 

@@ -113,7 +113,7 @@ class Impact:
             return f"No outage, but {clauses[0]}."
         count = max(1, sum(len("; ".join(clauses[: end + 1])) < MAX_HEADLINE_LENGTH for end in range(len(clauses))))
         text = "; ".join(clauses[:count])
-        starts_with_name = text.startswith((self.title(worst), "etcd")) and worst.topic not in NAMED_BY_NOUN
+        starts_with_name = text.startswith((f"{self.title(worst)} ", "etcd ")) and worst.topic not in NAMED_BY_NOUN
         return f"{text if starts_with_name else text[0].upper() + text[1:]}."
 
     def _clause(self, worst: Effect) -> str:
@@ -144,6 +144,7 @@ class Impact:
                 yield f"the control plane is down {_lasts([outage])}"
         if services := self.services_down:
             share = f"{len(services)} of {counted(self.service_count, 'Service')}"
+            share = "the only Service" if self.service_count == 1 else share
             yield f"{share} {plural(len(services), 'goes', 'go')} down {_lasts(services)}"
         for topic, noun in ((Topic.QUORUM, "quorum"), (Topic.CHANNEL, "channel"), (Topic.WORKLOAD, "workload")):
             if down := [outage for outage in self.outages if outage.topic is topic]:

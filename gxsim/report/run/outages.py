@@ -18,7 +18,7 @@ from gxsim.simulation.dependencies.states import FAILS
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.reasons.causes import Cause
 from gxsim.simulation.results.health import is_policy
-from gxsim.simulation.results.ready_pods import ready_pods
+from gxsim.simulation.results.workloads import ready_pods
 from gxsim.simulation.results.uptime import without_pods
 
 TOPICS = {
@@ -84,7 +84,7 @@ class RunOutages:
         if owners:  # its pods are rejected
             yield self._effect(outage)
             return
-        cause, clause = "the selector matches nothing", f"no pod matches the selector of {NAMES}"
+        cause, clause = "the selector matches nothing", f"the selector of {NAMES} matches no pod"
         is_baseline = has_baseline(self.result)
         yield Effect(Verdict.WARNING, Topic.SERVICE, outage.name, "no pods", cause, clause, is_baseline=is_baseline)
 

@@ -25,7 +25,7 @@ from gxsim.simulation.results.cron_jobs import STILL_RUNS
 from gxsim.simulation.results.degradations import OVER_QUOTA
 from gxsim.simulation.results.lags import WRITES
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
-from gxsim.simulation.results.warning_events import memory_events
+from gxsim.simulation.results.events import memory_events
 
 Row = Mapping[str, Any]
 SOON_S = 3 * 86400.0  # a probe that fails later than a weekend after the run is no immediate risk
@@ -157,11 +157,16 @@ def _rollouts(result: Result) -> Iterator[Effect]:
         elif to_s is not None:
             impact = "rolled out" if from_s is None else f"rolled out in {approximate_duration(to_s - from_s)}"
             yield Effect(Verdict.OK, Topic.OPERATION, workload.key, impact)
+    metrics = ranges.by_figure(result.tables.get("ranges"))
     for skew in _rows(result, "skews"):
-        if skew["skew"] > skew["max_skew"]:
+        in_all_runs = metrics.get((ranges.WORKLOAD, skew["workload"], ranges.SKEW))
+        worst = in_all_runs["high"] if in_all_runs else skew["skew"]
+        if worst > skew["max_skew"]:
             cause = f"maxSkew is {skew['max_skew']} for {skew['topology_key']}"
+            if in_all_runs and worst > skew["skew"]:
+                cause = f"with --seed {in_all_runs['high_seed']}; {cause}"
             clause = f"the rollout leaves {NAMES} unevenly spread"
-            yield Effect(Verdict.WARNING, Topic.OPERATION, skew["workload"], f"skew {skew['skew']}", cause, clause)
+            yield Effect(Verdict.WARNING, Topic.OPERATION, skew["workload"], f"skew {worst:g}", cause, clause)
 
 
 def _autoscalers(result: Result) -> Iterator[Effect]:

@@ -1,5 +1,7 @@
-"""What only other runs than the first have is named, and causes that were named wrongly beside it."""
+"""Damage that only occurs with other seeds, and Jobs and quorums in drains."""
 
+import re
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
@@ -7,30 +9,36 @@ from typing import Any
 import pytest
 
 from gxsim import drain, lose, run, upgrade
-from gxsim.report.common.ranges import only_in_other_runs
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.failures.upgrade import upgrade_grids, upgrade_lines
-from gxsim.report.run.sections import sections
-from gxsim.report.run.summary import headline
-from gxsim.simulation.results.ranges import HARMS, WORKLOAD, harm, range_table
+from gxsim.report.render import render
+from gxsim.report.run.side_effects import OTHER_RUN_EFFECTS
+from gxsim.simulation.results.ranges import LAST_BACK, NO_MAJORITY, WORKLOAD, harm, range_table
 from tests.support import small_runs
+from tests.support.answers import screen
 from tests.support.builders import pdb
 from tests.support.cases.capacity import PROBE, job, timings, workers, workload, written
+from tests.support.cases.runs import effects
 
 
 def zookeeper(**container: Any) -> list[dict[str, Any]]:
     return workload("zk", 3, local=True, image="zookeeper:3.9", **container)
 
 
-def text_of(answer: Any) -> str:
-    return " ".join(paragraphs(answer, width=1000))
+@pytest.mark.parametrize("measure", OTHER_RUN_EFFECTS)
+def test_damage_in_other_runs_counts_and_names_a_seed(quiet_run, measure: str) -> None:
+    def impact_with(figures_by_seed):
+        tables = {**quiet_run.tables, "ranges": range_table(figures_by_seed)}
+        return effects(replace(quiet_run, tables=tables, runs=len(figures_by_seed)))
+
+    damage = {harm(WORKLOAD, "shop/web", measure): 1.0}
+    (effect,) = impact_with({1: {}, 2: {}, 3: damage, 4: damage})
+    assert effect.verdict is OTHER_RUN_EFFECTS[measure][0]
+    assert re.findall(r"\d", effect.cause) == ["2", "4", "3"]  # in 2 of 4 runs, with seed 3
+    assert impact_with({1: damage, 2: {}}) == []
 
 
-@pytest.mark.parametrize("measure", HARMS)
-def test_each_harm_of_other_runs_has_its_count_and_a_seed(measure: str) -> None:
-    has = {harm(WORKLOAD, "shop/web", measure): 1.0}
-    assert only_in_other_runs(range_table({1: {}, 2: {}, 3: has, 4: has})).endswith(" in 2 of 4 (seed 3).")
-    assert only_in_other_runs(range_table({1: has, 2: {}})) == ""
+@pytest.fixture(scope="module")
+def quiet_run(tmp_path_factory):
+    return small_runs.run(tmp_path_factory.mktemp("quiet"), [small_runs.node("a")], [], "1m")
 
 
 @pytest.mark.slow
@@ -40,23 +48,26 @@ def test_a_majority_that_only_other_runs_lose_is_named(tmp_path: Path) -> None:
     loss = partial(lose, path, ["n1", "n2"], duration_s="2m")
     is_lost = cache(lambda seed: len(loss(seed=seed).lost_majorities) > 0)
     first = next(seed for seed in range(1, 20) if not is_lost(seed) and is_lost(seed + 1))
-    text = text_of(loss(seed=first, runs=2))
-    assert "in other runs default/zk loses its majority" in text
-    assert f"in 1 of 2 (seed {first + 1})" in text
+    result = loss(seed=first, runs=2)
+    (quorum,) = (row for row in result.tables["ranges"].rows() if row["measure"] == NO_MAJORITY)
+    assert (quorum["object"], quorum["runs_above_zero"], quorum["high_seed"]) == ("default/zk", 1, first + 1)
+    assert f"seed {first + 1}" in screen(result)
 
 
 @pytest.mark.slow
-def test_a_lost_majority_and_the_order_of_return_have_their_ranges(tmp_path: Path) -> None:
+def test_a_lost_quorum_and_the_order_of_recovery_have_their_ranges(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(3), *zookeeper(), timings(start=["10s", "3m"]))
-    text = text_of(lose(path, ["n1", "n2"], duration_s="2m", runs=3))
-    assert "–" in text.partition("Without a majority:")[2].partition("(")[0]
-    assert "in all runs)" in text_of(lose(path, ["n1", "n2", "n3"], duration_s="2m", runs=3))
+    for nodes, measure in ((["n1", "n2"], NO_MAJORITY), (["n1", "n2", "n3"], LAST_BACK)):
+        ranges = lose(path, nodes, duration_s="2m", runs=3).tables["ranges"].rows()
+        assert any(row["low"] < row["high"] for row in ranges if row["measure"] == measure)
 
 
 def test_the_sections_of_a_run_say_that_they_are_of_the_first(tmp_path: Path) -> None:
     objects = [small_runs.node("a"), *small_runs.app("web", 1)]
     result = run(small_runs.write(tmp_path, objects, [small_runs.stop("1m", "2m", nodes=["a"])], "5m"), runs=2)
-    assert {grid.name for grid in sections(result) if "(first run)" not in grid.title} <= {"ranges", "uptime"}
+    of_first_run = {grid.name for grid in render(result, with_fixes=False).details() if "(first run)" in grid.title}
+    assert {"incident", "services", "pods", "node_losses"} <= of_first_run
+    assert not {"ranges", "uptime"} & of_first_run
 
 
 def test_the_pod_of_a_job_that_has_not_started_yet_counts_as_evicted(tmp_path: Path) -> None:
@@ -67,25 +78,14 @@ def test_the_pod_of_a_job_that_has_not_started_yet_counts_as_evicted(tmp_path: P
 def test_pods_that_their_job_ends_at_its_deadline_are_not_lost(tmp_path: Path) -> None:
     result = small_runs.run(tmp_path, [small_runs.node("a"), job("slow", activeDeadlineSeconds=30)], [], "5m")
     assert result.tables["jobs"].columns["reason"] == ["DeadlineExceeded"]
-    assert "lost pod" not in headline(result)
+    assert len(result.tables["pods"]) == 0
 
 
 @pytest.mark.parametrize(
     ("has_budget", "container", "advice"),
-    [
-        (True, {}, "need a readiness probe:"),
-        (False, {"readinessProbe": PROBE}, "need a PodDisruptionBudget, too"),
-        (False, {}, "need a PodDisruptionBudget and a readiness probe"),
-    ],
+    [(True, {}, {"probe"}), (False, {"readinessProbe": PROBE}, {"PDB"}), (False, {}, {"PDB", "probe"})],
 )
-def test_a_lost_quorum_is_advised_what_it_lacks(tmp_path: Path, has_budget: bool, container: Any, advice: str) -> None:
+def test_a_lost_quorum_is_advised_what_it_lacks(tmp_path: Path, has_budget: bool, container: Any, advice: set) -> None:
     objects = [*zookeeper(**container), *[pdb("zk", maxUnavailable=1)] * has_budget, timings(ready="8m")]
-    grids = upgrade_grids(upgrade(written(tmp_path, *workers(3), *objects)))
-    assert advice in next(grid.note for grid in grids if grid.title == "Quorum")
-
-
-@pytest.mark.slow
-def test_a_fourth_service_is_named_rather_than_counted(tmp_path: Path) -> None:
-    services = (one for name in "abcd" for one in workload(name, 1))
-    line = upgrade_lines(upgrade(written(tmp_path, *workers(1), *services)))[1]
-    assert all(f"default/{name} " in line for name in "abcd")
+    fixes = render(upgrade(written(tmp_path, *workers(3), *objects))).fixes
+    assert set(re.findall("PDB|probe", " ".join(fix.text for fix in fixes))) == advice

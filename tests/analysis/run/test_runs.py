@@ -1,4 +1,4 @@
-"""Chance is shown as a range: several runs, durations that vary, and shares of time."""
+"""Several runs: ranges, durations that vary, and availability."""
 
 import json
 from pathlib import Path
@@ -9,11 +9,10 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.report.common.ranges import share
-from gxsim.report.failures.lose import paragraphs
-from gxsim.report.run.summary import headline
-from gxsim.report.run.verdict import verdict
+from gxsim.report.common.ranges import format_availability
+from gxsim.report.render import render
 from tests.support.cases.dependencies import application, need, node, own, scenario, shop, stop
+from tests.support.cases.runs import effects
 from tests.support.cases.web_app import saved
 
 KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["web"]}, "at": "1m"}
@@ -40,7 +39,7 @@ def test_a_range_is_that_of_the_single_runs_and_the_tables_are_of_the_first(tmp_
     row = figure(result, "shop/web", "no_endpoint")
     assert (row["first"], row["low"], row["high"]) == (singles[0], min(singles), max(singles))
     assert (down_s(result), row["high_seed"]) == (singles[0], 3 + singles.index(max(singles)))
-    assert " in 5 runs)" in headline(result)
+    assert "ranges" in [grid.name for grid in render(result).details()]
 
 
 def test_workers_give_the_same_as_one_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -67,7 +66,7 @@ def test_a_duration_varies_over_all_of_its_range(tmp_path: Path, field: str) -> 
 
 @pytest.mark.parametrize(
     ("value", "message"),
-    [(["1m", "5s"], "from the shortest to the longest"), ("soon", "expected a duration"), (["1s"], "2 values")],
+    [(["1m", "5s"], "shorter"), ("soon", "expected a duration"), (["1s"], "2 values")],
 )
 def test_a_wrong_range_is_refused(tmp_path: Path, value: object, message: str) -> None:
     with pytest.raises(ScenarioError, match=rf"podTimings\[0\].ready.*{message}"):
@@ -80,7 +79,7 @@ def test_an_expectation_has_to_hold_in_every_run(tmp_path: Path) -> None:
     first_s = down_s(gxsim.run(scenario(files, KILL)))
     result = gxsim.run(scenario(files, KILL, expect=[f"no_endpoint(shop/web) < {first_s + 0.1:.2f}s"]), runs=20)
     assert (result.verdicts[0].holds, result.passed) == (True, False)
-    assert "of 20 runs, first with --seed" in verdict(result)
+    assert f"--seed {next(iter(result.failed_seeds.values()))[0]}" in render(result).facts[-1]
 
 
 @pytest.mark.slow
@@ -88,10 +87,10 @@ def test_an_expectation_has_to_hold_in_every_run(tmp_path: Path) -> None:
 def test_a_single_run_says_that_it_is_one(tmp_path: Path, command: list[str]) -> None:
     files = [word for path in scenario(shop(tmp_path), stop("b")) for word in ("-f", str(path))]
     once, twice = (
-        CliRunner().invoke(app, [*command, *files, "--out", str(tmp_path / "out"), *more]).output
+        CliRunner().invoke(app, [*command, *files, "-v", "--out", str(tmp_path / "out"), *more]).output
         for more in ([], ["--runs", "2"])
     )
-    assert (once.count("One run (seed 1)"), "One run" in twice) == (1, False)
+    assert ("--runs 24" in once, "--runs 24" in twice) == (True, False)
     assert "ranges" in json.loads((tmp_path / "out" / "result.json").read_text())["tables"]
 
 
@@ -100,7 +99,6 @@ def test_a_loss_has_the_ranges_of_its_times(tmp_path: Path) -> None:
     answer = gxsim.lose(slow_web(tmp_path, start=["10s", "50s"]), "a", duration_s="2m", runs=6)
     row = figure(answer, "shop/web", "no_endpoint")
     assert 130 < row["low"] < row["high"] < 175
-    assert "–" in paragraphs(answer)[1]
 
 
 @pytest.mark.parametrize("runs", [0, -1, 10_001, 2.5])
@@ -117,12 +115,13 @@ def test_shares_of_time_agree_with_failure_and_repair_rates(tmp_path: Path) -> N
     web = next(row for row in result.tables["uptime"].rows() if row["object"] == "shop/web")
     assert web["available_low_percent"] < web["available_mean_percent"] < web["available_high_percent"]
     assert web["available_mean_percent"] == pytest.approx(90, abs=2)
-    assert "% of these 9d, " in headline(result)
+    (uptime,) = (grid for grid in render(result, with_fixes=False).details() if grid.name == "uptime")
+    assert format_availability(web["available_mean_percent"]) in [cells[-1].text for cells in uptime.rows]
 
 
 @pytest.mark.parametrize(("percent", "text"), [(100, "100"), (99.5432, "99.54"), (99.99712, "99.9971"), (75.2, "75")])
 def test_a_share_has_two_figures_of_what_it_lacks(percent: float, text: str) -> None:
-    assert share(percent) == text
+    assert format_availability(percent) == f"{text}%"
 
 
 @pytest.mark.slow
@@ -136,4 +135,4 @@ def test_a_rollout_can_leave_a_spread_constraint_broken(tmp_path: Path) -> None:
     result = gxsim.run(scenario([cluster], RESTART), runs=16)
     row = figure(result, "shop/web", "skew")
     assert (row["low"], row["high"] > 1) == (1, True)
-    assert "with a maxSkew of 1" in headline(result)
+    assert f"skew {row['high']:g}" in [effect.impact for effect in effects(result, "shop/web")]

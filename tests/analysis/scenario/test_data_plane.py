@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.traffic.ledger import drained, stall_s
+from gxsim.fabric.backlog import STALLED
 from tests.support.loading import scenario_result
 
 REPAIR_S = 6 * 3600.0
@@ -31,10 +31,10 @@ def test_nobody_leads_while_the_majority_is_away(two_lost: Result) -> None:
 @pytest.mark.slow
 def test_the_ledger_stands_still_and_nothing_piles_up_in_an_outbox_that_is_gone(two_lost: Result) -> None:
     (mainnet,) = two_lost.ledgers
-    assert stall_s(mainnet) == pytest.approx(REPAIR_S, abs=120.0)
+    assert mainnet.longest_pause(STALLED).lasts_s == pytest.approx(REPAIR_S, abs=120.0)
     assert mainnet.created[(mainnet.time_s > LOST_S) & (mainnet.time_s <= LOST_S + REPAIR_S)].sum() == 0
     assert mainnet.outbox[mainnet.time_s <= LOST_S + REPAIR_S].max() < 100
-    caught_up_s = drained(mainnet)
+    caught_up_s = mainnet.longest_pause(STALLED).caught_up_s
     assert caught_up_s is not None
     assert LOST_S + REPAIR_S < caught_up_s < two_lost.timeline.horizon_s
 

@@ -6,7 +6,6 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.run.summary import ranked_sentences
 from tests.support.builders import Object
 from tests.support.cases.dependencies import application, scenario, shop, stop
 from tests.support.cases.downtime import CRASH
@@ -54,18 +53,19 @@ def test_restarts_are_those_of_the_pod_with_the_most(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "faults", "down", "why"),
     [
-        ([closed("db")], (), 1, "Prometheus may not connect to shop/db"),
-        ([], (stop("a", duration="2h"),), 2, "its scrapes fail"),
-        ([], (stop("c", duration="2h"),), 3, "Prometheus does not run"),
+        ([closed("db")], (), 1, "shop/db"),
+        ([], (stop("a", duration="2h"),), 2, "scrape"),
+        ([], (stop("c", duration="2h"),), 3, "Prometheus"),
     ],
 )
 def test_targets_that_are_down_are_counted_with_their_reason(
     tmp_path: Path, more: list[Object], faults: tuple[Object, ...], down: int, why: str
 ) -> None:
     files = shop(tmp_path, more=[*prometheus(), *more])
-    result = gxsim.run(scenario(files, *faults, question="Do scrapes work?", expect=["targets_down(shop) == 0"]))
+    result = gxsim.run(scenario(files, *faults, expect=["targets_down(shop) == 0"]))
     assert result.verdicts[0].observed == down
-    assert why in ranked_sentences(result)[0]
+    targets = [target for target in result.tables["scrape_targets"].rows() if not target["is_up"]]
+    assert [why in target["why"] for target in targets] == [True] * down
 
 
 def test_a_target_that_is_back_is_not_down(tmp_path: Path) -> None:

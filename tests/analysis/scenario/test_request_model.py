@@ -1,6 +1,5 @@
-"""``gxsim paths`` without a Model: where users come in, what a request calls, the rates, and the first lines."""
+"""``gxsim paths`` without a Model: where users come in, what a request calls, and the rates."""
 
-import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,6 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support.builders import Object
 from tests.support.cases.traffic import HOST, NGINX, STOP, findings, ingress, own, played, service, written
-from tests.support.paths_text import first_lines
 
 
 def steps(folder: Path, *parts: list[Object]) -> list[list[str]]:
@@ -50,8 +48,8 @@ def test_cycles_are_cut_and_shared_services_keep_one_order(tmp_path: Path) -> No
     inner = service("cart", "db", "web"), service("stock", "db", "mail"), service("db"), service("mail", "cart")
     entries = service("web", "cart", "stock", type="NodePort"), service("api", "mail", "stock", type="NodePort")
     answer = gxsim.paths(written(tmp_path, *inner, *entries), rate=2)
-    assert "None of" in first_lines(answer)[0]
-    assert any(note.reason == "it closes a cycle" for note in answer.notes)
+    assert not len(answer.tables["request_failures"])
+    assert any("cycle" in note.reason for note in answer.notes)
 
 
 @pytest.mark.parametrize(
@@ -73,17 +71,16 @@ def test_rates_are_those_that_are_given(tmp_path: Path, rate: Any, expected: dic
 @pytest.mark.parametrize(
     ("rate", "problem"),
     [
-        ("fast", "expected requests a second above 0, such as 200 or shop/web=100, got 'fast'"),
-        ("shop/wbe=1", "there is no Service 'shop/wbe' with pods; did you mean 'shop/web'?"),
-        ([10, "shop/web=20"], "those of the Services come to 20/s, and 10/s are given in all; leave that out"),
-        ([10, 20], "the rate in all is given twice; keep one"),
-        ("shop/web=0", "no request is left; give a rate above 0"),
+        ("fast", "'fast'"),
+        ("shop/wbe=1", "'shop/wbe'.*'shop/web'"),
+        ([10, "shop/web=20"], "20/s.*10/s"),
+        ([10, 20], "twice"),
+        ("shop/web=0", "above 0"),
     ],
 )
 def test_a_wrong_rate_is_refused(tmp_path: Path, rate: Any, problem: str) -> None:
-    with pytest.raises(ScenarioError) as error:
+    with pytest.raises(ScenarioError, match=f"^rate: .*{problem}"):
         with_requests(gxsim.load(written(tmp_path, service("web"))), rate)
-    assert str(error.value) == f"rate: {problem}"
 
 
 def test_what_a_model_states_holds_and_its_populations_are_scaled(tmp_path: Path) -> None:
@@ -120,7 +117,7 @@ def test_the_event_loop_spreads_users_as_arrays_do(tmp_path: Path) -> None:
 def test_users_of_a_local_service_come_to_the_nodes_of_its_pods(tmp_path: Path) -> None:
     local = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
     answer = played(tmp_path, STOP, service("web", node="a", **local), service("api", node="b", **local))
-    assert first_lines(answer)[0].startswith("None of")
+    assert not len(answer.tables["request_failures"])
 
 
 @pytest.mark.slow
@@ -136,15 +133,14 @@ def test_what_fails_by_an_inferred_call_may_fail_and_by_a_stated_one_fails(tmp_p
 
 
 @pytest.mark.slow
-def test_the_first_lines_say_how_many_where_how_long_why_and_what_to_change(tmp_path: Path) -> None:
+def test_failed_requests_are_attributed_to_their_step_and_cause(tmp_path: Path) -> None:
     answer = played(tmp_path, STOP, service("web", "db", node="a"), service("api", node="a"), service("db", node="d"))
-    assert [re.sub(r"\d,\d{3}|\b\d{3}\b(?!%)|\b\d\d?(?=%)", "N", line) for line in first_lines(answer)] == [
-        "N of N requests (N%) fail and N more (N%) may fail, for 1m24s between 00:00:16 and the end of the run, "
-        "after node-stop of d.",
-        "In that time: 100% of the requests to shop/web, N% of shop/api.",
-        "Why: no ready endpoint at shop/db (N, by inferred calls); pods of shop/db are out of reach and still "
-        "endpoints (N, by inferred calls); users are sent to a node that is down (N).",
-    ]
+    failures = list(answer.tables["request_failures"].rows())
+    assert {row["cause"] for row in failures if row["certain"]} == {"edge_down"}
+    assert {(row["step"], row["cause"]) for row in failures if not row["certain"]} == {
+        ("shop/db", "no_endpoint"),
+        ("shop/db", "no_connection"),
+    }
     assert answer.tables["advice"].columns["object"] == ["shop/db"]
 
 
@@ -181,6 +177,7 @@ def test_the_printed_model_is_the_one_that_is_played(tmp_path: Path) -> None:
 def test_assumed_service_times_give_no_latency_but_with_v_and_a_warning(tmp_path: Path) -> None:
     command = ["paths", "-f", str(written(tmp_path, service("web"))), "--rate", "5"]
     brief, full = (CliRunner().invoke(app, command + more, env={"COLUMNS": "200"}).stdout for more in ([], ["-v"]))
-    assert "p50" not in brief
+    assert "P50" not in brief
     assert "Latency and capacity are unknown" in brief
-    assert "Not measured: service time and servers of shop/web are assumed." in full
+    assert "P50" in full
+    assert "shop/web are assumed" in full

@@ -1,14 +1,14 @@
 """No expectation holds, and no copy fits, by what is not known or by a webhook that is gone."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from gxsim import headroom, simulate
-from gxsim.report.run.result_json import document
-from gxsim.report.run.verdict import verdict
+from gxsim.report.render import render
 
 Object = dict[str, Any]
 ON_N1 = {"nodeSelector": {"kubernetes.io/hostname": "n1"}}
@@ -77,10 +77,10 @@ def fits(path: Path, counting: str, situation: str) -> Object:
 
 @pytest.mark.parametrize("text", ["commit(kv) < 5ms", "commit(kv) != 1s", "full(*) == 0s", "requests(disk) < 1%"])
 def test_an_expectation_about_what_is_unknown_does_not_hold(tmp_path: Path, text: str) -> None:
-    answer = document(simulate(scenario(cluster(tmp_path, *nodes(), *app("kv", replicas=3)), text, GROUP)))
+    answer = render(simulate(scenario(cluster(tmp_path, *nodes(), *app("kv", replicas=3)), text, GROUP))).document()
     (entry,) = answer["verdicts"]
     assert (answer["passed"], entry["observed"], entry["holds"]) == (False, "unknown", False)
-    assert "gives it" in entry["whyUnknown"]
+    assert re.search("network|disk", entry["whyUnknown"])
 
 
 @pytest.mark.parametrize("text", ["full(*) == 0s", "requests(disk) < 1%"])
@@ -98,7 +98,8 @@ def test_the_verdict_names_what_may_fail_for_longer_than_the_bound(tmp_path: Pat
     result = simulate(
         scenario(cluster(tmp_path, *nodes(), *app("db", pod=ON_N1), *web), f"unavailable(shop/web) < {bound}")
     )
-    assert (result.passed, "may fail" in verdict(result)) == (True, is_said)
+    assert (result.passed, bool(result.verdicts[0].may_fail_s)) == (True, is_said)
+    assert any("shop/web" in caveat for caveat in render(result).caveats) == is_said
 
 
 def test_free_disk_of_an_unknown_size_is_unknown(tmp_path: Path) -> None:

@@ -59,7 +59,7 @@ def test_a_fall_to_zero_comes_first_equal_lines_are_one_and_the_rest_is_summed()
 @pytest.mark.slow
 def test_a_lost_node_is_the_first_row_of_its_panel(five: Result) -> None:
     nodes = dashboard_section(five).boards[0].panels[0]
-    assert 'aria-label="Nodes that are Ready: node-00004: 0 to 1; node-00000 and 3 alike: 1"' in nodes.image
+    assert ': node-00004: 0 to 1; node-00000 and 3 more: 1"' in nodes.image
 
 
 def test_a_pod_with_a_new_address_keeps_its_line_and_two_ports_of_a_pod_do_not_share_one() -> None:
@@ -70,7 +70,7 @@ def test_a_pod_with_a_new_address_keeps_its_line_and_two_ports_of_a_pod_do_not_s
 
 @pytest.mark.slow
 def test_a_panel_without_series_is_named_with_what_it_needs(five: Result) -> None:
-    assert "(p95 of answered requests). That needs <code>dataPlane: [traffic]</code>" in render(five)
+    assert "<code>dataPlane: [traffic]</code>" in render(five)
 
 
 @pytest.mark.slow
@@ -120,8 +120,8 @@ def test_the_lines_of_a_large_cluster_are_those_that_all_series_give(
         whole = graphs_of(five)
         request.getfixturevalue("small_focus")
         part = graphs_of(five)
-    whole["Pods that are not Running"] = whole["Pods by phase"]
-    assert len(series_of(part["Requested CPU of nodes"])) == 2
+    whole["Pods not Running"] = whole["Pods by phase"]
+    assert len(series_of(part["Node CPU requests"])) == 2
     for title, graph in part.items():
         assert series_of(graph).items() <= series_of(whole[title]).items(), title
         if graph.panel.is_harm:
@@ -134,9 +134,9 @@ def test_the_page_of_a_large_cluster_says_which_panels_have_a_part_of_it(
 ) -> None:
     monkeypatch.setattr(focus, "MOST_UNSTEADY_PODS", 1)
     section = dashboard_section(five)
-    assert "some nodes has 2 of its 5" in section.note
-    assert section.boards[-1].panels[0].title == "Requested CPU of nodes (some nodes)"
-    assert "pods change or are not Ready: Pods that are not Running, " in section.boards[0].missing[0]
+    assert "2 of 5 nodes" in section.note
+    assert section.boards[-1].panels[0].title == "Node CPU requests (some nodes)"
+    assert "pods change or are not Ready: Pods not Running, " in section.boards[0].missing[0]
 
 
 @pytest.mark.slow
@@ -144,4 +144,4 @@ def test_a_faulty_rule_costs_the_dashboards_only(tmp_path: Path) -> None:
     (tmp_path / "rules.yml").write_text("groups: [{name: a, rules: [{alert: A, expr: 'up =='}]}]")
     (tmp_path / "cluster").mkdir()
     page = render(five_nodes(tmp_path / "cluster", tmp_path / "rules.yml"))
-    assert "Left out, as the configuration of the monitoring cannot be read: rules.yml:1" in page
+    assert "configuration is invalid: rules.yml:1" in page

@@ -1,11 +1,8 @@
 """The report page: its tiles, its size, and what its script does in Chromium."""
 
-import html
 import importlib.util
 import json
 import re
-import shutil
-import subprocess
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -15,14 +12,20 @@ import pytest
 import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.analysis.scenario.result import Result
+from gxsim.report.charts.sheet import PAPERS, Key, Sheet
 from gxsim.report.charts.short_labels import short_labels
 from gxsim.report.charts.time_axis import all_marks
 from gxsim.report.page import html as page_module
 from gxsim.report.page import placement_map
 from gxsim.report.page.html import render
-from gxsim.report.page.plots import page_charts
-from gxsim.report.page.pods_over_time import places
+from gxsim.report.page.plots import charts, page_charts
+from gxsim.report.page.pods_over_time import failed_replicas
 from gxsim.report.page.tiles import tiles
+from gxsim.report.run.impact import Impact
+from gxsim.report.run.node_grids import rank_nodes
+from tests.support.cases.runs import run_of, served
+from tests.support.cases.versions import workload
+from tests.support.chromium import in_chromium
 
 # What a reader does, one thing after another; `seen` has what the page shows then.
 READER = """
@@ -30,7 +33,8 @@ const seen = {errors: []}, all = (selector, within = document) => [...within.que
 addEventListener("error", event => seen.errors.push(event.message));
 const press = (label, within) => all("button", within).find(one => one.textContent === label).click();
 const type = (field, value) => { field.value = value; field.dispatchEvent(new Event("input")); };
-const section = document.getElementById("services").parentElement, chart = section.querySelector(".live svg");
+all("details").forEach(details => { details.open = true; });
+const section = document.querySelector("[data-table=services]"), chart = section.querySelector(".live svg");
 const column = (table, i) => all("tbody tr:not([hidden])", table).map(row => row.cells[i].textContent);
 const spans = () => all(".shown").map(one => one.textContent);
 const point = (kind, share) => {
@@ -47,8 +51,9 @@ seen.amounts = column(amounts, 0);
 type(section.querySelector("[type=search]"), seen.services[1].toUpperCase());
 seen.found = column(section, 0);
 
-press("The whole run", section);
+press("Whole run", section);
 seen.whole = spans();
+seen.chartRows = all(".label", chart).slice(0, 2).map(label => label.textContent);
 seen.marks = all(".moment", chart).map(one => one.textContent);
 const shapes = () => all(".shape", chart).map(one => one.getAttribute("d")).join();
 const before = shapes();
@@ -98,6 +103,20 @@ for (const text of document.querySelectorAll("svg text")) {
 }
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(labels)}));
 """
+FIRST_SCREEN = """
+const bottom = selector => document.querySelector(selector).getBoundingClientRect().bottom + scrollY;
+const layout = {
+  verdict: bottom(".verdict"), tiles: bottom(".tiles"), timeline: bottom("#timeline .live svg"),
+  open: document.querySelectorAll("details[open]").length,
+};
+document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(layout)}));
+"""
+COMMANDS = """
+const commands = [...document.querySelectorAll(".fix code")].map(code =>
+  [code.textContent, code.closest("details:not([open])")?.querySelector("summary").textContent]);
+document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify({commands})}));
+"""
+BROWSER_BARS = 130  # pixels that tabs, address bar and task bar take from the screen
 SCHEMES = {"dark": 0, "light": 1}  # Blink's enum PreferredColorScheme
 AMOUNTS = ["900ms", "9s", "59s", "5m03s", "1h", "1h20m", "2d", "never", "–"]
 
@@ -118,31 +137,11 @@ def forty(tmp_path_factory: pytest.TempPathFactory) -> Result:
 
 
 @pytest.fixture(scope="module")
-def page_of_forty(forty: Result) -> str:
-    return render(forty)
-
-
-@pytest.fixture(scope="module")
 def seen(page_of_four: str, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     """What READER has seen, on a page that has a table of AMOUNTS too."""
     rows = "".join(f"<tr><td>{text}</td></tr>" for text in sorted(AMOUNTS))
     table = f'<div class="box" id="amounts"><table><thead><tr><th>For</th></tr></thead>{rows}</table></div>'
     return in_chromium(page_of_four.replace("</main>", f"{table}</main>"), READER, tmp_path_factory.mktemp("page"))
-
-
-def in_chromium(page: str, script: str, folder: Path, *options: str) -> dict[str, Any]:
-    """The JSON with which *script* replaces the body of *page*."""
-    chromium = shutil.which("chromium")
-    if chromium is None:
-        pytest.skip("needs chromium on the PATH, such as Debian's package")
-    (folder / "report.html").write_text(page.replace("</body>", f"<script>{script}</script></body>"))
-    command = [chromium, "--headless", "--disable-background-networking", "--window-size=500,900", "--dump-dom"]
-    command += ["--no-sandbox", f"--user-data-dir={folder}/profile"]  # as root, in a container, there is no sandbox
-    command += [*options, (folder / "report.html").as_uri()]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True)
-    found = re.search(r"<pre>([^<]*)</pre>\s*</body>", done.stdout)
-    assert found, f"a script stopped half way\n{done.stderr}"
-    return json.loads(html.unescape(found[1]))
 
 
 def generated(folder: Path, nodes: int, **spec: Any) -> Result:
@@ -163,19 +162,48 @@ def named_tables(page: str) -> set[str]:
 
 
 @pytest.mark.slow
-def test_the_tiles_have_the_figures_of_the_tables(result: Result) -> None:
-    values = {tile.title: tile.value for tile in tiles(result)}
-    none_s = result.tables["services"].columns["none_s"]
-    assert values["Services without endpoints"] == f"{sum(map(bool, none_s))} of {len(none_s)}"
-    assert values["Pods Pending"] == str(sum(result.tables["workloads"].columns["pending"]))
-    assert values["Data lost"] == "none"
+def test_the_tiles_agree_with_the_tables(result: Result) -> None:
+    values = {tile.title: tile.value for tile in tiles(Impact(result))}
+    down = [row for row in result.tables["failing"].rows() if (row["kind"], row["state"]) == ("Service", "fails")]
+    assert values["Services down"] == f"{len(down)} of {len(result.tables['services'])}"
+    assert values["Longest outage"] == "~6h"  # Services that never work do not count
+    assert values["Pods Pending at the end"] == str(sum(result.tables["workloads"].columns["pending"]))
+    assert values["Data loss"] == "none"
 
 
 @pytest.mark.slow
-def test_a_service_that_never_works_is_not_the_longest_outage(result: Result) -> None:
-    longest = next(tile for tile in tiles(result) if tile.title == "Longest outage")
-    assert longest.value.startswith("6h")
-    assert longest.note.endswith("down for the whole run")
+def test_the_colour_shows_the_outage_although_all_expectations_hold(result: Result, page_of_four: str) -> None:
+    assert result.passed
+    assert re.findall(r'<p class="verdict (\w+)"', page_of_four) == ["bad"]
+
+
+@pytest.mark.slow
+def test_verdict_tiles_and_timeline_fit_the_first_screen(page_of_four: str, tmp_path: Path) -> None:
+    layout = in_chromium(page_of_four, FIRST_SCREEN, tmp_path, "--window-size=1366,768")
+    assert 0 < layout["verdict"] < layout["tiles"] < layout["timeline"] <= 768 - BROWSER_BARS
+    assert layout["open"] == 0
+
+
+@pytest.mark.slow
+def test_destructive_commands_are_collapsed_and_follow_their_safeguard(page_of_four: str, tmp_path: Path) -> None:
+    commands = in_chromium(page_of_four, COMMANDS, tmp_path)["commands"]
+    deletions = [index for index, (text, _) in enumerate(commands) if "delete pvc" in text]
+    safeguards = [index for index, (text, _) in enumerate(commands) if "Retain" in text]
+    assert max(safeguards) < min(deletions)
+    assert {commands[index][1] for index in deletions} == {"Destructive commands"}
+
+
+def test_the_map_has_failed_nodes_first(tmp_path: Path) -> None:
+    result = run_of(tmp_path, workload("Deployment", "web", replicas=3))
+    assert placement_map.placement(result)["data"]["nodes"] == ["b", "a", "c", "Pending"]
+
+
+def test_only_undetected_failures_are_hatched(tmp_path: Path) -> None:
+    legends = [entry for chart in charts(run_of(tmp_path, *served("cart", "b"))) for entry in chart.legend]
+    assert {label.rpartition(", ")[2] for label, _, is_hatched in legends if is_hatched} == {"not yet detected"}
+    sheet = Sheet(PAPERS["notebook"])
+    sheet.legend([Key("no endpoint", "bad", hatched=True)])
+    assert {(area.hatched, area.dotted) for area in sheet.picture().areas if area.colour == "bad"} == {(False, True)}
 
 
 @pytest.mark.slow
@@ -203,7 +231,7 @@ def test_the_page_of_a_large_run_is_cut_to_a_megabyte(nodes: int, spec: dict[str
 def test_a_page_that_is_too_large_is_cut_and_names_the_files_that_have_all(
     forty: Result, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(page_module, "MOST_BYTES", 170_000)
+    monkeypatch.setattr(page_module, "MAX_BYTES", 170_000)
     page = render(forty)
     assert len(page.encode()) < 170_000
     assert {"nodes", "pods"} <= named_tables(page) <= set(forty.tables)
@@ -214,30 +242,25 @@ def test_thousands_of_files_and_assumptions_do_not_fill_the_page(forty: Result) 
     digests = {f"apps/{number}.yaml": "ab" * 32 for number in range(20_000)}
     page = render(replace(forty, case=replace(forty.case, digests=digests), assumptions=tuple(digests)))
     assert len(page.encode()) < 1_000_000
-    assert page.count("more in <code>result.json</code>") == 2
+    assert page.count("See <code>result.json</code>") == 2
 
 
 @pytest.mark.slow
 def test_a_chart_that_is_too_large_gets_fewer_rows_and_then_ends_earlier(forty: Result) -> None:
-    chart, images = next(drawn for drawn in page_charts(forty, 0) if drawn[0].name == "service-chart")
-    assert re.fullmatch(r"Drawn: 3 of \d+ Services .* Nothing is drawn after 00:10:00\.", chart.left_out)
+    chart, images = next(drawn for drawn in page_charts(forty, 0) if drawn[0].name == "services")
+    assert re.fullmatch(r"Showing 3 of \d+ Services .* 00:10:00\.", chart.left_out)
     assert "not drawn" in images[-1]
 
 
 @pytest.mark.slow
-def test_the_load_of_forty_nodes_shows_what_changes_fullest_first_and_folds_the_rest(
-    forty: Result, page_of_forty: str
-) -> None:
-    section = page_of_forty.partition('<h2 id="nodes">')[2].partition("</section>")[0]
-    shown, folded = (re.findall(r"<tr><td[^>]*>(node-\d+)<", part) for part in section.split("<details>"))
-    load = forty.table("nodes")
+def test_the_load_of_forty_nodes_shows_what_changes_fullest_first(forty: Result) -> None:
+    ranked, load = rank_nodes(forty.tables["nodes"]), forty.table("nodes")
     pod_counts = load.groupby("node")["pods_running"].nunique()
-    assert set(shown) == set(pod_counts[pod_counts > 1].index)
-    assert len(shown) + len(folded) == 40
-    assert f"<summary>{len(folded)} more nodes with unchanged load</summary>" in section
+    assert set(ranked.shown) == set(pod_counts[pod_counts > 1].index)
+    assert len(ranked.names) == 40
     shares = [load[f"requests_{of}"] / load[f"allocatable_{of}"] for of in ("cpu_milli", "memory_bytes")]
     fullest = shares[0].combine(shares[1], max).groupby(load["node"]).max()
-    assert fullest[shown].is_monotonic_decreasing
+    assert fullest[ranked.shown].is_monotonic_decreasing
 
 
 @pytest.mark.slow
@@ -247,37 +270,19 @@ def test_a_pod_that_moves_again_and_again_is_named_by_its_first_and_last_node(fo
     moves = [
         dict(first, pod=f"p{i}", successor=f"p{i + 1}", node=f"n{i}", successor_node=f"n{i + 1}") for i in range(9)
     ]
-    (place,) = places(fates.schema.table(moves))
+    (place,) = failed_replicas(fates.schema.table(moves))
     assert place.name.endswith(": n0 → … → n9, 9 moves")
 
 
 @pytest.mark.slow
-def test_the_other_tables_of_forty_nodes_are_folded_too(page_of_forty: str) -> None:
-    page = page_of_forty
-    assert re.search(r"<summary>3\d more nodes without a change</summary>", page)
-    assert "<summary>30 more nodes</summary>" in page
-
-
-@pytest.mark.slow
 def test_an_outage_narrower_than_a_pixel_is_drawn_with_an_outline(forty: Result) -> None:
-    images = next(images for chart, images in page_charts(forty, 10**6) if chart.name == "service-chart")
+    images = next(images for chart, images in page_charts(forty, 10**6) if chart.name == "services")
     assert "fill:var(--bad);stroke:var(--bad)" in images[-1]
 
 
 @pytest.mark.slow
-def test_the_load_of_four_nodes_is_not_folded(page_of_four: str) -> None:
-    assert "more node" not in page_of_four.partition('<h2 id="nodes">')[2].partition("</section>")[0]
-
-
-@pytest.mark.slow
-def test_the_incident_is_labelled_in_the_words_of_the_glossary(page_of_forty: str) -> None:
-    labels = re.findall(r'<td class="what"><span[^>]*>([^<]+)', page_of_forty)
-    assert set(labels) == {"actual state", "control plane", "clients"}
-
-
-@pytest.mark.slow
 def test_a_column_that_is_the_same_in_every_row_is_said_once(page_of_four: str) -> None:
-    assert "In every row: Verdict: holds." in page_of_four
+    assert "In every row: Pods: 1." in page_of_four
 
 
 @pytest.mark.slow
@@ -319,15 +324,15 @@ def test_no_label_of_a_chart_is_cut_in_a_narrow_window(tmp_path: Path) -> None:
 
 def test_the_map_says_what_it_leaves_out(result: Result, monkeypatch: pytest.MonkeyPatch) -> None:
     assert not placement_map.placement(result)["note"]
-    monkeypatch.setattr(placement_map, "MOST_NODES", 2)
-    assert placement_map.placement(result)["note"].startswith("The 2 of ")
+    monkeypatch.setattr(placement_map, "MAX_NODES", 2)
+    assert placement_map.placement(result)["note"].startswith("Showing 2 of ")
 
 
 @pytest.mark.slow
 def test_the_map_shows_only_the_first_of_many_pending_pods(tmp_path: Path) -> None:
     crowded = generated(tmp_path, 20, faults=node_stop(range(3, 12), at="1m"), horizon="20m")
-    shown = placement_map.placement(crowded, share=0.005)
-    assert "Pending shows the first 10 of " in shown["note"]
+    shown = placement_map.placement(crowded, scale=0.005)
+    assert "Showing 10 of " in shown["note"]
     assert {change[1] for change in shown["data"]["changes"]} == set(range(len(shown["data"]["pods"])))
 
 
@@ -368,22 +373,22 @@ class TestInChromium:
         assert seen["isRedrawn"]
 
     def test_the_loss_is_marked(self, seen: dict[str, Any]) -> None:
-        assert seen["marks"][0] == "lost"
+        assert seen["marks"][0] == "down"
 
     def test_pointing_at_a_row_tells_its_value(self, seen: dict[str, Any]) -> None:
-        assert re.search(r"0 of \d endpoints? answering", seen["tip"])
+        assert re.search(r"0 of \d endpoints? up", seen["tip"])
 
     def test_arrow_keys_go_from_change_to_change_and_each_value_is_announced(self, seen: dict[str, Any]) -> None:
         start, lost, detected, back, below = seen["spoken"]
         assert seen["hasFocus"]
-        assert start.endswith(f"{seen['services'][0]}: every endpoint answers")
-        assert re.fullmatch(r"14:00:00, .*: 0 of \d endpoints? answering, not yet detected", lost)
-        assert detected.endswith("answering")
+        assert start.endswith(f"{seen['chartRows'][0]}: all endpoints are up")
+        assert re.fullmatch(r"14:00:00, .*: 0 of \d endpoints? up, not yet detected", lost)
+        assert detected.endswith("up")
         assert back == lost
-        assert below.startswith(f"14:00:00, {seen['services'][1]}: ")
+        assert below.startswith(f"14:00:00, {seen['chartRows'][1]}: ")
 
     def test_arrow_keys_show_the_value_too_and_bring_its_moment_into_view(self, seen: dict[str, Any]) -> None:
-        assert seen["keyed"]["tip"].startswith(f"14:00:00 {seen['services'][1]}")
+        assert seen["keyed"]["tip"].startswith(f"14:00:00 {seen['chartRows'][1]}")
         assert seen["keyed"]["spans"] != seen["dragged"]
 
     def test_the_slider_shows_the_nodes_at_its_moment(self, seen: dict[str, Any], result: Result) -> None:

@@ -1,12 +1,12 @@
 """What answers make of needs: across cuts, by names of the cluster, in init containers, and after a loss."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 import gxsim
-from gxsim.report.run.summary import headline
-from gxsim.report.sections.causes import verdict
+from gxsim.report.run.impact import Impact
 from gxsim.report.sections.consensus import leaders
 from tests.support.cases.dependencies import (
     PROBE,
@@ -98,11 +98,11 @@ def test_the_name_of_a_pod_resolves_behind_a_cluster_ip(tmp_path: Path, host: st
 def test_a_name_of_the_cluster_is_never_external(tmp_path: Path, host: str) -> None:
     files = shop(tmp_path, env=[{"name": "OLD_HOST", "value": host}])
     assert edges(*files) == [("", f"Unresolved/{host}", "answer")]
-    answer = text(gxsim.lose(files, "b"))
-    assert f"whether {host} can be reached" in answer
-    assert "Needs unknown: 4 of 4 workloads" in answer
+    result = gxsim.lose(files, "b")
+    assert any(note.category == "unknown" and host in note.subject for note in result.notes)
+    assert result.beginning.unknown_needs == (4, 4)
     (given := tmp_path / "given.yaml").write_text(printed("graph", "-f", files[0], "-o", "yaml"))
-    assert text(gxsim.lose([files[0], given], "b")) == answer
+    assert text(gxsim.lose([files[0], given], "b")) == text(result)
 
 
 @pytest.mark.parametrize("host", ["www.db", "api.svc.example.org"])
@@ -160,7 +160,7 @@ def test_the_servers_of_an_upstream_are_called_and_its_name_is_not(tmp_path: Pat
 @pytest.mark.parametrize("kind", ["ready", "alive"])
 def test_a_need_without_effect_leaves_the_needs_unknown(tmp_path: Path, kind: str) -> None:
     files = shop(tmp_path, need("web", "db", kind))
-    assert "Needs unknown: 4 of 4 workloads" in text(gxsim.lose(files, "b"))
+    assert gxsim.lose(files, "b").beginning.unknown_needs == (4, 4)
     assert not edges(*files)
     assert set(gxsim.graph(files).workloads.columns["needs"]) == {"unknown"}
 
@@ -169,16 +169,18 @@ def test_a_need_without_effect_leaves_the_needs_unknown(tmp_path: Path, kind: st
 def test_a_service_that_fails_and_then_loses_its_endpoints_counts_once(tmp_path: Path) -> None:
     needs = need("web", "db"), need("web", "db", "alive"), need("api", "web")
     files = shop(tmp_path, *needs, livenessProbe=PROBE)
-    first, *lines = text(gxsim.lose(files, "b", duration_s="10m")).splitlines()
-    assert first.endswith("2 of 4 Services lose their last ready endpoint; 1 more fails as a result.")
-    (web,) = [line for line in lines if line.startswith("  shop/web")]
-    assert "fails its liveness probe, which asks Service shop/db" in web
-    assert "1 more fails as a result" in headline(gxsim.run(scenario(files, stop("b"))))
+    failure = gxsim.lose(files, "b", duration_s="10m")
+    whys = {row["service"]: str(row["why"]) for row in failure.lost}
+    assert set(whys) == {"shop/db", "shop/web"}
+    assert "liveness probe" in whys["shop/web"]
+    run = Impact(gxsim.run(scenario(files, stop("b")), advise=False))
+    for outages in (failure.outages, run.services_down):
+        assert sorted(outage.name for outage in outages) == ["shop/api", "shop/db", "shop/web"]
 
 
 # ---- after the loss -------------------------------------------------------------------------------------------------
 
-HELD = "kv-0 does not answer (its readiness probe asks ConsensusGroup kv, which fails); 2 more pods wait until kv-0"
+HELD = re.compile(r"kv-0 .*readiness probe.*ConsensusGroup kv.*2 more pods")
 
 
 def ordered(folder: Path, replicas: int = 3, **model: object) -> list[Path]:
@@ -191,11 +193,14 @@ def ordered(folder: Path, replicas: int = 3, **model: object) -> list[Path]:
 
 
 def test_what_outlasts_a_loss_has_the_reason_that_holds_then(tmp_path: Path) -> None:
-    assert f"30m after the loss is over, {HELD}" in text(gxsim.lose(ordered(tmp_path), list("xyz"), duration_s="20m"))
+    (kv,) = gxsim.lose(ordered(tmp_path), list("xyz"), duration_s="20m").lost
+    assert "30m after repair" in str(kv["why"])
+    assert HELD.search(str(kv["why"]))
 
 
 def test_what_returns_with_its_node_has_no_such_reason(tmp_path: Path) -> None:
-    assert "is over" not in text(gxsim.lose(shop(tmp_path, need("web", "db")), "b", duration_s="20m"))
+    (db,) = gxsim.lose(shop(tmp_path, need("web", "db")), "b", duration_s="20m").lost
+    assert "after repair" not in str(db["why"])
 
 
 def test_explain_tells_a_cause_that_is_over_in_the_past_tense(tmp_path: Path) -> None:
@@ -203,9 +208,9 @@ def test_explain_tells_a_cause_that_is_over_in_the_past_tense(tmp_path: Path) ->
     during, after = (gxsim.explain(files, "svc/web", at=at) for at in ("20m", "50m"))
     *_, store, _, first = after.causes.rows()
     assert (first["why"], first["until_s"]) == ("all its nodes were down", 1800)
-    assert HELD in store["why"]
-    assert verdict(after).endswith("cause was Zone/store, until 00:30:00. Now it is held by shop/Service/kv.")
-    assert verdict(during).endswith("first cause: Zone/store.")
+    assert HELD.search(store["why"])
+    *_, ongoing = during.causes.rows()
+    assert (ongoing["object"], ongoing["until_s"]) == (first["object"], None)
 
 
 # ---- the time of a commit -------------------------------------------------------------------------------------------

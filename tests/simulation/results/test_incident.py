@@ -74,7 +74,7 @@ def test_the_incident_is_told_as_in_the_transcript(path: Path, request: pytest.F
 
 def test_there_are_transcripts_of_every_cause_that_a_fault_can_have() -> None:
     text = "\n".join(path.read_text() for path in TRANSCRIPTS)
-    causes = set(re.findall(r"(?:not recovered|never up): [^:]*: ([A-Za-z ]+)(?=:|$)", text, re.MULTILINE))
+    causes = set(re.findall(r"by the end: [^(]*\(([A-Za-z ]+)(?=[:)])", text, re.MULTILINE))
     assert causes >= {"volume", "data lost", "no node fits", "quota", "quorum", "control plane", "not noticed"}
     assert causes >= {"toleration", "not evicted", "termination", "DaemonSet", "order", "image", "not ready"}
     assert causes <= set(map(text_of_cause, REMEDIES))
@@ -256,7 +256,7 @@ def test_an_eviction_is_that_of_a_drain_only_where_its_node_is_drained() -> None
     simulation.at(10.0, lambda sim: sim.components.evictions.evict(sim.state, pod, 10.0))
     rows = told(state, simulation.run(60.0))["incident"].rows()
     sentences = [row["sentence"] for row in rows if row["event"] == "deleted"]
-    assert ["evicted through the API" in sentence for sentence in sentences] == [True]
+    assert ["Eviction API" in sentence for sentence in sentences] == [True]
 
 
 def test_objects_of_several_kinds_are_counted_by_kind() -> None:
