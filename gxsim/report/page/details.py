@@ -5,7 +5,7 @@ from collections import defaultdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.common.ranges import of_first_run
 from gxsim.report.common.unknown import UNKNOWN_CELL
-from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
+from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.run.workload_grids import POD_TONES
 from gxsim.report.sections import quorum
 from gxsim.report.text.formatting import percent
@@ -27,7 +27,7 @@ def page_details(result: Result) -> list[Grid]:
 
 
 def _each_pod(result: Result) -> Grid:
-    columns = {
+    columns: Columns = {
         "Pod": "pod",
         "Node": "node",
         "Failed": "@lost_s",
@@ -46,7 +46,7 @@ def _each_pod(result: Result) -> Grid:
 def _timeline_objects(result: Result) -> Grid:
     entries = {entry["entry"]: entry for entry in table_rows(result, "incident")}
     rows = ({**entries[item["entry"]], **item} for item in table_rows(result, "incident_objects"))
-    columns = {"Time": "@time_s", "Event": "event", "Kind": "kind", "Object": "object", "Node": "node"}
+    columns: Columns = {"Time": "@time_s", "Event": "event", "Kind": "kind", "Object": "object", "Node": "node"}
     return table_grid(result, "incident_objects", "Timeline by object", columns | {"Detail": "detail"}, rows=rows)
 
 
@@ -63,7 +63,7 @@ def _events(result: Result) -> Grid:
         }
         for events in groups.values()
     )
-    columns = {
+    columns: Columns = {
         "Reason": "reason",
         "Kind": "kind",
         "Count": "count",
@@ -75,7 +75,7 @@ def _events(result: Result) -> Grid:
 
 
 def _placement(result: Result) -> Grid:
-    columns = {
+    columns: Columns = {
         "Workload": "workload",
         "Given": "given",
         "Scheduler's choice": lambda item: Cell(item["scheduled"], "" if item["same"] else "warn"),

@@ -13,10 +13,9 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.prometheus.labels import NAME
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import QueryError, Series
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.promql.syntax import Selector, parse
-from gxsim.monitoring.promql.series import QueryError
 from gxsim.monitoring.rules.manager import evaluate_run
 from gxsim.monitoring.scrape.openmetrics import exposition, samples_from
 from gxsim.util.atomic_write import check_folder, check_not_input, write_file

@@ -24,8 +24,8 @@ def data_effects(result: Result) -> Iterator[Effect]:
             yield Effect(Verdict.DATA_LOSS, Topic.DATA, volume["claim"], "data lost", cause, clause)
     for claim in _deleted_claims(result):
         yield Effect(Verdict.DATA_LOSS, Topic.DATA, claim, "data lost", "the PVC was deleted", clause)
-    for pod in sorted({event.name for event in result.timeline.events if event.reason == DIRECTORY_LOST}):
-        yield Effect(Verdict.DATA_LOSS, Topic.DATA, pod, "data lost", "hostPath or emptyDir on a lost disk", clause)
+    for name in sorted({event.name for event in result.timeline.events if event.reason == DIRECTORY_LOST}):
+        yield Effect(Verdict.DATA_LOSS, Topic.DATA, name, "data lost", "hostPath or emptyDir on a lost disk", clause)
 
     outcomes = {key_of_pod(fate): fate["outcome"] for fate in result.tables["pods"].rows()}
     on_failed_nodes = _pods_on_failed_nodes(result)

@@ -11,7 +11,7 @@ from gxsim.report.common.recorded import recorded_grid
 from gxsim.report.run.expectations import expectations_grid
 from gxsim.report.run.node_grids import node_grids
 from gxsim.report.run.storage_grids import storage_grids
-from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
+from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.run.workload_grids import workload_grids
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.consensus import consensus_grids
@@ -87,7 +87,7 @@ def _list_grid(name: str, title: str, heading: str, texts: Sequence[str]) -> Gri
 
 
 def _timeline(result: Result) -> Grid:
-    columns = {
+    columns: Columns = {
         "Time": "@time_s",
         "Seen by": lambda event: EVENT_SOURCES[event["what"]],
         "Event": lambda event: Cell(event["sentence"], EVENT_TONES.get(event["event"], "")),
@@ -105,7 +105,7 @@ def _recovery_order(result: Result) -> Grid:
         latest[key].append(item)
     groups.sort(key=lambda group: group[0]["back_s"] is not None)
     rows = ({**group[-1], "object": listed([item["object"] for item in group], MAX_NAMES)} for group in groups)
-    columns = {
+    columns: Columns = {
         "Recovered": "@back_s",
         "Delay": _recovery_delay,
         "Kind": "kind",
@@ -124,7 +124,7 @@ def _recovery_delay(item: Row) -> Cell:
 
 
 def _network_faults(result: Result) -> Grid:
-    columns = {
+    columns: Columns = {
         "Fault": lambda fault: f"{fault['action']} {_format_amount(fault['amount'], fault['unit'])}".strip(),
         "At": "at",
         "Direction": lambda fault: fault["direction"] or NO_VALUE,

@@ -8,7 +8,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state import READY
 from gxsim.model.base.table import Table
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, groups_note, usage_note
-from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
+from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.simulation.results.nodes import coverage_at_start
@@ -75,7 +75,7 @@ def _failures(result: Result) -> Grid:
             return Cell("never", "bad")
         return Cell(duration(failure["noticed_s"] - failure["lost_s"]))
 
-    columns = {
+    columns: Columns = {
         "Node": "node",
         "Failed": "@lost_s",
         "Detected after": detection,
@@ -90,7 +90,7 @@ def _quorum(result: Result) -> Grid:
     def tolerance(count: int) -> Cell:
         return NO_VALUE if count < 0 else Cell(str(count), "" if count else "warn")
 
-    columns = {
+    columns: Columns = {
         "Group": "group",
         "From": "@from_s",
         "To": "@to_s",
@@ -155,7 +155,7 @@ def _headroom(result: Result) -> Grid:
         fullest = max(failure["largest_cpu_percent"], failure["largest_memory_percent"])
         return -failure["pending"], not failure["first_refusal"], -fullest
 
-    columns = {
+    columns: Columns = {
         "Failed node": "node_lost",
         "Pods": "pods",
         "Rescheduled": lambda failure: f"{failure['placed']} of {failure['to_move']}",

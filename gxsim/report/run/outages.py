@@ -18,8 +18,8 @@ from gxsim.simulation.dependencies.states import FAILS
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.reasons.causes import Cause
 from gxsim.simulation.results.health import is_policy
-from gxsim.simulation.results.workloads import ready_pods
 from gxsim.simulation.results.uptime import without_pods
+from gxsim.simulation.results.workloads import ready_pods
 
 TOPICS = {
     OutageKind.PATH: Topic.REQUESTS,

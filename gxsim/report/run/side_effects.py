@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
@@ -23,11 +23,11 @@ from gxsim.simulation.reasons.causes import Cause, text_of_cause
 from gxsim.simulation.results import jobs, ranges
 from gxsim.simulation.results.cron_jobs import STILL_RUNS
 from gxsim.simulation.results.degradations import OVER_QUOTA
+from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.lags import WRITES
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
-from gxsim.simulation.results.events import memory_events
 
-Row = Mapping[str, Any]
+Row = dict[str, Any]
 SOON_S = 3 * 86400.0  # a probe that fails later than a weekend after the run is no immediate risk
 MIN_FAILED_SHARE = 0.01  # of the requests of a phase; a normal rollout loses fewer
 OUTAGE_SHARE = 0.5
@@ -97,9 +97,9 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
 
     # The table ``unrecovered`` lacks bare pods that run to completion.
     listed = {workload for workload, _, _ in groups}
-    for workload in _rows(result, "workloads"):
-        name = workload["workload"]
-        if name not in listed and workload["kind"] == "Pod" and workload["pending"]:
+    for status in _rows(result, "workloads"):
+        name = status["workload"]
+        if name not in listed and status["kind"] == "Pod" and status["pending"]:
             yield Effect(Verdict.DEGRADED, Topic.PODS, name, "Pending", "no node fits", f"{NAMES} stays Pending")
     for fate in _rows(result, "pods"):
         if fate["workload"] not in listed and fate["kind"] == "Pod" and fate["outcome"] in ranges.NOT_RECOVERED:
@@ -115,10 +115,10 @@ def _killed_pods(result: Result) -> Iterator[Effect]:
         impact = f"{fate} {count} times" if count > 1 else fate
         yield Effect(Verdict.DEGRADED, Topic.PODS, workload, impact, "out of memory", f"{NAMES} runs out of memory")
     reported = {*(workload for workload, _ in kills), *result.tables["unrecovered"].columns["workload"]}
-    for workload in _rows(result, "workloads"):
-        if workload["restarts"] > 1 and workload["workload"] not in reported:
-            impact, clause = f"{workload['restarts']} restarts", f"pods of {NAMES} restart repeatedly"
-            yield Effect(Verdict.WARNING, Topic.PODS, workload["workload"], impact, "containers keep exiting", clause)
+    for status in _rows(result, "workloads"):
+        if status["restarts"] > 1 and status["workload"] not in reported:
+            impact, clause = f"{status['restarts']} restarts", f"pods of {NAMES} restart repeatedly"
+            yield Effect(Verdict.WARNING, Topic.PODS, status["workload"], impact, "containers keep exiting", clause)
 
 
 def _drains(result: Result) -> Iterator[Effect]:

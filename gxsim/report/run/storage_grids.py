@@ -7,7 +7,7 @@ from operator import itemgetter
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.common.unknown import UNKNOWN_CELL
-from gxsim.report.run.table_grid import Row, table_grid, table_rows
+from gxsim.report.run.table_grid import Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid
 from gxsim.simulation.results.degradations import empty_disks
@@ -30,7 +30,7 @@ def _disks(result: Result) -> Grid:
         return "→".join(f"{share:.0f}" for share in shares) + "%"
 
     rows = (disk for disk in table_rows(result, "disks") if disk["alert_s"] is not None or disk["pressure_s"])
-    columns = {
+    columns: Columns = {
         "Node": "node",
         "Size": lambda disk: decimal(disk["size_bytes"]),
         "Used (start→peak→end)": usage,
@@ -52,7 +52,7 @@ def _full_disks(result: Result) -> Grid:
         recoveries_s = [pod["back_s"] for pod in pods]
         names = listed([pod["pod"] for pod in pods], MAX_NAMES)
         rows.append({**pods[0], "pod": names, "back_s": None if None in recoveries_s else max(recoveries_s)})
-    columns = {
+    columns: Columns = {
         "Node": "node",
         "Full at": "@from_s",
         "Pods": "pod",
@@ -65,7 +65,7 @@ def _full_disks(result: Result) -> Grid:
 def _volumes(result: Result) -> Grid:
     rows = [volume for volume in table_rows(result, "volumes") if volume["lost"] or volume["unreachable_s"]]
     rows.sort(key=lambda item: (not item["lost"], bool(item["replicated"]), bool(item["backup"]), item["claim"]))
-    columns = {
+    columns: Columns = {
         "PVC": "claim",
         "Node": "node",
         "Size": "size_bytes",
@@ -85,7 +85,7 @@ def _data_at_risk(result: Result) -> Grid:
         {"workloads": listed(list(dict.fromkeys(workloads)), MAX_NAMES), **dict(zip(titles, cells, strict=True))}
         for cells, workloads in groups.items()
     )
-    columns = {"Volumes of": "workloads", **{title: itemgetter(title) for title in titles}}
+    columns: Columns = {"Volumes of": "workloads", **{title: itemgetter(title) for title in titles}}
     legend = "Worst-case data loss and recovery time by kind of failure, whether or not this scenario has it."
     return table_grid(result, "data_at_risk", "Data at risk", columns, rows=rows, legend=legend)
 

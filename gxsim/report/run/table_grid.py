@@ -10,6 +10,7 @@ from gxsim.util.units import human_bytes
 
 Row = Mapping[str, Any]
 Formatter = Callable[[Row], str | Cell]
+Columns = dict[str, str | Formatter]
 NO_VALUE = Cell("–", "quiet")
 CLOCK = "@"  # before the name of a column with points in time, as opposed to durations
 
@@ -23,7 +24,7 @@ def table_grid(
     result: Result,
     table: str,
     title: str,
-    columns: Mapping[str, str | Formatter],
+    columns: Columns,
     *,
     rows: Iterable[Row] | None = None,
     legend: str = "",

@@ -1,10 +1,10 @@
 """The detail tables on Services, pods, workloads and Jobs."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.run.table_grid import NO_VALUE, Row, table_grid, table_rows
+from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Tone
 from gxsim.simulation.dependencies.states import FAILS, STATES
@@ -28,7 +28,7 @@ def workload_grids(result: Result) -> Iterator[Grid]:
 def _services(result: Result) -> Grid:
     services = [item for item in table_rows(result, "services") if item["none_s"] or item["degraded_s"]]
     services.sort(key=lambda service: (-service["none_s"], -service["degraded_s"], service["service"]))
-    columns = {
+    columns: Columns = {
         "Service": "service",
         "Endpoints": _fewest_endpoints,
         "Down": "none_s",
@@ -56,7 +56,7 @@ def _dependants(result: Result) -> Grid:
         {**items[0], "object": listed([item["object"] for item in items], MAX_NAMES), "why": why}
         for (*_, why), items in groups.items()
     )
-    columns = {
+    columns: Columns = {
         "Object": lambda item: f"{item['kind']} {item['object']}",
         "State": lambda item: Cell("down", "bad") if item["state"] == STATES[FAILS] else Cell("at risk", "warn"),
         "For": "failing_s",
@@ -74,7 +74,7 @@ def _unrecovered(result: Result) -> Grid:
         {**min(members, key=lambda pods: pods["since_s"]), "pods": sum(pods["pods"] for pods in members)}
         for members in groups.values()
     )
-    columns = {"Workload": "workload", "Pods": "pods", "Since": "@since_s", "Why": "why", "Fix": "remedy"}
+    columns: Columns = {"Workload": "workload", "Pods": "pods", "Since": "@since_s", "Why": "why", "Fix": "remedy"}
     return table_grid(result, "unrecovered", "Pods that are not ready at the end", columns, rows=rows)
 
 
@@ -84,12 +84,12 @@ def _pods(result: Result) -> Grid:
         outcome = f"moved to {fate['successor_node']}" if fate["outcome"] == "moved" else fate["outcome"]
         why = text_of_cause(fate["cause"]) if fate["outcome"] in NOT_RECOVERED else fate["why"]
         groups[fate["workload"], Cell(outcome, POD_TONES.get(fate["outcome"], "")), why].append(fate["without_s"])
-    rows = [
+    rows: list[Row] = [
         {"workload": workload, "pods": len(downtimes_s), "without_s": max(downtimes_s), "outcome": outcome, "why": why}
         for (workload, outcome, why), downtimes_s in groups.items()
     ]
     rows.sort(key=lambda pods: (not pods["outcome"].tone, -pods["without_s"], pods["workload"]))
-    columns = {
+    columns: Columns = {
         "Workload": "workload",
         "Pods": "pods",
         "Downtime": "without_s",
@@ -105,7 +105,7 @@ def _workloads(result: Result) -> Grid:
         for workload in table_rows(result, "workloads")
         if workload["answering_end"] < workload["desired"] or workload["pending"] or workload["restarts"]
     )
-    columns = {
+    columns: Columns = {
         "Workload": "workload",
         "Desired": "desired",
         "Ready at start": "answering_start",
@@ -121,7 +121,7 @@ def _cron_jobs(result: Result) -> Grid:
     with_jobs = set(result.tables["jobs"].columns["cron_job"])
     rows = [item for item in table_rows(result, "cron_jobs") if item["due"] or item["cron_job"] in with_jobs]
     rows.sort(key=lambda item: (-item["failed"] - item["skipped"] + item["skipped_suspended"], -item["late"]))
-    columns = {
+    columns: Columns = {
         "CronJob": "cron_job",
         **{name.capitalize(): name for name in ("due", "late", "skipped", "failed", "succeeded")},
         "Longest gap": "without_success_s",
@@ -135,7 +135,7 @@ def _jobs(result: Result) -> Grid:
     """Tabulate the Jobs, except those of a CronJob that run as planned."""
     rows = [job for job in table_rows(result, "jobs") if not job["cron_job"] or job["why"] or jobs.has_failed(job)]
     rows.sort(key=lambda job: job["outcome"] not in JOB_TONES)
-    columns = {
+    columns: Columns = {
         "Job": "job",
         "Created": "@created_s",
         "Ended": "@ended_s",
@@ -147,13 +147,13 @@ def _jobs(result: Result) -> Grid:
     return table_grid(result, "jobs", "Jobs", columns, rows=rows, legend=legend)
 
 
-def _run_time_legend(rows: list[dict], name_column: str) -> str:
+def _run_time_legend(rows: Sequence[Row], name_column: str) -> str:
     assumption = jobs.run_time_assumption({item[name_column]: item["assumed_run_s"] for item in rows})
     return f"Assumed: {assumption}." if assumption else ""
 
 
 def _lags(result: Result) -> Grid:
-    columns = {
+    columns: Columns = {
         "Workload": "workload",
         "Probe": "probe",
         "Source": "target",
@@ -166,5 +166,5 @@ def _lags(result: Result) -> Grid:
 
 def _scrape_targets(result: Result) -> Grid:
     rows = (target for target in table_rows(result, "scrape_targets") if not target["is_up"])
-    columns = {"Job": "job", "Instance": "instance", "Why": "why"}
+    columns: Columns = {"Job": "job", "Instance": "instance", "Why": "why"}
     return table_grid(result, "scrape_targets", "Scrape targets that are down", columns, rows=rows)
