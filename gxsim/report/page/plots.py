@@ -221,9 +221,9 @@ def _timeline(result: Result, extent: Extent) -> Chart:
 
 def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> Chart:
     legend = (
-        ("all endpoints", "whole", False),
-        ("fewer endpoints", "warn", False),
-        ("no endpoint", "bad", False),
+        ("up", "whole", False),
+        ("degraded", "warn", False),
+        ("down", "bad", False),
         ("not yet detected", "down", True),
     )
     touched = [row for row in result.tables["services"].rows() if row["degraded_s"] or row["none_s"]]
