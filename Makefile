@@ -12,7 +12,7 @@ PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without cached bytecode every process compiles gxsim and its dependencies again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-slow test-all check bench bench-parts docs history validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check bench bench-parts docs notebooks history validate fit swarm fuzz clean
 
 demo: $(RUNTIME)  ## fail a node of the bundled GX cluster, then show its headroom; exit code 1 means an outage
 	$(BIN)/gxsim lose srv1089624 -f gx --for 6h || test $$? = 1
@@ -33,7 +33,7 @@ check: $(READY)  ## lint, format, import layers, types
 	$(BIN)/lint-imports --no-cache
 	$(BIN)/mypy gxsim
 
-bench: $(READY)  ## the table of docs/speed.md; or NODES=10,100, or ONLY=place
+bench: $(READY)  ## the table of docs/development/benchmarks.md; or NODES=10,100, or ONLY=place
 	@$(BIN)/python -m benchmarks.table $(if $(NODES),--nodes $(NODES)) $(if $(ONLY),--only '$(ONLY)')
 
 bench-parts: $(READY)  ## single kernels and mechanisms, for tuning
@@ -55,7 +55,10 @@ fuzz: $(READY)  ## property tests on new examples, then 100 000 commands on muta
 docs: $(READY)  ## write what is generated from the code
 	$(BIN)/python docs/generate.py
 
-history: $(READY)  ## replay the recorded incidents, and write docs/history.md and its figure in the README
+notebooks: $(READY)  ## execute the notebooks and store their outputs
+	$(BIN)/python notebooks/execute.py
+
+history: $(READY)  ## replay the recorded incidents, and write docs/fabric/incidents.md and its figure in the README
 	$(BIN)/python docs/history_page.py
 
 $(RUNTIME): pyproject.toml

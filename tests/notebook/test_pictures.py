@@ -14,6 +14,7 @@ from xml.etree import ElementTree
 import pytest
 
 import gxsim
+from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
 from gxsim.errors import ScenarioError
 from gxsim.notebook.pictures import cluster_image, draw_picture, failure_image
 from gxsim.report.capacity.node_blocks import nodes_picture
@@ -195,7 +196,10 @@ def test_a_run_has_its_answer_as_title(shop: Any, tmp_path: Path) -> None:
 
 
 def test_a_search_that_was_limited_says_at_least(shop: Any) -> None:
-    assert "at least 3" in drawn(shop.headroom(max_limit=3).answer)
+    answer = shop.headroom().answer
+    limited = {"limited": True, "fits": 3, "binds": SEARCH_LIMIT}
+    fits = answer.fits.schema.table(row | limited for row in answer.fits.rows())
+    assert "at least 3" in drawn(replace(answer, fits=fits))
 
 
 def test_the_loss_of_the_control_plane_does_not_hide_the_capacity(shop: Any) -> None:

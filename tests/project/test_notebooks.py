@@ -1,4 +1,4 @@
-"""Notebooks run from top to bottom, use public names only, and are stored without outputs."""
+"""Notebooks run from top to bottom, use public names only, and are stored with their outputs."""
 
 import re
 from pathlib import Path
@@ -11,6 +11,7 @@ import gxsim
 from tests.support.paths import ROOT
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
+MAX_IMAGE_BYTES = 150_000  # in Base64
 
 
 @pytest.fixture(params=NOTEBOOKS, ids=lambda path: path.name)
@@ -18,10 +19,22 @@ def notebook(request: pytest.FixtureRequest) -> nbformat.NotebookNode:
     return nbformat.read(request.param, as_version=4)
 
 
-def test_it_is_stored_without_outputs(notebook: nbformat.NotebookNode) -> None:
+def test_it_is_stored_with_figures_and_without_errors(notebook: nbformat.NotebookNode) -> None:
     nbformat.validate(notebook)
     code = [cell for cell in notebook.cells if cell.cell_type == "code"]
-    assert all(cell.outputs == [] and cell.execution_count is None for cell in code)
+    outputs = [output for cell in code for output in cell.outputs]
+    assert [cell.execution_count for cell in code] == list(range(1, len(code) + 1))
+    assert not [output for output in outputs if output.output_type == "error" or output.get("name") == "stderr"]
+    images = [output.data["image/png"] for output in outputs if "image/png" in output.get("data", {})]
+    assert 0 < max(map(len, images)) < MAX_IMAGE_BYTES
+
+
+def test_it_is_stored_without_traces_of_the_machine(notebook: nbformat.NotebookNode) -> None:
+    assert set(notebook.metadata) == {"kernelspec"}
+    assert not any(cell.metadata for cell in notebook.cells)
+    text = nbformat.writes(notebook)
+    assert not re.search(r"(?<![\w+/])/(?:tmp|home|Users)/|0x[0-9a-f]{12}\b|model_id", text)
+    assert str(ROOT) not in text
 
 
 def test_it_uses_public_names_only(notebook: nbformat.NotebookNode) -> None:
