@@ -10,6 +10,7 @@ import nbformat
 from nbclient import NotebookClient
 from PIL import Image
 
+ROOT = Path(__file__).resolve().parent.parent
 CELL_TIMEOUT_S = 600
 PALETTE_SIZE = 128  # ample for charts, at a third of the file size
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
@@ -27,7 +28,8 @@ def execute(path: Path) -> None:
         cell.metadata = {}
         if cell.cell_type == "code":
             cell.outputs = [_for_storage(output) for output in cell.outputs if not _needs_kernel(output)]
-    nbformat.write(notebook, path)
+    text = nbformat.writes(notebook).replace(f"{ROOT.as_posix()}/", "")  # findings name the bundled manifests
+    path.write_text(f"{text}\n", encoding="utf-8")
 
 
 def _needs_kernel(output: nbformat.NotebookNode) -> bool:

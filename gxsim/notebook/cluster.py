@@ -839,7 +839,8 @@ class Cluster:
         if not self._revision.has_nodes:
             return None
         placed = self._placed
-        summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=placed.beginning)
+        beginning = placed.beginning.in_documents()
+        summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=beginning)
         footer = frames_html(["nodes", "workloads", "pods", "services", "volumes"])
         return answer_html(summary, figure=cluster_image(placed), footer=footer)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -62,7 +62,9 @@ class Reply:
 
     @cached_property
     def _report(self) -> Answer:
-        return render(self.answer, **self._render_options)
+        report = render(self.answer, **self._render_options)
+        # Notebooks are shared, so notes name files without the folders of this machine.
+        return replace(report, beginning=report.beginning and report.beginning.in_documents())
 
     @cached_property
     def _table_names(self) -> dict[str, str]:
