@@ -1,1 +1,6 @@
-"""Simulate Prometheus and Alertmanager over a Timeline. Start with ``diagnosis.watch``."""
+"""Simulate Prometheus and Alertmanager over the Timeline of a run.
+
+The data flows from ``config`` (jobs, rules and routes) through ``exporters`` and ``scrape`` (series), ``rules``
+(alerts) and ``alertmanager`` (notifications) to ``diagnosis`` (verdicts). Start with ``scraper`` and
+``diagnosis.observation``.
+"""

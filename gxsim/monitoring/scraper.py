@@ -1,4 +1,4 @@
-"""From a run and a Prometheus to its series, which are made when an expression first names them."""
+"""Scrape a run as a Prometheus would. Series are built lazily, when a query first names their metric."""
 
 import math
 from collections import defaultdict
@@ -17,9 +17,8 @@ from gxsim.monitoring.exporters import registry
 from gxsim.monitoring.promql.series import Series
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.scrape.reachability import Destination, Route
-from gxsim.monitoring.scrape.relabel import name_after
+from gxsim.monitoring.scrape.relabel import name_after, stored_labels
 from gxsim.monitoring.scrape.replicas import Replica, needed_replicas, pods_of
-from gxsim.monitoring.scrape.sample_labels import stored_labels
 from gxsim.monitoring.scrape.sampling import Grid, Scrapes, merged, windows_of
 from gxsim.monitoring.scrape.scrape_notes import Doubt, notes_on_doubled, notes_on_scrapes
 from gxsim.monitoring.scrape.scraped import Scraped, Target
@@ -32,12 +31,15 @@ UP = "up"
 
 @collector_paused()
 def scraped(run: Run, prometheus: Prometheus) -> list[Scraped]:
-    """What each replica of *prometheus* has seen of *run*; only one where that runs throughout and reaches all."""
+    """Scrape *run* with each replica of *prometheus*.
+
+    Only one replica is returned if it runs throughout and reaches every target.
+    """
     return [_Scraper(run, prometheus, replica).result() for replica in needed_replicas(run, prometheus)]
 
 
 class _Page:
-    """What *target* reads at one *endpoint* while *succeeds* is 1."""
+    """The metrics page that *target* reads from one endpoint."""
 
     def __init__(self, target: Target, grid: Grid, route: Route, lives_s: Sequence[tuple[float, float]]):
         self.target, self.endpoint = target, route.endpoint
@@ -45,16 +47,18 @@ class _Page:
 
     @cached_property
     def scrapes(self) -> Scrapes:
+        """The successful scrapes of this page."""
         return Scrapes(self._grid, windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s))
 
     @cached_property
     def without_markers(self) -> Scrapes:
+        """The same scrapes without staleness markers, for samples that carry their own timestamps."""
         windows = windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s)
         return Scrapes(self._grid, windows, marks_stale=False)
 
 
 class _Source(NamedTuple):
-    """The metric *name* of *exporter* at all its *pages* in one job."""
+    """The metric *name* of *exporter* on all of its *pages* in one job."""
 
     exporter: Exporter
     name: str
@@ -62,7 +66,7 @@ class _Source(NamedTuple):
 
 
 class _Scraper:
-    """The targets of one replica, and the series of each metric."""
+    """Discovers the targets of one Prometheus replica and builds the series of each metric on demand."""
 
     def __init__(self, run: Run, prometheus: Prometheus, replica: Replica):
         self._run, self._prometheus, self._replica = run, prometheus, replica
@@ -78,6 +82,7 @@ class _Scraper:
         self._sources = self._sources_by_name()
 
     def result(self) -> Scraped:
+        """Return the targets, the notes and a lazily filled store."""
         pods = tuple(life.pod for life in self._replica if life.pod != NONE)
         return Scraped(
             prometheus=self._prometheus,
@@ -94,7 +99,7 @@ class _Scraper:
         )
 
     def _readers(self) -> Iterable[list[ScrapeConfig]]:
-        """The jobs that read each page of an exporter."""
+        """Return, for each endpoint with simulated metrics, the jobs that scrape it."""
         jobs = defaultdict[Endpoint, list[ScrapeConfig]](list)
         for (job, _), pages in self._pages.items():
             for page in pages:
@@ -102,12 +107,12 @@ class _Scraper:
         return jobs.values()
 
     def _target(self, job: ScrapeConfig, listing: Listing) -> Target:
-        """The target of *listing*; its pages are kept."""
+        """Build the target for *listing* and register its metrics pages."""
         run, request = self._run, listing.request
-        seen = {pod: as_seen_by(run, pod, listing) for pod in self._alive}
-        listed = next(iter(seen.values()), listing.listed)
-        if any(signal is not listed for signal in seen.values()):
-            listed = any_of(*(all_of(seen[pod], alive) for pod, alive in self._alive.items()))
+        listed_by_pod = {pod: as_seen_by(run, pod, listing) for pod in self._alive}
+        listed = next(iter(listed_by_pod.values()), listing.listed)
+        if any(signal is not listed for signal in listed_by_pod.values()):
+            listed = any_of(*(all_of(listed_by_pod[pod], alive) for pod, alive in self._alive.items()))
         destinations = {pod: destination_of(run, listing, pod) for pod in self._alive}
         routes = list(self._routes(job, listing, listed, destinations))
         target = Target(
@@ -132,7 +137,11 @@ class _Scraper:
     def _routes(
         self, job: ScrapeConfig, listing: Listing, listed: Signal, destinations: Mapping[int, Destination]
     ) -> Iterator[tuple[Route, list[Exporter]]]:
-        """Where and when scrapes of *listing* succeed, and what serves them; *destinations* are by scraper."""
+        """Yield each endpoint behind *listing* with the times at which scrapes succeed, and the exporters that serve
+        it.
+
+        *destinations* is keyed by the row index of the Prometheus pod that scrapes.
+        """
         run = self._run
         for pod, alive in self._alive.items():
             destination = destinations[pod]
@@ -152,7 +161,10 @@ class _Scraper:
     def _exceeds_limit(
         self, job: ScrapeConfig, listing: Listing, endpoint: Endpoint, exporters: Iterable[Exporter]
     ) -> bool:
-        """Whether more simulated samples than ``sample_limit`` are left after relabeling, when it is first listed."""
+        """Return True if more than ``sample_limit`` simulated samples remain after relabeling.
+
+        The samples are counted when the target is first discovered.
+        """
         first_s, version = max(listing.listed.intervals()[0][0], 0.0), self._prometheus.version
         samples = (
             stored_labels(job, listing.request.labels, name, tuple(exposed.items()), version)
@@ -164,18 +176,22 @@ class _Scraper:
         return any(islice(filter(None, samples), job.sample_limit, None))
 
     def _sources_by_name(self) -> dict[str, list[_Source]]:
-        """The sources of each name that is stored; one whose name depends on labels is read at once to know it."""
+        """Index the metric sources by the name under which they are stored after relabeling.
+
+        A source whose stored name depends on its labels has to be read right away.
+        """
         sources = defaultdict[str, list[_Source]](list)
         for (job, exporter), pages in self._pages.items():
             for name, stored in _stored_names(job, exporter):
                 source = _Source(exporter, name, pages)
-                names = [stored] if stored is not None else [dict(one.labels)[NAME] for one in self._read(source)]
-                for one in dict.fromkeys(filter(None, names)):
-                    sources[one].append(source)
+                names = [stored] if stored is not None else [dict(series.labels)[NAME] for series in self._read(source)]
+                for stored_name in dict.fromkeys(filter(None, names)):
+                    sources[stored_name].append(source)
         return sources
 
     @collector_paused()
     def _series(self, name: str) -> Iterable[Series]:
+        """Build all series that are stored under the metric *name*."""
         parts = defaultdict[Labels, list[Series]](list)
         for page in self._reports if name == UP else ():
             if series := page.scrapes.series(tuple(sorted(((NAME, UP), *page.target.labels))), page.target.up):
@@ -184,9 +200,10 @@ class _Scraper:
             for series in self._read(source):
                 if (NAME, name) in series.labels:
                     parts[series.labels].append(series)
-        return [merged(same) for same in parts.values()]
+        return [merged(same_labels) for same_labels in parts.values()]
 
     def _read(self, source: _Source) -> Iterator[Series]:
+        """Yield the relabeled series of *source* from each of its pages."""
         exporter, name, pages = source
         job, metric, version = pages[0].target.job, exporter.metrics[name], self._prometheus.version
         lacks_markers = exporter.has_timestamps(name) and job.honor_timestamps and not job.track_timestamps_staleness
@@ -200,10 +217,11 @@ class _Scraper:
 
 @lru_cache(maxsize=1024)
 def _stored_names(job: ScrapeConfig, exporter: Exporter) -> list[tuple[str, str | None]]:
+    """Pair each metric of *exporter* with its name after relabeling: "" if dropped, None if it depends on labels."""
     return [(name, name_after(name, job.metric_relabelings)) for name in exporter.metrics]
 
 
 @lru_cache(maxsize=2**16)
 def _offset(labels: Labels) -> int:
-    """What spreads the scrapes over their interval, as Target.offset in prometheus scrape/target.go does by a hash."""
+    """Hash target labels to spread scrapes over their interval, like Target.offset in prometheus scrape/target.go."""
     return object_key("", labels_text(labels))

@@ -18,8 +18,7 @@ from gxsim.model.prometheus.prometheus import (
 )
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import ABSENT, ALWAYS, Signal, counter, steps, within
-from gxsim.monitoring.scrape.relabel import relabeled
-from gxsim.monitoring.scrape.sample_labels import stored_labels
+from gxsim.monitoring.scrape.relabel import relabeled, stored_labels
 from gxsim.monitoring.scrape.sampling import Grid, Scrapes, merged, windows_of
 from gxsim.monitoring.scrape.scraped import Scraped
 from gxsim.monitoring.scraper import scraped

@@ -1,4 +1,4 @@
-"""Which alert fires after which failure, and who is notified: the function behind ``gxsim alerts``."""
+"""Find which alerts fire after which failure and who is notified. This is the function behind ``gxsim alerts``."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -32,16 +32,17 @@ from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.scope import scope_of
 from gxsim.util.progress import SIMULATE, step
 
-MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluster
+MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # Failures times pods in the cluster.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Alerting(Answer):
-    """The alerts of a scenario, or of the standard failures; ``kinds`` then has the kind of each by its name.
+    """The result of ``alerts``, for a Scenario or for the standard failures.
 
-    ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario. ``refused_connections``
-    has the scrapes and notifications that network policies refuse; None without policies. ``lags`` are those of
-    probes that allow an age; None without any. ``absent`` are the Prometheuses that do not run even without a fault.
+    ``verdicts`` covers the Scenario's ``fires`` and ``notified`` expectations. ``kinds`` maps the name of each standard
+    failure to its kind. ``refused_connections`` lists the scrapes and notifications that NetworkPolicies deny, and is
+    None without policies. ``lags`` covers the probes that allow a maximum age, and is None without any. ``absent``
+    lists the Prometheus servers that are down even without a fault.
     """
 
     alerts: Table
@@ -60,7 +61,7 @@ class Alerting(Answer):
 
     @property
     def passed(self) -> bool:
-        """Whether every expectation holds."""
+        """True if every expectation holds."""
         return all(verdict.holds for verdict in self.verdicts)
 
 
@@ -75,19 +76,54 @@ def alerts(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Alerting:
-    """Which alerts of the input fire for the faults of its Scenario, when, and which receivers are notified.
+    """Simulate failures and report which alerts fire, when, and which receivers are notified.
 
-    With *matrix*, or without a Scenario, the standard failures are played one by one instead: each node, zone, workload
-    and part of the control plane for an hour; with *namespace* those of its workloads and their nodes.
-    *prometheus_version*, 2 or 3, takes the place of that of the input. The other arguments are as for ``run``.
-    Raises ScenarioError.
+    The cluster is scraped as its Prometheus would scrape it, the rules are evaluated, and the alerts are routed as
+    Alertmanager would route them. An alert that also fires without faults is not counted for a failure. Times in a real
+    cluster can differ by up to a scrape interval plus an evaluation interval.
+
+    Parameters
+    ----------
+    paths : str, Path, Case or a sequence of paths
+        Manifests, a snapshot or a Scenario, plus any rule files, ``prometheus.yml`` and ``alertmanager.yml``.
+    matrix : bool, optional
+        Simulate the standard failures one at a time instead of the Scenario's faults: each node, zone, workload and
+        control-plane component fails for an hour. By default, this is done if the input has no Scenario.
+    seed : int, optional
+        Random seed. Defaults to that of the Scenario.
+    namespace : str, optional
+        Limit the standard failures to the workloads of this namespace and their nodes.
+    prometheus_version : {2, 3}, optional
+        Major version of Prometheus. Defaults to the version in the input, or else 3.
+    node_shapes, variables, strict
+        As for ``run``.
+
+    Returns
+    -------
+    Alerting
+        The tables ``alerts``, ``alert_failures``, ``silent_rules``, ``alert_rules`` and ``receivers``, and the verdicts
+        on the Scenario's alert expectations.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, has no nodes, or has too many standard failures for its number of pods.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> rule = "{alert: TargetDown, expr: up == 0, for: 5m}"
+    >>> _ = Path("rules.yaml").write_text("groups: [{name: nodes, rules: [" + rule + "]}]")
+    >>> result = gxsim.alerts(["shop.yaml", "rules.yaml"])
+    >>> [(row["alert"], row["verdict"]) for row in result.alert_rules.rows()]
+    [('TargetDown', 'fires')]
     """
     case = case_of(paths, node_shapes, variables, strict=strict).with_seed(seed)
     if not case.cluster.nodes:
         problem = "the input has no nodes; add the cluster's Node objects, or define nodes with "
         raise ScenarioError("nodes", problem, EXAMPLE)
     case.check_names(*case.scenario.data_plane)
-    scope_of(case, namespace)  # raises for one that the input lacks
+    scope_of(case, namespace)  # Raises if the input lacks the namespace.
     with case.located():
         is_matrix = case.document is None if matrix is None else matrix
         runs = AlertRuns(Start(case), standard.HORIZON_S if is_matrix else case.scenario.horizon_s, prometheus_version)
@@ -96,7 +132,8 @@ def alerts(
         with step(SIMULATE, "alerts"):
             run = runs.run(case.scenario.faults) if case.scenario.faults else runs.calm.watch.run
             tables: dict[str, Any] = by_name(*alert_tables(runs.calm, runs.outcomes(run)), *_refused(runs, run))
-            tables |= by_name(lags) if len(lags := lag_table(run.health)) else {}
+            if len(lags := lag_table(run.health)):
+                tables |= by_name(lags)
         verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
     return Alerting(
         **tables,
@@ -109,6 +146,7 @@ def alerts(
 
 
 def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
+    """Simulate each standard failure, limited to *namespace* if set, and build the result."""
     start = runs.start
     failures = standard_failures(start.settled, namespace)
     if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MOST_PODS_IN_MATRIX:
@@ -132,16 +170,19 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
 
 
 def _refused(runs: AlertRuns, run: Run) -> list[Table]:
+    """Return the table of denied monitoring connections as a list, which is empty without NetworkPolicies."""
     return [refused_in_monitoring(run, runs.setup)] if run.health.refusals else []
 
 
 def _outcome(runs: AlertRuns, failure: Failure) -> Outcome:
+    """Simulate one standard *failure* and return its outcome under the failure's title."""
     outcome = runs.outcomes(runs.run(standard_faults(runs.start.settled, failure)))[0]
     return outcome._replace(failure=outcome.failure._replace(name=failure.title, subjects=frozenset()))
 
 
 def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> Beginning:
-    doubts = notes_on_doubts(tables["refused_connections"]) if "refused_connections" in tables else ()
+    """Return the description of the initial state, with the notes on monitoring and on *tables* added."""
+    policy_notes = notes_on_doubts(tables["refused_connections"]) if "refused_connections" in tables else ()
     return monitored_beginning(runs.start, runs.setup).with_notes(
-        [*notes_on_causes(tables["alerts"]), *runs.notes, *doubts]
+        [*notes_on_causes(tables["alerts"]), *runs.notes, *policy_notes]
     )

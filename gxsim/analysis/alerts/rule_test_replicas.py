@@ -1,4 +1,4 @@
-"""The Prometheus that a test of rules asks: its series, typed or scraped in a scenario, and its rules evaluated."""
+"""Build the Prometheus that a rule test queries, from its ``input_series`` or by scraping a scenario."""
 
 import math
 from dataclasses import dataclass, replace
@@ -16,23 +16,23 @@ from gxsim.model.prometheus.prometheus import Prometheus
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.config.rule_test_files import EVALUATION_INTERVAL_MS, Alert, RuleTest, Sample
-from gxsim.monitoring.diagnosis import watch
+from gxsim.monitoring.diagnosis.watch import Replica as SimulatedReplica
 from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import Series, Vectors
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.promql.syntax import duration_text
 from gxsim.monitoring.promql.templates import render
-from gxsim.monitoring.promql.vectors import Vectors
-from gxsim.monitoring.rules.activation import Activation, Evaluated
+from gxsim.monitoring.rules.alert_states import Activation, Evaluated
 from gxsim.monitoring.rules.manager import evaluate_groups
 from gxsim.monitoring.scraper import scraped
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Replica:
-    """A *prometheus* that has *evaluated* its rules into *store*; it runs during *lives_s* from *start_ms* on.
+    """A *prometheus* that has *evaluated* its rules into *store*.
 
-    *simulated* is the replica of a scenario that it stands for; None with typed series.
+    It runs during *lifetimes_s*, in seconds after the Unix time *start_ms*. *simulated* is the scenario's replica
+    behind it, or None for ``input_series``.
     """
 
     prometheus: Prometheus
@@ -41,19 +41,24 @@ class Replica:
     start_ms: int
     lives_s: tuple[tuple[float, float], ...] = ((0.0, math.inf),)
     notes: tuple[Note, ...] = ()
-    simulated: watch.Replica | None = None
+    simulated: SimulatedReplica | None = None
 
     def runs_at(self, time_ms: int) -> bool:
-        """Whether it runs *time_ms* after the start."""
+        """Return True if Prometheus is running *time_ms* after the start."""
         return any(start_s <= time_ms / 1000 < end_s for start_s, end_s in self.lives_s)
 
     def samples(self, expression: str, time_ms: int) -> list[Sample]:
-        """What *expression* gives *time_ms* after the start, sorted; raises QueryError."""
+        """Evaluate *expression* *time_ms* after the start and return the sorted samples.
+
+        Raise QueryError if it fails.
+        """
         labels, values, present, _ = self._vector(self.store, expression, self.start_ms + time_ms)
-        return sorted((one, float(values[row, 0])) for row, one in enumerate(labels) if present[row, 0])
+        return sorted(
+            (series_labels, float(values[row, 0])) for row, series_labels in enumerate(labels) if present[row, 0]
+        )
 
     def activations(self, name: str, time_ms: int) -> list[Activation]:
-        """The alerts *name* that are pending or firing *time_ms* after the start."""
+        """Return the alerts called *name* that are pending or firing *time_ms* after the start."""
         unix_ms = self.start_ms + time_ms
         return [
             alert
@@ -63,7 +68,10 @@ class Replica:
         ]
 
     def firing(self, name: str, time_ms: int, external_url: str) -> list[Alert]:
-        """The alerts *name* that fire *time_ms* after the start, sorted; raises NotSupported."""
+        """Return the sorted labels and annotations of the alerts called *name* that fire *time_ms* after the start.
+
+        Raise NotSupported if an annotation runs a query that gxsim cannot evaluate.
+        """
         unix_ms = self.start_ms + time_ms
         return sorted(
             (
@@ -75,7 +83,7 @@ class Replica:
         )
 
     def _annotations(self, alert: Activation, unix_ms: int, external_url: str) -> Labels:
-        """The annotations as the last evaluation up to *unix_ms* that had a result for *alert* expanded them."""
+        """Expand the annotations of *alert* as of the last evaluation up to *unix_ms* that had a result for it."""
         evaluation_ms, value = self._last_result(alert, unix_ms)
         seen = self._seen_by(alert.rule, evaluation_ms)
         texts = {
@@ -95,7 +103,7 @@ class Replica:
         return tuple(sorted(texts.items()))
 
     def _last_result(self, alert: Activation, unix_ms: int) -> tuple[int, float]:
-        """The last evaluation up to *unix_ms* at which the rule of *alert* gave its series, and the value."""
+        """Return the time and value of the last evaluation up to *unix_ms* that returned the series of *alert*."""
         for time_ms in reversed(range(alert.pending_ms, unix_ms + 1, alert.interval_ms)):
             labels, values, present, _ = self._vector(self._seen_by(alert.rule, time_ms), alert.rule.expr, time_ms)
             if alert.series in labels and present[row := labels.index(alert.series), 0]:
@@ -103,16 +111,17 @@ class Replica:
         return alert.pending_ms, alert.value
 
     def _seen_by(self, rule: Rule, unix_ms: int) -> Store:
-        """The store as *rule* finds it at *unix_ms*: what only later rules record has no sample of that time yet."""
-        rules = [one for group in self.prometheus.groups for one in group.rules]
+        """Return the store as *rule* sees it at *unix_ms*, before later rules record their samples of that time."""
+        rules = [other for group in self.prometheus.groups for other in group.rules]
         position = rules.index(rule)
-        earlier, later = (
-            {one.name for one in part if not one.is_alert} for part in (rules[:position], rules[position:])
-        )
-        late = later - earlier
-        return Store(
-            self.store.names, lambda name: [_until(one, unix_ms - (name in late)) for one in self.store.named(name)]
-        )
+        earlier = {other.name for other in rules[:position] if not other.is_alert}
+        unwritten = {other.name for other in rules[position:] if not other.is_alert} - earlier
+
+        def visible_series(name: str) -> list[Series]:
+            end_ms = unix_ms - 1 if name in unwritten else unix_ms
+            return [_until(series, end_ms) for series in self.store.named(name)]
+
+        return Store(self.store.names, visible_series)
 
     def _vector(self, store: Store, expression: str, unix_ms: int) -> Vectors:
         engine = Engine(
@@ -125,7 +134,10 @@ class Replica:
 
 
 def typed_replica(test: RuleTest, version: int | None) -> Replica:
-    """The Prometheus of promtool: one interval for all groups, and no samples after its last evaluation."""
+    """Evaluate the rules of *test* on its ``input_series``, as promtool does.
+
+    All groups share one interval, and there are no samples after the last evaluation.
+    """
     interval_ms = test.interval_ms or EVALUATION_INTERVAL_MS
     end_ms = test.start_ms + max(check.time_ms for check in test.checks) // interval_ms * interval_ms
     prometheus = Prometheus(
@@ -150,18 +162,21 @@ def typed_replica(test: RuleTest, version: int | None) -> Replica:
 
 
 class Scenarios:
-    """The scenarios that tests name; each is played once."""
+    """A cache that simulates each scenario named by a test only once."""
 
     def __init__(self) -> None:
         self._played: dict[str, tuple[Start, Run]] = {}
 
     @property
     def inputs(self) -> list[str]:
-        """The files that were read."""
+        """The files that the scenarios have read."""
         return [file for _, run in self._played.values() for file in run.case.file_names]
 
     def replicas(self, test: RuleTest, version: int | None) -> list[Replica]:
-        """The replicas of the first Prometheus in the scenario of *test*; raises ScenarioError."""
+        """Return the replicas of the first Prometheus in the scenario of *test*.
+
+        Raise ScenarioError if the scenario is invalid or a check lies beyond its horizon.
+        """
         if test.scenario not in self._played:
             case = case_of(test.scenario)
             case.check_names(*case.scenario.data_plane)
@@ -175,12 +190,12 @@ class Scenarios:
                 problem = f"expected at most {duration_text(round(horizon_s * 1000))}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
         setup = monitoring_setup(run.case, at_least_one=True, version=version)
-        own, notes = setup.prometheuses[0], (*monitored_beginning(start, setup).notes, *setup.notes)
+        configured, notes = setup.prometheuses[0], (*monitored_beginning(start, setup).notes, *setup.notes)
         prometheus = replace(
-            own,
-            groups=own.groups if test.groups is None else test.groups,
-            evaluation_interval_s=test.interval_ms / 1000 if test.interval_ms else own.evaluation_interval_s,
-            external_labels={**own.external_labels, **test.external_labels},
+            configured,
+            groups=configured.groups if test.groups is None else test.groups,
+            evaluation_interval_s=test.interval_ms / 1000 if test.interval_ms else configured.evaluation_interval_s,
+            external_labels={**configured.external_labels, **test.external_labels},
         )
         return [
             Replica(
@@ -192,12 +207,12 @@ class Scenarios:
                 notes=(*notes, *replica.scraped.notes),
                 simulated=replica,
             )
-            for replica in (watch.Replica(run, series) for series in scraped(run, prometheus))
+            for replica in (SimulatedReplica(run, series) for series in scraped(run, prometheus))
         ]
 
 
 def _until(series: Series, end_ms: int) -> Series:
-    """*series* without its samples after *end_ms*."""
+    """Return *series* without its samples after *end_ms*."""
     count = np.minimum(series.count, (end_ms - series.start_ms) // series.step_ms + 1)
     kept = count > 0
     return Series(

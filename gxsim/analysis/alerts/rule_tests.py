@@ -1,4 +1,4 @@
-"""Unit tests of alerting and recording rules, judged as cmd/promtool/unittest.go of Prometheus judges them."""
+"""Run unit tests of alerting and recording rules as cmd/promtool/unittest.go in Prometheus does."""
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
@@ -23,15 +23,15 @@ from gxsim.monitoring.config.rule_test_files import (
     Sample,
     read_rule_tests,
 )
-from gxsim.monitoring.diagnosis import watch
 from gxsim.monitoring.diagnosis.known_metrics import assumptions_of, why_unknown
+from gxsim.monitoring.diagnosis.watch import Replica as SimulatedReplica
 from gxsim.monitoring.promql.go_format import sprint
+from gxsim.monitoring.promql.series import NotSupported, QueryError
 from gxsim.monitoring.promql.syntax import Call, duration_text, parse, selectors, walk
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
 from gxsim.util.units import listed
 
 OTHER_VERSION = {2: 3, 3: 2}
-ROUNDING = 1e-12  # values that differ by less than this share differ by rounding alone
+ROUNDING = 1e-12  # A smaller relative difference is a rounding error.
 INEXACT = frozenset(
     """deriv predict_linear avg avg_over_time sum_over_time stddev stdvar stddev_over_time stdvar_over_time exp ln log2
     log10 ^ sin cos tan asin acos atan atan2 sinh cosh tanh asinh acosh atanh""".split()
@@ -60,7 +60,7 @@ Check = AlertCheck | ExpressionCheck
 
 @dataclass(frozen=True, slots=True)
 class RuleTests(Answer):
-    """The *checks* of files of tests; *inputs* are all files that were read."""
+    """The result of ``rule_tests``: a table of *checks*, and the *inputs*, all files that were read."""
 
     checks: Table
     inputs: tuple[str, ...] = field(repr=False)
@@ -68,12 +68,12 @@ class RuleTests(Answer):
 
     @property
     def passed(self) -> bool:
-        """Whether every check holds."""
+        """True if every check passes."""
         return all(self.checks.columns["passed"])
 
     @property
     def notes(self) -> tuple[Note, ...]:
-        """What of the tests and their scenarios is without effect, not modelled, assumed or unknown."""
+        """The notes on what is ineffective, not modelled, assumed or unknown in the tests and their scenarios."""
         return self.own_notes
 
 
@@ -84,10 +84,39 @@ class _Outcome(NamedTuple):
 
 
 def rule_tests(files: str | Path | Sequence[str | Path], *, prometheus_version: int | None = None) -> RuleTests:
-    """Whether each check in *files* of ``promtool test rules`` holds; a test may name a ``scenario`` for its series.
+    """Run the test files of ``promtool test rules`` and report each check.
 
-    *prometheus_version* is 2 or 3; None: that of the scenario, or else 3. Raises ScenarioError for wrong input, and for
-    a check that needs what gxsim does not evaluate, such as native histograms.
+    A test may name a ``scenario`` instead of ``input_series``. It then runs on the series that the first Prometheus of
+    that scenario scrapes. A failed check is also tried under the other major version of Prometheus.
+
+    Parameters
+    ----------
+    files : str, Path or a sequence of them
+        The test files.
+    prometheus_version : {2, 3}, optional
+        Major version of Prometheus. Defaults to that of the scenario, or else 3.
+
+    Returns
+    -------
+    RuleTests
+        The table ``checks`` with a row per check. ``passed`` is True if all of them pass.
+
+    Raises
+    ------
+    ScenarioError
+        If a file is invalid, or a check needs a feature that gxsim does not evaluate, such as native histograms.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> _ = Path("tests.yaml").write_text('''
+    ... tests:
+    ...   - input_series: [{series: requests_total, values: 0+60x10}]
+    ...     promql_expr_test:
+    ...       - {expr: "rate(requests_total[5m])", eval_time: 10m, exp_samples: [{value: 1}]}
+    ... ''')
+    >>> gxsim.rule_tests("tests.yaml").passed
+    True
     """
     if prometheus_version not in (None, *OTHER_VERSION):
         raise ScenarioError(Argument("prometheus_version"), f"expected 2 or 3, got {prometheus_version!r}")
@@ -101,16 +130,16 @@ def rule_tests(files: str | Path | Sequence[str | Path], *, prometheus_version: 
 
 
 def _rows(test: RuleTest, version: int | None, scenarios: Scenarios, notes: list[Note]) -> Iterator[dict[str, Any]]:
-    """The row of each check of *test*; where one fails, all are tried under the other version, too."""
+    """Yield a table row per check of *test*. If any fails, the test is also run under the other major version."""
 
-    def replicas_of(version: int | None) -> list[Replica]:
+    def build_replicas(version: int | None) -> list[Replica]:
         return scenarios.replicas(test, version) if test.scenario else [typed_replica(test, version)]
 
-    replicas = replicas_of(version)
+    replicas = build_replicas(version)
     notes += _notes(test, replicas[0])
     outcomes = [_if_known(_outcome(check, test, replicas), check, replicas[0]) for check in test.checks]
     version = replicas[0].prometheus.version
-    others = [] if all(outcome.passed for outcome in outcomes) else replicas_of(OTHER_VERSION[version])
+    others = [] if all(outcome.passed for outcome in outcomes) else build_replicas(OTHER_VERSION[version])
     for check, outcome in zip(test.checks, outcomes, strict=True):
         file, _, line = check.source.rpartition(":")
         yield outcome._asdict() | {
@@ -120,30 +149,31 @@ def _rows(test: RuleTest, version: int | None, scenarios: Scenarios, notes: list
             "alert": check.subject if isinstance(check, AlertCheck) else "",
             "expression": "" if isinstance(check, AlertCheck) else check.subject,
             "time_s": check.time_ms / 1000,
-            "expected": _alerts_text(check.expected)
-            if isinstance(check, AlertCheck)
-            else _samples_text(check.expected),
+            "expected": (
+                _alerts_text(check.expected) if isinstance(check, AlertCheck) else _samples_text(check.expected)
+            ),
             "prometheus_version": version,
             "holds_under": OTHER_VERSION[version] if not outcome.passed and _holds(check, test, others) else None,
         }
 
 
 def _if_known(outcome: _Outcome, check: Check, replica: Replica) -> _Outcome:
-    """*outcome*; that nothing is found where nothing is simulated does not hold."""
+    """Return *outcome*, but fail a check that expects nothing and passes only because its series are not simulated."""
     if check.expected or not outcome.passed or not (simulated := replica.simulated):
         return outcome
     reason = next(filter(None, (why_unknown(simulated, rule) for rule in _rules_of(check, simulated))), "")
     return _Outcome(False, "unknown", f"It reads what is {reason}.") if reason else outcome
 
 
-def _rules_of(check: Check, simulated: watch.Replica) -> list[Rule]:
-    """The rules of the alert that *check* names, or its expression as a rule."""
+def _rules_of(check: Check, simulated: SimulatedReplica) -> list[Rule]:
+    """Return the alerting rules that *check* names, or its expression wrapped as a rule."""
     if isinstance(check, AlertCheck):
         return [rule for rule in simulated.groups if rule.is_alert and rule.name == check.subject]
     return [Rule(name=check.subject, expr=check.subject, is_alert=False)]
 
 
 def _holds(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> bool:
+    """Return True if *check* passes on *replicas*, and False if it fails or cannot be evaluated."""
     try:
         return _if_known(_outcome(check, test, replicas), check, replicas[0]).passed
     except ScenarioError:
@@ -151,9 +181,9 @@ def _holds(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> bool:
 
 
 def _outcome(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> _Outcome:
-    """What the first replica that runs at its time makes of *check*; raises ScenarioError if that is unknown.
+    """Evaluate *check* on the first replica that is running at its time. Raise ScenarioError if gxsim cannot.
 
-    With typed series a rule that fails to evaluate fails every check, as it ends the test in promtool.
+    With ``input_series``, any rule that fails to evaluate fails every check, because it ends the test in promtool.
     """
     replica = next((replica for replica in replicas if replica.runs_at(check.time_ms)), replicas[0])
     needed, _ = _needs(check, replica)
@@ -178,13 +208,17 @@ def _outcome(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> _Outc
 
 
 def _is_inexact(expression: str) -> bool:
-    """Whether the last digits of *expression* depend on the order of a sum, or on the library of mathematics."""
+    """Return True if the last digits of *expression* depend on the order of summation or on the math library."""
     parts = walk(parse(expression))
-    names = (one.function if isinstance(one, Call) else getattr(one, "operator", "") for one in parts)
+    names = (node.function if isinstance(node, Call) else getattr(node, "operator", "") for node in parts)
     return not INEXACT.isdisjoint(names)
 
 
 def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bool, is_inexact: bool) -> _Outcome:
+    """Compare the samples *got* with those *expected*.
+
+    *is_fuzzy* tolerates a difference in the last bit, and *is_inexact* any rounding error.
+    """
     text = _samples_text(got)
     if [labels for labels, _ in got] != [labels for labels, _ in expected]:
         return _Outcome(False, text)
@@ -203,7 +237,7 @@ def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bo
 
 
 def _alert_remark(check: AlertCheck, firing: Sequence[Alert], replica: Replica) -> str:
-    """Why the alerts that are *firing* are not those of *check*, where one sentence can say it."""
+    """Explain in one sentence why the *firing* alerts differ from those that *check* expects, or return ""."""
     if not replica.runs_at(check.time_ms):
         return "Prometheus is down at that time."
     if [labels for labels, _ in firing] == [labels for labels, _ in check.expected]:
@@ -218,7 +252,7 @@ def _alert_remark(check: AlertCheck, firing: Sequence[Alert], replica: Replica) 
 
 
 def _notes(test: RuleTest, replica: Replica) -> Iterator[Note]:
-    """What is not evaluated, and which checks would hold whatever happens."""
+    """Yield notes on the rules that are not evaluated and on the checks that would pass regardless."""
     yield from replica.notes
     for rule, feature in replica.evaluated.unsupported.items():
         yield Note(category=NOT_MODELLED, subject=f"rule {rule.name}", reason=feature, source=rule.source)
@@ -231,7 +265,7 @@ def _notes(test: RuleTest, replica: Replica) -> Iterator[Note]:
 
 
 def _notes_on_series(check: Check, test: RuleTest, replica: Replica) -> Iterator[Note]:
-    """What is unknown or assumed in the simulated series that *check* reads; nothing for typed ones."""
+    """Yield notes on what is unknown or assumed in the simulated series that *check* reads, if any."""
     if not (simulated := replica.simulated):
         return
     note = partial(Note, source=check.source)
@@ -248,7 +282,7 @@ def _notes_on_series(check: Check, test: RuleTest, replica: Replica) -> Iterator
 
 
 def _needs(check: Check, replica: Replica) -> tuple[set[Rule], list[str]]:
-    """The rules that *check* rests on, and the metrics that it or they read and no rule writes."""
+    """Return the rules that *check* depends on, and the sorted metrics that they read but no rule writes."""
     writers: dict[str, list[Rule]] = {"ALERTS": [], "ALERTS_FOR_STATE": []}
     for rule in (rule for group in replica.prometheus.groups for rule in group.rules):
         for name in ("ALERTS", "ALERTS_FOR_STATE") if rule.is_alert else (rule.name,):
@@ -259,13 +293,14 @@ def _needs(check: Check, replica: Replica) -> tuple[set[Rule], list[str]]:
     while unread:
         new = _metrics(unread.pop()) - names
         names |= new
-        rules.update(found := [rule for name in new for rule in writers.get(name, ())])
-        unread += [rule.expr for rule in found]
+        new_rules = [rule for name in new for rule in writers.get(name, ())]
+        rules.update(new_rules)
+        unread += [rule.expr for rule in new_rules]
     return rules, sorted(names - writers.keys())
 
 
 def _metrics(expression: str) -> set[str]:
-    """The names that *expression* selects; none if it cannot be parsed, which is said where it is evaluated."""
+    """Return the metric names that *expression* selects. A parse error, reported elsewhere, gives none."""
     try:
         matchers = [matcher for selector in selectors(parse(expression)) for matcher in selector.matchers]
     except QueryError:

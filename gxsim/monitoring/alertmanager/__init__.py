@@ -1,1 +1,1 @@
-"""Alert routing, grouping, inhibition and delivery. Start with ``dispatch``."""
+"""Simulate Alertmanager: routing, grouping, inhibition and delivery. Start with ``notifications`` and ``dispatch``."""

@@ -1,9 +1,9 @@
-"""The dispatcher of Alertmanager as a function: from the alerts that are posted to the notifications that leave.
+"""Simulate Alertmanager's dispatcher, which turns posted alerts into notifications.
 
-The rules are those of Alertmanager 0.34: dispatch/dispatch.go for groups and their timers, and notify/ for what a flush
-does: inhibition, time intervals, the wait for peers, the notification log, retries. A group wakes every group_interval,
-but only the wake-ups that follow a change are played, and repeats between two changes are counted. All times are
-milliseconds since 1970.
+The behaviour is that of Alertmanager 0.34, whatever the image, and there are no silences. Groups and their timers
+follow dispatch/dispatch.go. A flush follows notify/: inhibition, time intervals, the wait for peers, the notification
+log and retries. A group flushes every group_interval, but only the flushes after a change are simulated; the repeats
+between two changes are counted. All times are Unix milliseconds.
 """
 
 from collections import defaultdict, deque
@@ -19,20 +19,20 @@ from gxsim.monitoring.alertmanager.posted_alerts import Post, PostedAlerts
 from gxsim.monitoring.alertmanager.time_intervals import spans_in
 from gxsim.monitoring.base.spans import NEVER, Spans
 
-PEER_TIMEOUT_MS = 15_000  # --cluster.peer-timeout, which a replica waits for each older one
-RETENTION_MS = 120 * 3_600_000  # --data.retention, the longest life of an entry of the notification log
-MAINTENANCE_MS = 15 * 60_000  # --data.maintenance-interval, within which an entry that has expired is removed
-MIN_TIMEOUT_MS = 10_000  # MinTimeout of notify/notify.go
-FIRST_RETRY_MS, RETRY_FACTOR, LONGEST_RETRY_MS = 500, 1.5, 60_000  # means of cenkalti/backoff, exponential.go
+PEER_TIMEOUT_MS = 15_000  # --cluster.peer-timeout: a replica waits this long per older peer.
+RETENTION_MS = 120 * 3_600_000  # --data.retention: the maximum age of a notification log entry.
+MAINTENANCE_MS = 15 * 60_000  # --data.maintenance-interval: expired entries are removed this often.
+MIN_TIMEOUT_MS = 10_000  # MinTimeout in notify/notify.go.
+FIRST_RETRY_MS, RETRY_FACTOR, LONGEST_RETRY_MS = 500, 1.5, 60_000  # Means of cenkalti/backoff, exponential.go.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Process:
-    """One Alertmanager from its start to its end, with the *posts* that it gets.
+    """One Alertmanager process from start to exit, with the *posts* that it receives.
 
-    *outages* has when it cannot reach an integration. It *keeps_log* if it reads the notification log of the process
-    before it from a disk; it also gets the log from any peer that runs. A group that has become empty keeps its
-    timer for *linger_ms*: not at all in 0.34, but in 0.25 until a cleanup that runs every 30 s.
+    *outages* holds the times at which it cannot reach each integration. With *keeps_log* it reads the notification log
+    of its predecessor from disk; it also gets the log from any running peer. An empty group keeps its timer for
+    *linger_ms*, which is 0 in version 0.34. In 0.25 the timer lasts until a cleanup that runs every 30 s.
     """
 
     posts: Sequence[Post]
@@ -44,9 +44,9 @@ class Process:
 
 
 class Notification(NamedTuple):
-    """A message that arrives *at_ms*, after so many *attempts*, with the alerts as they were when its group *woke_ms*.
+    """A message that is delivered at *at_ms* after *attempts* tries, with the alerts as of the flush at *flush_ms*.
 
-    The same message comes *repeats* times more, one in *every_ms*.
+    The same message is repeated *repeats* more times, every *every_ms*.
     """
 
     woke_ms: int
@@ -59,7 +59,7 @@ class Notification(NamedTuple):
 
 
 class Cause(Enum):
-    """Why an alert is in no message at the first wake-up after it arrived, or why that wake-up is late."""
+    """The reason why the first flush after an alert arrives omits the alert or comes late."""
 
     INHIBITED = auto()
     MUTED = auto()
@@ -74,9 +74,9 @@ class Cause(Enum):
 
 
 class Delay(NamedTuple):
-    """The *cause* that holds back an alert that *arrived_ms* at *process*, as it is *at_ms*.
+    """The *cause* that, as of *at_ms*, holds back an alert that reached *process* at *arrived_ms*.
 
-    *intervals* are the names of the time intervals that mute it, *inhibitor* is the alert that inhibits it.
+    *intervals* names the time intervals that mute it. *inhibitor* holds the labels of the alert that inhibits it.
     """
 
     labels: Labels
@@ -89,7 +89,7 @@ class Delay(NamedTuple):
 
 
 class Channel(NamedTuple):
-    """What one *integration* gets of the group of *alerts* at *route*; *events* can be read once."""
+    """The notifications and delays of one group of *alerts* at one *integration*. *events* can be read only once."""
 
     route: Route
     integration: Integration
@@ -98,7 +98,7 @@ class Channel(NamedTuple):
 
 
 class _Change(NamedTuple):
-    """Something that a flush has to look at; *starts_ms* is the ``startsAt`` of an alert that arrives, else None."""
+    """A change to an alert that the next flush must process. *starts_ms* is its ``startsAt`` on arrival, else None."""
 
     at_ms: int
     labels: Labels
@@ -106,7 +106,7 @@ class _Change(NamedTuple):
 
 
 class _Entry(NamedTuple):
-    """What the notification log has of a group and an integration."""
+    """The notification log entry of one group and integration."""
 
     woke_ms: int
     at_ms: int
@@ -115,7 +115,7 @@ class _Entry(NamedTuple):
 
 
 class _Replica(NamedTuple):
-    """A *process* with its *alerts*, the ends of the older ones that ran at its start, and when its log was begun."""
+    """A *process* with its *alerts*, the exit times of older running peers, and the start time of its log."""
 
     process: Process
     alerts: PostedAlerts
@@ -124,7 +124,7 @@ class _Replica(NamedTuple):
 
 
 class _Timing(NamedTuple):
-    """The times of a route; at the wake-ups in *punctual* a repeat that is due exactly then is sent."""
+    """The timers and time intervals of a route. During *punctual*, a repeat due exactly at a flush is sent in it."""
 
     wait_ms: int
     interval_ms: int
@@ -136,41 +136,41 @@ class _Timing(NamedTuple):
 
     @property
     def entry_life_ms(self) -> int:
-        """How long the notification log remembers a notification at most."""
+        """The longest time for which the notification log keeps an entry."""
         return min(2 * self.repeat_ms, RETENTION_MS) + MAINTENANCE_MS
 
     @property
     def quiet_ms(self) -> int:
-        """How long after a notification the same is not sent again."""
+        """The time after a notification during which an identical one is suppressed."""
         return min(self.repeat_ms, self.entry_life_ms)
 
     def muting(self, time_ms: int) -> tuple[Cause, tuple[str, ...]] | None:
-        """Why the route is silent at *time_ms*, with the names of the time intervals; None if it is not."""
+        """Return the cause and the names of the time intervals that mute the route at *time_ms*, or None."""
         if self.active and not any(time_ms in spans for spans in self.active.values()):
             return Cause.NOT_ACTIVE, tuple(self.active)
         names = tuple(name for name, spans in self.mute.items() if time_ms in spans)
         return (Cause.MUTED, names) if names else None
 
     def edge_after(self, time_ms: int) -> int:
-        """When any of the spans next begins or ends."""
+        """Return the first time after *time_ms* at which a time interval or *punctual* period starts or ends."""
         return min(spans.edge_after(time_ms) for spans in (self.punctual, *self.mute.values(), *self.active.values()))
 
 
 def dispatch(
     routing: Routing, processes: Sequence[Process], until_ms: int, *, punctual: Spans | None = None
 ) -> Iterator[Channel]:
-    """What each integration gets of each group up to *until_ms*, from *processes* that form one cluster.
+    """Yield the events of each group and integration up to *until_ms*, for a cluster of *processes*.
 
-    A repeat that is due exactly at a wake-up comes there or at the next one, by a race of clocks in Alertmanager 0.25.
-    Here it comes at the next, except at the wake-ups in *punctual*.
+    In Alertmanager 0.25, a clock race decides whether a repeat that is due exactly at a flush is sent then or at the
+    next flush. Here it is sent at the next flush, except during *punctual*.
     """
     begin_ms = min((post.first_ms for process in processes for post in process.posts), default=until_ms)
     spans = cache(lambda name: spans_in(routing.time_intervals[name], begin_ms, until_ms))
-    groups_of = cache(partial(_groups_of, routing))
+    find_groups = cache(partial(_groups_of, routing))
     groups: dict[tuple[Route, Labels], dict[_Replica, list[Labels]]] = defaultdict(lambda: defaultdict(list))
     for replica in _replicas(routing, processes):
         for labels in replica.alerts.posts:
-            for key in groups_of(labels):
+            for key in find_groups(labels):
                 groups[key][replica].append(labels)
     for (route, _), members in groups.items():
         timing = _timing(route, spans, punctual or Spans(), until_ms)
@@ -182,7 +182,7 @@ def dispatch(
 
 
 def attempts_ms(first_ms: int) -> Iterator[int]:
-    """The times of the attempts to send a notification, without end; real gaps are up to half shorter or longer."""
+    """Yield the times of delivery attempts from *first_ms* on, endlessly. Real gaps vary by up to 50 %."""
     gap_ms = FIRST_RETRY_MS
     while True:
         yield first_ms
@@ -190,7 +190,7 @@ def attempts_ms(first_ms: int) -> Iterator[int]:
 
 
 def _groups_of(routing: Routing, labels: Labels) -> list[tuple[Route, Labels]]:
-    """Route and labels of each group that an alert joins and that can notify."""
+    """Return the route and group labels of each group that an alert joins, skipping receivers without integrations."""
     return [
         (route, tuple(label for label in labels if route.group_by is None or label[0] in route.group_by))
         for *_, route in routing.route.paths(dict(labels))
@@ -199,7 +199,7 @@ def _groups_of(routing: Routing, labels: Labels) -> list[tuple[Route, Labels]]:
 
 
 def _replicas(routing: Routing, processes: Sequence[Process]) -> Iterator[_Replica]:
-    """*processes* by age, which is the order of peers: their names are ULIDs, which begin with the time."""
+    """Yield *processes* from oldest to youngest. That is their peer order, as their names are time-ordered ULIDs."""
     ends_ms: tuple[int, ...] = ()
     log_begin_ms = -NEVER
     for process in sorted(processes, key=lambda process: process.begin_ms):
@@ -223,16 +223,17 @@ def _timing(route: Route, spans: Callable[[str], Spans], punctual: Spans, until_
 
 
 def _changes(posted: PostedAlerts, alerts: Sequence[Labels]) -> list[_Change]:
-    """What happens to *alerts* in order of time, arrivals first."""
+    """Return the changes to *alerts* in chronological order. Arrivals come first among equal times."""
     changes = [_Change(post.first_ms, labels, post.starts_ms) for labels in alerts for post in posted.posts[labels]]
     changes += (_Change(at_ms, labels) for labels in alerts for at_ms in posted.changes_ms(labels))
     return sorted(changes, key=lambda change: change.at_ms)
 
 
 class _Group:
-    """One group in one process, as one integration sees it.
+    """One aggregation group in one process, as seen by one integration.
 
-    ``wake_ms`` is its next wake-up that can matter. ``woke_ms`` is its last one; None while the group is new or empty.
+    ``next_flush_ms`` is the next flush that can have an effect. ``last_flush_ms`` is None while the group is new or
+    empty.
     """
 
     def __init__(self, replica: _Replica, changes: Sequence[_Change], timing: _Timing, integration: Integration):
@@ -241,19 +242,22 @@ class _Group:
         self.outages = replica.process.outages.get(integration, Spans())
         self.end_ms = min(replica.process.end_ms, timing.until_ms + 1)
         self.members: set[Labels] = set()
-        self.firing: set[Labels] = set()  # those that are not inhibited
+        self.firing: set[Labels] = set()  # Excludes inhibited alerts.
         self.resolved: set[Labels] = set()
         self.woke_ms: int | None = None
         self.wake_ms = NEVER
         self.plan(NEVER)
 
     def change_ms(self, after_ms: int) -> int:
-        """When something changes next: an alert since the last wake-up, or all else after *after_ms*."""
+        """Return the time of the next unprocessed alert change, or of any other change after *after_ms* if earlier."""
         alert_ms = self.changes[0].at_ms if self.changes else NEVER
         return min(alert_ms, self.timing.edge_after(after_ms), self.outages.edge_after(after_ms), self.end_ms)
 
     def plan(self, due_ms: int) -> None:
-        """Set the next wake-up: the first from *due_ms* or a change on, or the first of a new group."""
+        """Set the next flush to the first one at or after *due_ms* or the next change.
+
+        A new group first flushes after group_wait, or at once if its alert is older than that.
+        """
         if self.woke_ms is not None:
             ahead_ms = min(due_ms, self.change_ms(self.woke_ms)) - self.woke_ms
             self.wake_ms = self.woke_ms + max(-(-ahead_ms // self.timing.interval_ms), 1) * self.timing.interval_ms
@@ -265,11 +269,11 @@ class _Group:
             self.wake_ms = NEVER
 
     def turn_ms(self) -> int:
-        """When it looks into the log after the next wake-up, having left the older peers their time."""
+        """Return when the next flush reads the notification log, after waiting for older peers."""
         return self.wake_ms + PEER_TIMEOUT_MS * sum(end_ms > self.wake_ms for end_ms in self.replica.elders_end_ms)
 
     def success(self) -> tuple[int, int] | None:
-        """Number and time of the attempt that would succeed after the next wake-up; None if they all fail."""
+        """Return the number and time of the first successful attempt of the next flush, or None if all fail."""
         turn_ms = self.turn_ms()
         deadline_ms = min(turn_ms + max(self.timing.interval_ms, MIN_TIMEOUT_MS), self.end_ms)
         if turn_ms in self.outages and self.outages.edge_after(turn_ms) >= deadline_ms:
@@ -279,14 +283,14 @@ class _Group:
         return (number, at_ms) if at_ms < deadline_ms else None
 
     def order_ms(self) -> int:
-        """The time by which its next flush takes its place among those of the peers."""
+        """Return the time by which the next flush is ordered among those of the peers."""
         success = self.success()
         return success[1] if success else self.turn_ms()
 
-    def flush(self, entry: _Entry | None, calm_ms: int) -> tuple[_Entry | None, list[Notification | Delay]]:
-        """Play the next wake-up with the log's *entry*; return the entry that it writes, if any, and what happens.
+    def flush(self, entry: _Entry | None, peers_change_ms: int) -> tuple[_Entry | None, list[Notification | Delay]]:
+        """Simulate the next flush, given the current log *entry*. Return the new entry, if any, and the events.
 
-        Nothing changes for the peers before *calm_ms*.
+        Nothing changes for the peers before *peers_change_ms*.
         """
         now_ms, timing, posted = self.wake_ms, self.timing, self.replica.alerts
         arrivals = self._take_changes()
@@ -311,7 +315,7 @@ class _Group:
             shown = resolved if self.integration.send_resolved else frozenset()
             message = Notification(now_ms, written.at_ms, written.firing, shown, attempts=success[0])
             if message.attempts == 1 and not self.resolved:
-                message = self._with_repeats(message, calm_ms)
+                message = self._with_repeats(message, peers_change_ms)
                 later_ms = message.repeats * message.every_ms
                 self.woke_ms += later_ms
                 written = written._replace(woke_ms=self.woke_ms, at_ms=written.at_ms + later_ms)
@@ -322,7 +326,7 @@ class _Group:
         return written, events
 
     def unsent(self) -> Iterator[Delay]:
-        """The alerts that arrive too late for a wake-up before the process or the run ends."""
+        """Yield a delay for each alert that arrives too late to be flushed before the process or the run ends."""
         for at_ms, labels, starts_ms in self.changes:
             if starts_ms is not None and at_ms < self.end_ms:
                 yield Delay(labels, at_ms, self.end_ms, self.replica.process, self._end())
@@ -330,16 +334,16 @@ class _Group:
     def _end(self) -> Cause:
         return Cause.RUN_ENDED if self.end_ms > self.timing.until_ms else Cause.PROCESS_ENDED
 
-    def _with_repeats(self, message: Notification, calm_ms: int) -> Notification:
-        """*message* with its repeats up to the next change, here or for the peers at *calm_ms*."""
+    def _with_repeats(self, message: Notification, peers_change_ms: int) -> Notification:
+        """Add the repeats of *message* up to the next change, in this group or at *peers_change_ms* in a peer."""
         peer_wait_ms, interval_ms = message.at_ms - message.woke_ms, self.timing.interval_ms
         every_ms = ((self.timing.quiet_ms + peer_wait_ms) // interval_ms + 1) * interval_ms
-        elders_ms = (end_ms for end_ms in self.replica.elders_end_ms if end_ms > message.woke_ms)
-        change_ms = min(calm_ms, self.change_ms(message.woke_ms), *elders_ms)
+        older_peer_ends_ms = (end_ms for end_ms in self.replica.elders_end_ms if end_ms > message.woke_ms)
+        change_ms = min(peers_change_ms, self.change_ms(message.woke_ms), *older_peer_ends_ms)
         return message._replace(repeats=max((change_ms - 1 - message.at_ms) // every_ms, 0), every_ms=every_ms)
 
     def _take_changes(self) -> dict[Labels, int]:
-        """Bring the members up to the next wake-up; return when those first arrived that were posted since the last."""
+        """Apply all changes up to the next flush. Return the first arrival time of each newly posted firing alert."""
         now_ms, posted = self.wake_ms, self.replica.alerts
         arrivals: dict[Labels, int] = {}
         while self.changes and self.changes[0].at_ms <= now_ms:
@@ -363,10 +367,11 @@ class _Group:
             self.woke_ms = None
 
     def _remembers(self, entry: _Entry) -> bool:
+        """Return True if this process still has *entry* in its notification log at the next flush."""
         return entry.at_ms >= max(self.replica.log_begin_ms, self.wake_ms - self.timing.entry_life_ms)
 
     def _needs_update(self, entry: _Entry | None, resolved: frozenset[Labels]) -> bool:
-        """Whether the next wake-up has news, or a repeat is due: needsUpdate of notify/dedup_stage.go."""
+        """Return True if the next flush has news or a repeat is due (needsUpdate in notify/dedup_stage.go)."""
         if entry is None:
             return bool(self.firing)
         if not self.firing:
@@ -378,7 +383,10 @@ class _Group:
     def _cause(
         self, labels: Labels, arrived_ms: int, *, is_needed: bool, is_sent: bool
     ) -> tuple[Cause, tuple[str, ...], Labels] | None:
-        """What holds back an alert at its first wake-up, and by what; None if it is sent within group_wait."""
+        """Return the cause, time intervals and inhibitor that hold an alert back at its first flush.
+
+        Return None if it is sent within group_wait.
+        """
         if labels in self.resolved:
             return Cause.RESOLVED_IN_GROUP_WAIT if self.woke_ms is None else Cause.RESOLVED_IN_GROUP_INTERVAL, (), ()
         if labels not in self.firing:
@@ -395,7 +403,7 @@ class _Group:
 
 
 def _events(copies: Sequence[_Group]) -> Iterator[Notification | Delay]:
-    """What happens in the *copies* that the processes have of one group, which share an entry of the log."""
+    """Yield the events of one group across its *copies* in all processes, which share one log entry."""
     waiting = deque(sorted(copies, key=lambda group: group.changes[0].at_ms))
     running: list[_Group] = []
     entry = None
@@ -408,9 +416,9 @@ def _events(copies: Sequence[_Group]) -> Iterator[Notification | Delay]:
             running.append(waiting.popleft())
         elif group is not None:
             peers = [other for other in running if other is not group]
-            calm_ms = min((other.change_ms(group.wake_ms) for other in peers), default=NEVER)
-            calm_ms = min(calm_ms, waiting[0].changes[0].at_ms) if waiting else calm_ms
-            written, events = group.flush(entry, calm_ms)
+            peers_change_ms = min((other.change_ms(group.wake_ms) for other in peers), default=NEVER)
+            peers_change_ms = min(peers_change_ms, waiting[0].changes[0].at_ms) if waiting else peers_change_ms
+            written, events = group.flush(entry, peers_change_ms)
             yield from events
             if written:
                 entry = written

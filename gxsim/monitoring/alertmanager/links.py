@@ -1,4 +1,4 @@
-"""An Alertmanager in a run: when Prometheus reaches its pods, when these reach a receiver, and why not."""
+"""Connectivity from Prometheus to Alertmanager and from Alertmanager to receivers, and why it fails."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -19,13 +19,14 @@ from gxsim.monitoring.scrape.scraped import Scraped
 from gxsim.monitoring.scrape.targets import as_seen_by, destination_of, listings
 from gxsim.util.units import listed
 
-HTTPS, ON_ANY_PORT = 443, ("webhook", "email")  # the other integrations call a public API
+HTTPS, ON_ANY_PORT = 443, ("webhook", "email")  # All other integrations call a public HTTPS API.
 
 
 class Need(NamedTuple):
-    """Something that a notification needs, which is there while *met* is 1; *lack* says of Alertmanager that it is not.
+    """A dependency of a notification, available while *met* is 1.
 
-    Its absence *is_unknown* where the input does not decide it. *blocks* are what network policies refuse of it.
+    *failure* completes the sentence "Alertmanager …" when it is not. *is_unknown* is set if the input cannot decide
+    whether it is available. *blocks* are the NetworkPolicy denials that affect it.
     """
 
     met: Signal
@@ -34,12 +35,15 @@ class Need(NamedTuple):
     blocks: tuple[Block, ...] = ()
 
     def lack_at(self, run: Run, time_s: float) -> str:
-        """*lack*, or what names the policy that is its cause at *time_s*."""
+        """Return the clause that names the denying NetworkPolicy at *time_s*, or else the general *failure* clause."""
         return why_blocked(run, self.blocks, time_s) or self.lack
 
 
 def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, Signal]:
-    """1 while the Prometheus *scraped* posts to a pod of *alertmanager*, by its row; ``NONE`` for one without pods."""
+    """Map each pod row of *alertmanager* to a signal that is 1 while the replica *scraped* can post to it.
+
+    The key is ``NONE`` if the input lacks the pods.
+    """
     signals = defaultdict[int, list[Signal]](list)
     for sender in dict.fromkeys(scraped.pods or (NONE,)):
         for pod, signal in _links_from(run, alertmanager, sender):
@@ -48,6 +52,7 @@ def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, S
 
 
 def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[tuple[int, Signal]]:
+    """Yield pod rows of *alertmanager*, each with a signal that is 1 while pod *sender* can post to it."""
     if alertmanager.why_without_alerts:
         return
     pods = pods_of(run, alertmanager.workload) if alertmanager.workload else [NONE]
@@ -61,7 +66,7 @@ def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[t
 
 
 def blocks_of_posts(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[Block]:
-    """What network policies refuse of the posts of the Prometheus in row *sender*, or of its discovery for them."""
+    """Yield the NetworkPolicy denials that keep pod *sender* from discovering or posting to *alertmanager*."""
     if alertmanager.targets is None:
         for pod in pods_of(run, alertmanager.workload):
             yield from blocks_to(run, sender, _api_of(pod))
@@ -76,36 +81,36 @@ def _api_of(pod: int) -> Endpoint:
 
 
 def needs(run: Run, pod: int, integration: Integration) -> list[Need]:
-    """What the Alertmanager in row *pod* needs to notify by *integration*, the most basic first."""
+    """Return the dependencies of the Alertmanager in *pod* for notifying through *integration*, most basic first."""
     host = integration.host
     lookups = Need(resolves(run, pod), "cannot reach cluster DNS", blocks=run.once(blocks_to_dns, pod))
     destination = addressed(run, host, integration.port, from_pod=pod) if host else None
     if destination is None or destination.doubt == OUTSIDE:
         port = integration.port or (0 if integration.kind in ON_ANY_PORT else HTTPS)
-        far = Endpoint(port=port, host=host if is_address(host) else "")
-        leaves = Need(reaches(run, pod, far), "cannot reach external hosts", blocks=blocks_to(run, pod, far))
-        return [leaves] if is_address(host) else [leaves, lookups]
+        external = Endpoint(port=port, host=host if is_address(host) else "")
+        egress = Need(reaches(run, pod, external), "cannot reach external hosts", blocks=blocks_to(run, pod, external))
+        return [egress] if is_address(host) else [egress, lookups]
     if destination.doubt and not destination.routes:
-        lack = f"may not reach the address of its {integration.kind} integration: {destination.doubt}"
-        return [Need(constant(0.0), lack, is_unknown=True)]
+        failure = f"may not reach the address of its {integration.kind} integration: {destination.doubt}"
+        return [Need(constant(0.0), failure, is_unknown=True)]
     service = service_at(run, host, "" if pod == NONE else template_of(run, pod).namespace)
     target = f"Service {service.key}" if service else "the address"
-    lack = f"gets no answer from {target} of its {integration.kind} integration"
-    return [Need(destination.answered, lack, blocks=destination.blocks)]
+    failure = f"gets no answer from {target} of its {integration.kind} integration"
+    return [Need(destination.answered, failure, blocks=destination.blocks)]
 
 
 def name_of(run: Run, pod: int) -> str:
-    """``Alertmanager monitoring/alertmanager-main-0``."""
+    """Describe the Alertmanager in *pod* for a message, such as ``Alertmanager monitoring/alertmanager-main-0``."""
     return "Alertmanager" + ("" if pod == NONE else f" {template_of(run, pod).namespace}/{run.state.pod_names[pod]}")
 
 
 def why_away(run: Run, alertmanager: Alertmanager, time_s: float, senders: Iterable[int]) -> str:
-    """A clause that says why no pod of *alertmanager* gets the alerts of the pods *senders* at *time_s*."""
+    """Return a clause that explains why no pod of *alertmanager* gets alerts from the pods *senders* at *time_s*."""
     if alertmanager.why_without_alerts:
         return alertmanager.why_without_alerts
     blocks = (block for sender in senders for block in blocks_of_posts(run, alertmanager, sender))
-    if why := why_blocked(run, blocks, time_s):
-        return f"Prometheus {why}"
+    if denial := why_blocked(run, blocks, time_s):
+        return f"Prometheus {denial}"
     if (workload := alertmanager.workload) is None:
         return "Prometheus is cut off from Alertmanager"
     pods = [pod for pod in pods_of(run, workload) if run.column("pod_exists", pod).at(time_s)]
@@ -115,7 +120,7 @@ def why_away(run: Run, alertmanager: Alertmanager, time_s: float, senders: Itera
 
 
 def state_of(run: Run, pod: int, time_s: float) -> str:
-    """What keeps alerts from the Alertmanager in row *pod* at *time_s*, such as "is on the lost node node-b"."""
+    """Return a clause on why the Alertmanager in *pod* gets no alerts at *time_s*, such as "is Pending"."""
     node = int(run.column("pod_node", pod).at(time_s))
     if node == NONE:
         return "is Pending"

@@ -1,6 +1,9 @@
-"""From the alerts that fire in a run to who is notified of each, or why not."""
+"""Determine which receivers are notified of each firing alert, and explain late or missing notifications.
 
-from bisect import bisect_right
+Prometheus posts alerts as in needsSending and sendAlerts of its rules/alerting.go.
+"""
+
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -9,32 +12,138 @@ from math import isinf
 from gxsim.model.prometheus.alertmanager import Integration, Route, Routing
 from gxsim.model.prometheus.labels import Labels, labels_of
 from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus
-from gxsim.monitoring.alertmanager.delivery import Delivery
-from gxsim.monitoring.alertmanager.dispatch import Cause, Delay, Process, dispatch
-from gxsim.monitoring.alertmanager.inbox import Inbox
+from gxsim.monitoring.alertmanager.dispatch import Cause, Delay, Notification, Process, dispatch
 from gxsim.monitoring.alertmanager.links import links, name_of, needs, state_of, why_away
 from gxsim.monitoring.alertmanager.posted_alerts import Post
-from gxsim.monitoring.alertmanager.posting import posts_of, validity_ms
 from gxsim.monitoring.base.addresses import template_of
 from gxsim.monitoring.base.exporter import NONE
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import Signal, all_of
 from gxsim.monitoring.base.spans import NEVER, Spans, spans_of
-from gxsim.monitoring.rules.activation import Activation, Evaluated
+from gxsim.monitoring.rules.alert_states import Activation, Evaluated
 from gxsim.monitoring.scrape.reachability import runs
 from gxsim.monitoring.scrape.relabel import relabeled
 from gxsim.monitoring.scrape.replicas import THROUGHOUT, Life, lives_of
 from gxsim.monitoring.scrape.scraped import Scraped
 from gxsim.util.units import human_duration, listed
 
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Delivery:
+    """The outcome of one alert at one *receiver*, which is "" if the alert reaches no Alertmanager.
+
+    *notified_ms* and *resolved_ms* are the Unix times of the first firing and resolved notifications, or None if there
+    is none within the run. *why_not* is a clause that explains a missing or late first notification, such as "inhibited
+    by NodeDown". *is_unknown* is set if the input cannot decide the outcome.
+    """
+
+    receiver: str
+    notified_ms: int | None
+    resolved_ms: int | None = None
+    notifications: int = 0
+    why_not: str = ""
+    is_unknown: bool = False
+
+
+RESEND_DELAY_MS = 60_000  # --rules.alert.resend-delay
+RESOLVED_RETENTION_MS = 15 * 60_000
+
+
+def validity_ms(activation: Activation) -> int:
+    """Return how long Alertmanager considers the alert firing after each post."""
+    return 4 * max(activation.interval_ms, RESEND_DELAY_MS)
+
+
+def posts_of(activation: Activation, labels: Labels, link: Spans, stop_ms: int) -> Iterator[Post]:
+    """Yield the posts of *activation* that arrive while *link* is up, from a Prometheus that runs until *stop_ms*.
+
+    A failed post is not retried. Only the first resolved post in each interval of *link* is yielded.
+    """
+    firing_ms, ended_ms = activation.firing_ms, activation.ended_ms
+    if firing_ms is None:
+        return
+    # The resend delay must have elapsed.
+    period_ms = (RESEND_DELAY_MS // activation.interval_ms + 1) * activation.interval_ms
+    for first_ms, last_ms in _within(link, firing_ms, NEVER if ended_ms is None else ended_ms, period_ms):
+        yield Post(labels, first_ms, last_ms, firing_ms, last_ms + validity_ms(activation))
+    if ended_ms is not None and not activation.is_cut_off:
+        for first_ms, _ in _within(link, ended_ms, min(ended_ms + RESOLVED_RETENTION_MS, stop_ms), period_ms):
+            yield Post(labels, first_ms, first_ms, firing_ms, ended_ms)
+
+
+def _within(link: Spans, from_ms: int, to_ms: int, period_ms: int) -> Iterator[tuple[int, int]]:
+    """Yield the first and last send time in each interval of *link*.
+
+    Sends happen every *period_ms* from *from_ms* until before *to_ms*.
+    """
+    for begin_ms, end_ms in link.between(from_ms, to_ms):
+        first_ms = begin_ms + (from_ms - begin_ms) % period_ms
+        if first_ms < end_ms:
+            yield first_ms, end_ms - 1 - (end_ms - 1 - from_ms) % period_ms
+
+
+class Inbox:
+    """The messages and delays of one group at one integration, indexed by alert and time.
+
+    Only the differences between consecutive messages are stored, not their full lists of alerts.
+    """
+
+    def __init__(self, events: Iterable[Notification | Delay]):
+        self._messages: list[Notification] = []
+        self._woke_ms: list[int] = []  # The flush of the last repeat of each message.
+        self._before = [0]  # Notifications before each message, including repeats.
+        self._delays = defaultdict[Labels, list[Delay]](list)
+        self._resolved_ms = defaultdict[Labels, list[int]](list)
+        edges = defaultdict[Labels, list[int]](list)
+        firing = frozenset[Labels]()
+        for event in events:
+            if isinstance(event, Delay):
+                self._delays[event.labels].append(event)
+                continue
+            for labels in firing ^ event.firing:
+                edges[labels].append(len(self._messages))
+            for labels in event.resolved:
+                self._resolved_ms[labels].append(event.at_ms)
+            firing = event.firing
+            self._messages.append(event._replace(firing=frozenset(), resolved=frozenset()))
+            self._woke_ms.append(max([event.woke_ms + event.repeats * event.every_ms, *self._woke_ms[-1:]]))
+            self._before.append(self._before[-1] + 1 + event.repeats)
+        # Intervals of message indices.
+        self._firing_in = {labels: Spans(tuple(indices)) for labels, indices in edges.items()}
+        for delays in self._delays.values():
+            delays.sort(key=lambda delay: (delay.arrived_ms, delay.at_ms))
+
+    def firing(self, labels: Labels, from_ms: int, to_ms: int) -> tuple[int | None, int]:
+        """Return the time of the first notification that lists *labels* as firing (None if none), and their number.
+
+        Only flushes from *from_ms* until before *to_ms* count.
+        """
+        first, after = bisect_left(self._woke_ms, from_ms), bisect_left(self._woke_ms, to_ms)
+        index_ranges = list(self._firing_in.get(labels, Spans()).between(first, after))
+        count = sum(self._before[end] - self._before[begin] for begin, end in index_ranges)
+        return self._messages[index_ranges[0][0]].at_ms if index_ranges else None, count
+
+    def resolved_ms(self, labels: Labels, from_ms: int, to_ms: int = NEVER) -> int | None:
+        """Return the time of the first notification between *from_ms* and *to_ms* that resolves *labels*, or None."""
+        times_ms = self._resolved_ms.get(labels, [])
+        index = bisect_right(times_ms, from_ms)
+        return times_ms[index] if index < len(times_ms) and times_ms[index] < to_ms else None
+
+    def delays(self, labels: Labels, from_ms: int, to_ms: int) -> list[Delay]:
+        """Return the delays of the posts of *labels* that arrived from *from_ms* until before *to_ms*."""
+        delays = self._delays.get(labels, [])
+        first, after = (bisect_left(delays, at_ms, key=lambda delay: delay.arrived_ms) for at_ms in (from_ms, to_ms))
+        return delays[first:after]
+
+
 Replicas = Sequence[tuple[Scraped, Evaluated]]
 
 
 @dataclass(slots=True, eq=False)
 class _Episode:
-    """Activations that Alertmanager cannot tell apart, as they overlap and have the same *labels* when they are sent.
+    """Overlapping activations that are sent with the same *labels*, which Alertmanager sees as one alert.
 
-    *next_ms* is when the next episode of these labels begins.
+    *next_ms* is the start of the next such alert with these labels.
     """
 
     labels: Labels
@@ -45,33 +154,39 @@ class _Episode:
 
 
 def sent_labels(prometheus: Prometheus, labels: Labels, alertmanager: Alertmanager | None = None) -> Labels:
-    """The *labels* of an alert as *alertmanager* gets them; none where ``alert_relabel_configs`` drop it."""
+    """Return an alert's *labels* as *alertmanager* receives them, or () if ``alert_relabel_configs`` drop it."""
     relabelings = (*prometheus.alert_relabelings, *(alertmanager.alert_relabelings if alertmanager else ()))
     return labels_of(relabeled({**prometheus.external_labels, **dict(labels)}, relabelings) or {})
 
 
 def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delivery, ...]]:
-    """What becomes of each activation that fired in the *replicas* of one Prometheus, at each of its receivers.
+    """Map each activation that fired in the *replicas* of one Prometheus to its delivery at each receiver.
 
-    Activations that Alertmanager takes as one alert, such as those of two replicas, have the same deliveries; so one
-    may have been notified before it fired.
+    Activations that Alertmanager sees as one alert, such as those of two replicas, share their deliveries. An
+    activation can therefore be notified before it fires.
     """
-    fired = [one for _, evaluated in replicas for one in evaluated.activations if one.firing_ms is not None]
+    fired = [
+        activation
+        for _, evaluated in replicas
+        for activation in evaluated.activations
+        if activation.firing_ms is not None
+    ]
     alertmanagers = replicas[0][0].prometheus.alertmanagers if fired else ()
-    found = defaultdict[Activation, list[Delivery]](list)
+    by_activation = defaultdict[Activation, list[Delivery]](list)
     for alertmanager in alertmanagers:
         episodes = [episode for episode in _episodes(replicas, alertmanager) if episode.labels]
         cluster = _Cluster(run, alertmanager, alertmanager.routing, episodes) if alertmanager.routing else None
         for episode in episodes:
-            own = cluster.deliveries(episode) if cluster else [_unrouted(run, alertmanager, episode)]
+            episode_deliveries = cluster.deliveries(episode) if cluster else [_unrouted(run, alertmanager, episode)]
             for _, activation in episode.activations:
-                found[activation] += own
+                by_activation[activation] += episode_deliveries
     why_not = "alert_relabel_configs drop it" if alertmanagers else "no Alertmanager is configured"
     unsent = Delivery(receiver="", notified_ms=None, why_not=why_not)
-    return {activation: tuple(found[activation]) or (unsent,) for activation in fired}
+    return {activation: tuple(by_activation[activation]) or (unsent,) for activation in fired}
 
 
 def _episodes(replicas: Replicas, alertmanager: Alertmanager) -> list[_Episode]:
+    """Merge the firing activations of all *replicas* into the alerts that *alertmanager* can distinguish."""
     alerts = defaultdict[Labels, list[_Episode]](list)
     for scraped, evaluated in replicas:
         for activation in evaluated.activations:
@@ -84,6 +199,7 @@ def _episodes(replicas: Replicas, alertmanager: Alertmanager) -> list[_Episode]:
 
 
 def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
+    """Merge the overlapping ones of *parts*, which share their labels, and link each result to the next."""
     episodes: list[_Episode] = []
     for part in sorted(parts, key=lambda part: part.from_ms):
         if episodes and part.from_ms < episodes[-1].to_ms:
@@ -97,9 +213,12 @@ def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
 
 
 def _unrouted(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Delivery:
-    """The delivery at an Alertmanager without a configuration; only that no post arrives can be known."""
-    is_followed = (alertmanager.workload or alertmanager.why_without_alerts) and not alertmanager.may_be_reached
-    if is_followed and not any(_posts(run, alertmanager, episode)):
+    """Return the delivery for an Alertmanager whose configuration is unknown.
+
+    The outcome is unknown unless no post reaches that Alertmanager at all.
+    """
+    is_simulated = (alertmanager.workload or alertmanager.why_without_alerts) and not alertmanager.may_be_reached
+    if is_simulated and not any(_posts(run, alertmanager, episode)):
         return Delivery(receiver="", notified_ms=None, why_not=_why_away(run, alertmanager, episode))
     why_not = alertmanager.why_unrouted or "the input lacks the configuration of Alertmanager"
     return Delivery(receiver="", notified_ms=None, why_not=why_not, is_unknown=True)
@@ -111,7 +230,7 @@ def _why_away(run: Run, alertmanager: Alertmanager, episode: _Episode) -> str:
 
 
 def _posts(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Iterator[tuple[Life, Post]]:
-    """Each post of *episode* that arrives, with the process that gets it."""
+    """Yield each post of *episode* that arrives, with the lifetime of the process that receives it."""
     for scraped, activation in episode.activations:
         life = bisect_right(scraped.lives_s, activation.pending_ms, key=lambda life_s: _ms(run, life_s[0])) - 1
         stop_ms = _ms(run, scraped.lives_s[max(life, 0)][1])
@@ -121,7 +240,10 @@ def _posts(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Iterator[
 
 
 def _links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> list[tuple[list[Life], Spans]]:
-    """For each pod of *alertmanager* its processes, and when a post arrives; no span reaches into two processes."""
+    """Return the process lifetimes of each pod of *alertmanager*, and the times at which posts arrive there.
+
+    No interval extends across two processes.
+    """
     lives = defaultdict[int, list[Life]](list)
     for life in run.once(_lives, alertmanager):
         lives[life.pod].append(life)
@@ -138,6 +260,7 @@ def _lives(run: Run, alertmanager: Alertmanager) -> list[Life]:
 
 
 def _ms(run: Run, time_s: float) -> int:
+    """Convert seconds of the run to Unix milliseconds, and infinity to NEVER."""
     return NEVER if isinf(time_s) else run.unix_ms(time_s)
 
 
@@ -146,13 +269,13 @@ def _spans(run: Run, signal: Signal) -> Spans:
 
 
 def _outages(run: Run, pod: int, integration: Integration) -> Spans:
-    """When the Alertmanager in row *pod* runs and lacks something to notify by *integration*."""
-    is_met = all_of(*(need.met for need in run.once(needs, pod, integration)))
+    """Return the times at which the Alertmanager in *pod* runs but cannot notify through *integration*."""
+    is_met = all_of(*(dependency.met for dependency in run.once(needs, pod, integration)))
     return _spans(run, all_of(runs(run, pod), is_met.scaled(-1, 1)))
 
 
 class _Cluster:
-    """The replicas of one Alertmanager with the *episodes* that are posted to them, and what each receiver gets."""
+    """Dispatches the alerts *episodes* through the replicas of one Alertmanager."""
 
     def __init__(self, run: Run, alertmanager: Alertmanager, routing: Routing, episodes: Sequence[_Episode]):
         self._run, self._alertmanager, self._routing = run, alertmanager, routing
@@ -171,19 +294,22 @@ class _Cluster:
                 self._inboxes[channel.route, labels].append((channel.integration, inbox))
 
     def deliveries(self, episode: _Episode) -> list[Delivery]:
-        """One for each receiver of *episode*: that of the route and the integration that notify it first."""
-        found = defaultdict[str, list[Delivery]](list)
+        """Return one delivery per receiver of *episode*, from the route and integration that notify first."""
+        by_receiver = defaultdict[str, list[Delivery]](list)
         for *_, route in self._routing.route.paths(dict(episode.labels)):
-            found[route.receiver] += self._at_route(episode, route)
-        return [_first(parts) for parts in found.values()]
+            by_receiver[route.receiver] += self._at_route(episode, route)
+        return [_first(parts) for parts in by_receiver.values()]
 
     def _processes(self, posts: Mapping[Life, Sequence[Post]]) -> Iterator[tuple[Process, int]]:
-        """Each process with its pod. The log outlives a container in any volume, and a pod only in a claim."""
+        """Yield each Alertmanager process with its pod row.
+
+        The notification log survives a container restart on any volume, but a pod replacement only on a PVC.
+        """
         run, seen = self._run, set[int]()
         integrations = {integration for receiver in self._routing.receivers.values() for integration in receiver}
-        for (from_s, to_s, pod), own in posts.items():
+        for (from_s, to_s, pod), process_posts in posts.items():
             process = Process(
-                posts=own,
+                posts=process_posts,
                 begin_ms=_ms(run, from_s),
                 end_ms=_ms(run, to_s),
                 keeps_log=pod in seen or pod == NONE or bool(template_of(run, pod).claims),
@@ -193,20 +319,23 @@ class _Cluster:
             yield process, pod
 
     def _at_route(self, episode: _Episode, route: Route) -> Iterator[Delivery]:
-        nothing, labels = Delivery(receiver=route.receiver, notified_ms=None), episode.labels
+        """Yield the delivery of *episode* at each integration of *route*, or a single one that explains why there is
+        none.
+        """
+        undelivered, labels = Delivery(receiver=route.receiver, notified_ms=None), episode.labels
         if self._routing.lacks_root and route is self._routing.route:
             yield _unrouted(self._run, self._alertmanager, episode)
             return
         if not self._routing.receivers[route.receiver]:
-            yield replace(nothing, why_not=f"receiver {route.receiver} has no integration")
+            yield replace(undelivered, why_not=f"receiver {route.receiver} has no integration")
             return
         if episode not in self._posted_ms:
-            yield replace(nothing, why_not=self._why_away(episode), is_unknown=self._alertmanager.may_be_reached)
+            yield replace(undelivered, why_not=self._why_away(episode), is_unknown=self._alertmanager.may_be_reached)
             return
         for integration, inbox in self._inboxes[route, labels]:
             notified_ms, count = inbox.firing(labels, episode.from_ms, episode.next_ms)
             resolved_ms = inbox.resolved_ms(labels, notified_ms or episode.from_ms, episode.next_ms)
-            delivery = replace(nothing, notified_ms=notified_ms, resolved_ms=resolved_ms, notifications=count)
+            delivery = replace(undelivered, notified_ms=notified_ms, resolved_ms=resolved_ms, notifications=count)
             if notified_ms is None or notified_ms > episode.from_ms + route.group_wait_s * 1000:
                 delays = inbox.delays(labels, episode.from_ms, episode.next_ms if notified_ms is None else notified_ms)
                 delivery = self._explained(delivery, episode, delays, route=route, integration=integration)
@@ -218,16 +347,18 @@ class _Cluster:
     def _explained(
         self, delivery: Delivery, episode: _Episode, delays: Sequence[Delay], *, route: Route, integration: Integration
     ) -> Delivery:
-        """*delivery* with what held it back first and, if it never came, last."""
+        """Add the first cause of delay to *delivery* and, if it was never notified, the last one too."""
         reasons = [self._why_away(episode)] if self._posted_ms[episode] > episode.from_ms else []
         is_unknown = False
-        telling = [delay for delay in delays if delay.cause is not Cause.STILL_NOTIFIED] or delays
-        for delay in (*telling[:1], *(telling[-1:] if delivery.notified_ms is None else ())):
+        relevant = [delay for delay in delays if delay.cause is not Cause.STILL_NOTIFIED] or delays
+        for delay in (*relevant[:1], *(relevant[-1:] if delivery.notified_ms is None else ())):
             if delay.cause is Cause.UNREACHABLE:
                 pod = self._pods[delay.process]
-                lacking = min(self._run.once(needs, pod, integration), key=lambda need: self._is_met(need.met, delay))
-                reasons.append(f"{name_of(self._run, pod)} {lacking.lack_at(self._run, self._run.time_s(delay.at_ms))}")
-                is_unknown |= lacking.is_unknown
+                unmet = min(
+                    self._run.once(needs, pod, integration), key=lambda dependency: self._is_met(dependency.met, delay)
+                )
+                reasons.append(f"{name_of(self._run, pod)} {unmet.lack_at(self._run, self._run.time_s(delay.at_ms))}")
+                is_unknown |= unmet.is_unknown
             elif delay.cause is Cause.PROCESS_ENDED:
                 pod, time_s = self._pods[delay.process], self._run.time_s(delay.process.end_ms + 1)
                 reasons.append(f"{name_of(self._run, pod)} {state_of(self._run, pod, time_s)} before it has sent it")
@@ -241,7 +372,7 @@ class _Cluster:
 
 
 def _reason(delay: Delay, route: Route) -> str:
-    """A clause for a cause that lies in the configuration, or in the end of the run."""
+    """Describe a *delay* that is caused by the configuration of *route* or by the end of the run."""
     interval, names = human_duration(route.group_interval_s), listed(delay.intervals) if delay.intervals else ""
     return {
         Cause.INHIBITED: f"inhibited by {dict(delay.inhibitor).get('alertname', 'another alert')}",
@@ -256,7 +387,7 @@ def _reason(delay: Delay, route: Route) -> str:
 
 
 def _first(parts: Sequence[Delivery]) -> Delivery:
-    """The earliest of the deliveries to one receiver, with the first resolved message and the largest count of any."""
+    """Merge deliveries to one receiver: the earliest notification, the first resolution and the highest count."""
     first = min(parts, key=lambda part: (NEVER if part.notified_ms is None else part.notified_ms, not part.is_unknown))
     resolved_ms = min((part.resolved_ms for part in parts if part.resolved_ms is not None), default=None)
     return replace(first, resolved_ms=resolved_ms, notifications=max(part.notifications for part in parts))

@@ -1,4 +1,4 @@
-"""What one process of Alertmanager knows of the alerts that are posted to it: when each fires, and what inhibits it."""
+"""The alerts posted to one Alertmanager process: when each is firing, and which alerts inhibit it."""
 
 from bisect import bisect_left
 from collections import defaultdict
@@ -11,9 +11,10 @@ from gxsim.monitoring.base.spans import Spans, spans_of
 
 
 class Post(NamedTuple):
-    """An alert that is posted at *first_ms* and, without a lapse, until *last_ms*, in milliseconds since 1970.
+    """An alert that is posted without interruption from *first_ms* to *last_ms* (Unix milliseconds).
 
-    *starts_ms* and *ends_ms* are the ``startsAt`` and ``endsAt`` of the last post. If that has passed, it is resolved.
+    *starts_ms* and *ends_ms* are ``startsAt`` and ``endsAt`` of the last post. An ``endsAt`` in the past means
+    resolved.
     """
 
     labels: Labels
@@ -24,44 +25,43 @@ class Post(NamedTuple):
 
 
 class _Sources(NamedTuple):
-    """The *alerts* that can inhibit a target by one rule, and when any of them is *firing*."""
+    """The *alerts* that can inhibit a target under one rule, and the times at which any of them is *firing*."""
 
     alerts: list[Labels]
     firing: Spans
 
 
 class PostedAlerts:
-    """*posts* by alert; ``firing`` has when each fires: from a post until it expires or is posted as resolved."""
+    """Posts indexed by alert. ``firing`` holds the times from each post until it expires or is resolved."""
 
     def __init__(self, posts: Iterable[Post], rules: Sequence[InhibitRule]):
         self.posts: dict[Labels, list[Post]] = defaultdict(list)
         for post in posts:
             self.posts[post.labels].append(post)
         self.firing = {labels: _firing(posts) for labels, posts in self.posts.items()}
-        sources = [self._sources_by_key(rule) for rule in rules]
-        self._sources = {
-            labels: [
-                by_key[key]
-                for rule, by_key in zip(rules, sources, strict=True)
-                if all_match(rule.target, named)
-                and (key := (_values(rule, named), all_match(rule.source, named))) in by_key
-            ]
-            for labels in self.posts
-            for named in [dict(labels)]
-        }
+        sources_per_rule = [self._sources_by_key(rule) for rule in rules]
+        self._sources: dict[Labels, list[_Sources]] = {}
+        for labels in self.posts:
+            named = dict(labels)
+            self._sources[labels] = []
+            for rule, by_key in zip(rules, sources_per_rule, strict=True):
+                if all_match(rule.target, named):
+                    key = _values(rule, named), all_match(rule.source, named)
+                    if key in by_key:
+                        self._sources[labels].append(by_key[key])
 
     def is_inhibited(self, labels: Labels, time_ms: int) -> bool:
-        """Whether an alert that inhibits the one with *labels* fires at *time_ms*."""
+        """Return True if the alert with *labels* is inhibited by an alert that fires at *time_ms*."""
         return any(time_ms in sources.firing for sources in self._sources[labels])
 
     def inhibitor(self, labels: Labels, time_ms: int) -> Labels:
-        """The first such alert, of which there has to be one."""
+        """Return the labels of the first alert that inhibits *labels* at *time_ms*. One must exist."""
         return next(
             alert for sources in self._sources[labels] for alert in sources.alerts if time_ms in self.firing[alert]
         )
 
     def changes_ms(self, labels: Labels) -> Iterator[int]:
-        """When the alert with *labels* stops firing, and when its inhibition begins or ends while it fires."""
+        """Yield the times at which the alert stops firing, or its inhibition starts or ends while it fires."""
         edges_ms = self.firing[labels].edges_ms
         for begin_ms, end_ms in zip(edges_ms[::2], edges_ms[1::2], strict=True):
             yield end_ms
@@ -70,9 +70,9 @@ class PostedAlerts:
                     yield from span_ms
 
     def _sources_by_key(self, rule: InhibitRule) -> dict[tuple[tuple[str, ...], bool], _Sources]:
-        """The sources of *rule* by the values that a target has to share, and by whether that is a source itself.
+        """Index the source alerts of *rule* by their ``equal`` values and by whether the target is also a source.
 
-        An alert that matches both sides is not inhibited by one that does so too (inhibit/inhibit.go).
+        An alert that matches both sides is not inhibited by another that does (inhibit/inhibit.go).
         """
         alerts = defaultdict(list)
         for labels in self.posts:
@@ -92,6 +92,7 @@ def _values(rule: InhibitRule, labels: dict[str, str]) -> tuple[str, ...]:
 
 
 def _firing(posts: Sequence[Post]) -> Spans:
+    """Return the times at which an alert with *posts* fires. A resolved post ends it early."""
     resolved_ms = sorted(post.first_ms for post in posts if post.ends_ms <= post.first_ms)
     intervals_ms = []
     for post in posts:

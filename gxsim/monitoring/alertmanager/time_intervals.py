@@ -1,4 +1,4 @@
-"""When the time intervals of an Alertmanager hold, by ContainsTime of its timeinterval/timeinterval.go."""
+"""Evaluate Alertmanager time intervals. Source: ContainsTime in timeinterval/timeinterval.go."""
 
 from calendar import monthrange
 from collections.abc import Iterable, Iterator
@@ -14,17 +14,22 @@ from gxsim.monitoring.base.spans import Spans, spans_of
 from gxsim.util.units import listed
 
 _MINUTE_MS = 60_000
-_QUARTER = 15  # minutes; time zones differ by whole quarters of an hour, and set their clocks between two
+_QUARTER = 15  # Minutes. Time zone offsets and clock changes fall on quarter hours.
 
 
 def spans_in(intervals: Iterable[TimeInterval], begin_ms: int, end_ms: int) -> Spans:
-    """When any of *intervals* holds, at least from *begin_ms* to *end_ms* since 1970."""
+    """Return the times at which any of *intervals* is active, covering at least *begin_ms* to *end_ms* (Unix time)."""
     return spans_of(span for interval in intervals for span in _spans(interval, begin_ms, end_ms))
 
 
 def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[Note]:
-    """The note that says when *case* begins, if a route goes by the clock and the scenario does not set that."""
-    routings = (one.routing for prometheus in prometheuses for one in prometheus.alertmanagers if one.routing)
+    """Yield a note with the assumed start of *case* if a route uses time intervals and the Scenario sets none."""
+    routings = (
+        alertmanager.routing
+        for prometheus in prometheuses
+        for alertmanager in prometheus.alertmanagers
+        if alertmanager.routing
+    )
     routes = (route for routing in routings for route in routing.route.walk())
     names = sorted({name for route in routes for name in (*route.mute_time_intervals, *route.active_time_intervals)})
     if names and not (case.gives("date") and case.gives("clock")):
@@ -34,6 +39,7 @@ def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[N
 
 
 def _spans(interval: TimeInterval, begin_ms: int, end_ms: int) -> Iterator[tuple[int, int]]:
+    """Yield the periods of at most a quarter hour in which *interval* is active, in Unix milliseconds."""
     zone, quarter_ms = ZoneInfo(interval.location), _QUARTER * _MINUTE_MS
     cuts = sorted({0, _QUARTER, *(minute % _QUARTER for times in interval.minutes or () for minute in times)})
     for start_ms in range(begin_ms - begin_ms % quarter_ms, end_ms + 1, quarter_ms):
@@ -43,6 +49,7 @@ def _spans(interval: TimeInterval, begin_ms: int, end_ms: int) -> Iterator[tuple
 
 
 def _contains(interval: TimeInterval, clock: datetime) -> bool:
+    """Return True if the local time *clock* lies in *interval*."""
     minute = clock.hour * 60 + clock.minute
     return (
         (interval.minutes is None or any(start <= minute < end for start, end in interval.minutes))
@@ -54,10 +61,15 @@ def _contains(interval: TimeInterval, clock: datetime) -> bool:
 
 
 def _is_within(number: int, ranges: Ranges | None) -> bool:
+    """Return True if *number* lies in one of the inclusive *ranges*. None matches everything."""
     return ranges is None or any(first <= number <= last for first, last in ranges)
 
 
 def _from_first_day(days: Ranges, clock: datetime) -> Ranges:
-    """*days* of the month of *clock*, with those that count from its end counted from its begin."""
+    """Convert the negative entries of *days*, which count from the end of the month of *clock*, to dates."""
     after_last = monthrange(clock.year, clock.month)[1] + 1
-    return tuple((first + after_last * (first < 0), last + after_last * (last < 0)) for first, last in days)
+
+    def resolve(day: int) -> int:
+        return day + after_last if day < 0 else day
+
+    return tuple((resolve(first), resolve(last)) for first, last in days)

@@ -1,1 +1,1 @@
-"""The view of a run that exporters read. Start with ``run`` and ``signals``."""
+"""The view of a run that exporters and the scraper share. Start with ``run`` and ``signals``."""

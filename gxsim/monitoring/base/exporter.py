@@ -1,4 +1,4 @@
-"""What a scrape reaches, and what a program has to declare so that its metrics are simulated."""
+"""The interface between the scraper and the programs whose metrics are simulated."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -13,12 +13,15 @@ NONE = -1
 
 
 class Endpoint(NamedTuple):
-    """A *container* of the pod in row *pod*, or a *process* of ``model.prometheus`` on the node in row *node*.
+    """The process that a scrape reaches.
 
-    A pod that runs such a process, as the static pod of an API server does, has all four. A process with neither pod
-    nor node runs outside the cluster. *image* is that of the container, *target* the parameter of a probe.
-    *prometheus* is set where a Prometheus scrapes itself or another of its replicas.
-    *host* is set for what is known to be outside the cluster: its IP address, or empty.
+    It is either a *container* of the pod with row index *pod*, or a well-known *process* (see ``model.prometheus``) on
+    the node with row index *node*. A pod that runs such a process, such as the static pod of an API server, has all
+    four fields. A process with neither pod nor node runs outside the cluster.
+
+    *image* is the container's image and *target* is the parameter of a blackbox probe. *prometheus* is set if a
+    Prometheus scrapes itself or one of its replicas. *host* is set if the process is known to be outside the cluster;
+    it holds the IP address, or "" if that is unknown.
     """
 
     pod: int = NONE
@@ -34,7 +37,7 @@ class Endpoint(NamedTuple):
 
 
 class Exposed(NamedTuple):
-    """One series as a program exposes it: without its name, and without the labels of the target."""
+    """One series as a program exposes it, without the metric name and the target's labels."""
 
     labels: Mapping[str, str]
     signal: Signal
@@ -45,15 +48,27 @@ Metric = Callable[[Run, Endpoint], Iterable[Exposed]]
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Exporter:
-    """The *metrics* of a program by name, at each endpoint that it *serves*; several may serve one endpoint.
+    """A program whose metrics are simulated. Several exporters may serve the same endpoint.
 
-    ``answers`` is 1 while it answers a scrape, where more decides that than whether its pod or node runs.
-    ``not_simulated`` names, by the shell pattern of a metric, the cause that gxsim lacks for it, as a noun phrase such
-    as "expiry of certificates". Such a metric has no series, or one that stays healthy.
-    ``in_part`` says, by pattern too, which series and labels it has of a metric of which a real program has more. A
-    rule that asks for others is not judged.
-    ``assumptions`` says for a metric of *metrics*, by pattern too, what its values rest on that the input may not give.
-    The samples of the metrics that match a pattern of ``with_timestamps`` carry their own times.
+    Attributes
+    ----------
+    serves
+        Returns True if the program runs at an endpoint.
+    metrics
+        The function that yields the series of each metric, by metric name.
+    answers
+        Returns a signal that is 1 while the program answers scrapes. Needed only if that depends on more than
+        whether its pod or node is running.
+    not_simulated
+        Maps a glob of metric names to the cause that gxsim does not simulate, as a noun phrase such as
+        "certificate expiry". Such a metric has no series or always looks healthy.
+    partly_simulated
+        Maps a glob to a description of the series and labels that exist, if the real program exposes more. A rule
+        that selects the others gets no verdict.
+    assumptions
+        Maps a glob to what the values assume beyond the input.
+    with_timestamps
+        Globs of the metrics whose samples carry their own timestamps.
     """
 
     name: str
@@ -66,9 +81,9 @@ class Exporter:
     with_timestamps: tuple[str, ...] = ()
 
     def has_timestamps(self, metric: str) -> bool:
-        """Whether the samples of *metric* carry their own times."""
+        """Return True if the samples of *metric* carry their own timestamps."""
         return any(fnmatchcase(metric, pattern) for pattern in self.with_timestamps)
 
     def assumption(self, metric: str) -> str:
-        """What the values of *metric* rest on; empty where that is the run alone."""
+        """Return what the values of *metric* assume, or "" if they follow from the run alone."""
         return next((text for pattern, text in self.assumptions.items() if fnmatchcase(metric, pattern)), "")

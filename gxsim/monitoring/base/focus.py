@@ -1,4 +1,4 @@
-"""The part of a large cluster of which a dashboard needs series: what the faults touch."""
+"""Limit dashboard series in a large cluster to the nodes and pods that the faults affect."""
 
 from typing import NamedTuple
 
@@ -8,15 +8,16 @@ from numpy.typing import NDArray
 from gxsim.kube.state import PHASE_RUNNING
 from gxsim.kube.state.timeline import NODE_QUANTITIES, POD_QUANTITIES, Timeline
 
-MOST_NODES = 10  # with a fault, and as many others
-MOST_UNSTEADY_PODS = 1000  # the series of one that changes cost about 6 ms
+MOST_NODES = 10  # Applies separately to nodes with a fault and to other nodes.
+MOST_UNSTEADY_PODS = 1000  # The series of one changing pod cost about 6 ms.
 
 
 class Focus(NamedTuple):
-    """The rows of the *nodes* whose kubelet, kube-proxy and node-exporter are scraped, and of the *pods* with series.
+    """The row indices of the nodes and pods that get series.
 
-    *pods* are those on *nodes*, and *with_unsteady_pods* each that changes or is not Running and Ready. The Endpoints
-    of a Service have series if it selects one of them. All other targets and objects have theirs.
+    The kubelet, kube-proxy and node-exporter are scraped only on *nodes*. *pods* holds the pods on those nodes and, if
+    *with_unsteady_pods* is set, every pod that changes or is not Running and Ready. The Endpoints of a Service get
+    series if it selects one of these pods. Other targets and objects are not limited.
     """
 
     nodes: frozenset[int]
@@ -25,24 +26,26 @@ class Focus(NamedTuple):
 
 
 def focus_of(timeline: Timeline) -> Focus:
-    """The first nodes that have a fault, the others on which most pods change, and the pods that go with them."""
+    """Select the nodes with a fault, the other nodes on which most pods change, and the related pods."""
     state = timeline.state
-    changing, node_of = _changing(timeline, POD_QUANTITIES, len(state.pod_names)), timeline.changes("pod_node")
+    is_changing, placements = _changing(timeline, POD_QUANTITIES, len(state.pod_names)), timeline.changes("pod_node")
     targets = {name for event in timeline.fault_events for name in event.targets}
     has_fault = _changing(timeline, NODE_QUANTITIES, len(state.nodes)) | [node.name in targets for node in state.nodes]
-    changes = np.bincount(node_of.values[changing[node_of.rows] & (node_of.values >= 0)], minlength=len(state.nodes))
+    changes = np.bincount(
+        placements.values[is_changing[placements.rows] & (placements.values >= 0)], minlength=len(state.nodes)
+    )
     ranked = np.argsort(-changes, kind="stable")
     nodes = np.append(ranked[has_fault[ranked]][:MOST_NODES], ranked[~has_fault[ranked]][:MOST_NODES])
-    pods = node_of.rows[np.isin(node_of.values, nodes)]
+    pods = placements.rows[np.isin(placements.values, nodes)]
     is_healthy = (timeline.at("pod_phase", 0.0) == PHASE_RUNNING) & timeline.at("pod_ready", 0.0)
-    unsteady = np.flatnonzero(changing | ~is_healthy)
+    unsteady = np.flatnonzero(is_changing | ~is_healthy)
     with_unsteady = len(unsteady) <= MOST_UNSTEADY_PODS
     pods = np.union1d(pods, unsteady) if with_unsteady else pods
     return Focus(frozenset(nodes.tolist()), frozenset(pods.tolist()), with_unsteady)
 
 
 def _changing(timeline: Timeline, quantities: tuple[str, ...], count: int) -> NDArray[np.bool_]:
-    """(count,) whether one of the *quantities* of each row changes after the start."""
+    """Return a mask over *count* pod or node rows that is True where one of *quantities* changes after t = 0."""
     is_changing = np.zeros(count, bool)
     for changes in map(timeline.changes, quantities):
         is_changing[changes.rows[changes.times_s > 0]] = True

@@ -1,4 +1,4 @@
-"""Where the programs run that monitoring knows by name, and which container answers at a port of a pod."""
+"""Locate well-known processes, such as the kubelet or etcd, and the container that listens on a port of a pod."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -25,8 +25,8 @@ from gxsim.monitoring.base.exporter import NONE, Endpoint
 from gxsim.monitoring.base.run import Run
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
-# The ports of their metrics, the usual one first: kubernetes.io/docs/reference/networking/ports-and-protocols, and
-# the wiki "Default port allocations" of Prometheus.
+# Metrics ports, with the default first. Sources: kubernetes.io/docs/reference/networking/ports-and-protocols and the
+# Prometheus wiki page "Default port allocations".
 PORTS = {
     KUBELET: (10250, 10255),
     API_SERVER: (6443, 443, 8443, 16443),
@@ -43,11 +43,11 @@ PORTS = {
 ON_SERVERS = (API_SERVER, SCHEDULER, CONTROLLER_MANAGER)
 OF_CONTROL_PLANE = (*ON_SERVERS, ETCD)
 ON_ALL_NODES = (KUBELET, KUBE_PROXY, NODE_EXPORTER)
-PROXIES = ("kube-rbac-proxy", "oauth-proxy", "oauth2-proxy")  # sidecars that pass a scrape on within their pod
+PROXIES = ("kube-rbac-proxy", "oauth-proxy", "oauth2-proxy")  # Sidecars that forward a scrape within their pod.
 
 
 class Port(NamedTuple):
-    """A port that a *container* declares; *on_host* is its ``hostPort``, 0 without one."""
+    """A port that *container* declares. *host_port* is 0 if it has no ``hostPort``."""
 
     container: Container
     number: int
@@ -58,25 +58,25 @@ class Port(NamedTuple):
 
 @lru_cache(maxsize=2**15)
 def ports_of(template: PodTemplate) -> tuple[Port, ...]:
-    """The ports of the containers of *template*, then those of its init containers."""
+    """Return the ports that the containers of *template* declare, followed by those of its init containers."""
     spec = template.manifest.get("spec") or {}
     containers = {container.name: container for container in (*template.containers, *template.init_containers)}
     return tuple(
         Port(
-            containers[written["name"]],
+            containers[manifest["name"]],
             int(port["containerPort"]),
             port.get("name") or "",
             port.get("protocol") or DEFAULT_PROTOCOL,
             int(port.get("hostPort") or 0),
         )
-        for written in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
-        for port in written.get("ports") or ()
-        if written.get("name") in containers and port.get("containerPort")
+        for manifest in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
+        for port in manifest.get("ports") or ()
+        if manifest.get("name") in containers and port.get("containerPort")
     )
 
 
 def endpoint_of(run: Run, pod: int, port: int) -> Endpoint:
-    """What answers at *port* of the pod in row *pod*."""
+    """Return the endpoint that listens on *port* of the pod with row index *pod*."""
     container = _listening(template_of(run, pod), port)
     process = _process_of(container, template_of(run, pod).namespace)
     node = int(run.state.pod_node[pod])
@@ -84,7 +84,11 @@ def endpoint_of(run: Run, pod: int, port: int) -> Endpoint:
 
 
 def endpoints_of(run: Run, process: str) -> list[Endpoint]:
-    """Where *process* runs at any time: in pods where the input has such, else on nodes, else outside the cluster."""
+    """Return every endpoint at which *process* runs during the run.
+
+    Pods are used if the input has any. Otherwise the process runs directly on nodes or, failing that, outside the
+    cluster.
+    """
     return run.once(_endpoints_of, process)
 
 
@@ -100,7 +104,7 @@ def _endpoints_of(run: Run, process: str) -> list[Endpoint]:
 
 
 def nodes_of(run: Run, process: str) -> list[int]:
-    """Rows of the nodes that have *process* as a part of the cluster, with or without a pod."""
+    """Return the row indices of the nodes that run *process* as a cluster component, with or without a pod."""
     state, model = run.state, run.case.model
     if process in ON_ALL_NODES:
         return list(range(len(state.nodes)))
@@ -111,6 +115,7 @@ def nodes_of(run: Run, process: str) -> list[int]:
 
 
 def _pods_by_process(run: Run) -> Mapping[str, list[tuple[int, Container]]]:
+    """Map each well-known process to the pod rows and containers that run it."""
     programs = [list(_programs(template)) for template in run.state.templates]
     pods = defaultdict[str, list[tuple[int, Container]]](list)
     for pod, template in enumerate(run.state.pod_template.tolist()):
@@ -120,6 +125,7 @@ def _pods_by_process(run: Run) -> Mapping[str, list[tuple[int, Container]]]:
 
 
 def _programs(template: PodTemplate) -> Iterator[tuple[str, Container]]:
+    """Yield the name and container of each well-known process in *template*."""
     for container in template.containers:
         if process := _process_of(container, template.namespace):
             yield process, container
@@ -127,25 +133,34 @@ def _programs(template: PodTemplate) -> Iterator[tuple[str, Container]]:
 
 @lru_cache(maxsize=2**15)
 def _listening(template: PodTemplate, port: int) -> Container:
-    """The container that declares *port*; where none does, or only a proxy, the likeliest of the others.
+    """Return the container that serves *port*, or the most likely one if only a proxy or no container declares it.
 
-    The proxy that kube-prometheus calls ``-self`` leads to the telemetry of kube-state-metrics. Without the
-    arguments that say so it stands for itself, so that no object is counted twice.
+    The kube-prometheus proxy whose name ends in ``-self`` forwards to the telemetry port of kube-state-metrics. If it
+    lacks the arguments that say so, the proxy itself is returned, so that no object is counted twice.
     """
-    own = [container for container in template.containers if not container.image_name.endswith(PROXIES)]
-    declaring = (one.container for one in ports_of(template) if one.number == port)
-    usual = (container for process, container in _programs(template) if port in PORTS[process])
-    others = sorted(own, key=lambda container: container.is_observer)
-    written = (template.manifest.get("spec") or {}).get("containers") or ()
-    opaque = [one["name"] for one in written if str(one.get("name")).endswith("-self") and not one.get("args")]
-    direct = (one for one in declaring if one.name in opaque or not one.image_name.endswith(PROXIES))
-    return (*direct, *usual, *others, *template.containers, Container(name=""))[0]
+    non_proxies = [container for container in template.containers if not container.image_name.endswith(PROXIES)]
+    declaring = (declared.container for declared in ports_of(template) if declared.number == port)
+    by_default_port = (container for process, container in _programs(template) if port in PORTS[process])
+    others = sorted(non_proxies, key=lambda container: container.is_observer)
+    manifests = (template.manifest.get("spec") or {}).get("containers") or ()
+    opaque = [
+        manifest["name"]
+        for manifest in manifests
+        if str(manifest.get("name")).endswith("-self") and not manifest.get("args")
+    ]
+    direct = (
+        container for container in declaring if container.name in opaque or not container.image_name.endswith(PROXIES)
+    )
+    return (*direct, *by_default_port, *others, *template.containers, Container(name=""))[0]
 
 
 def _process_of(container: Container, namespace: str) -> str:
-    """The process that *container* runs; an etcd or an API server in another namespace is not the cluster's own."""
+    """Return the well-known process that *container* runs, or "" if there is none.
+
+    An etcd or API server outside the system namespaces does not belong to this cluster's control plane.
+    """
     if container.name in (*OF_CONTROL_PLANE, KUBE_PROXY):
         return container.name if namespace == "kube-system" or namespace.startswith("openshift-") else ""
     image = container.image_name.replace("_", "-")
-    named = (NODE_EXPORTER, KUBE_STATE_METRICS, COREDNS, ALERTMANAGER, PROMETHEUS)
-    return next((process for process in named if f"-{image}".endswith(f"-{process}")), "")
+    known_by_image = (NODE_EXPORTER, KUBE_STATE_METRICS, COREDNS, ALERTMANAGER, PROMETHEUS)
+    return next((process for process in known_by_image if f"-{image}".endswith(f"-{process}")), "")

@@ -1,4 +1,4 @@
-"""A run as monitoring reads it: the columns of its Timeline as signals, and what other parts computed from it."""
+"""A finished run as monitoring reads it: Timeline columns as signals, plus the results derived from them."""
 
 from __future__ import annotations
 
@@ -27,9 +27,11 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Run:
-    """*tables* are those of ``gxsim run`` by name; *traffic*, *ledgers* and their tables only where played.
+    """A finished run, with a cache for everything that monitoring derives from it.
 
-    With a *focus* only a part of the nodes and pods has series, which is not enough for rules.
+    *tables* holds the result tables of ``gxsim run`` by name. *traffic*, *ledgers* and their tables exist only if the
+    data plane was simulated. With a *focus*, only some nodes and pods have series, which is not enough to evaluate
+    rules.
     """
 
     case: Case
@@ -47,56 +49,59 @@ class Run:
 
     @property
     def state(self) -> ClusterState:
-        """The cluster at the horizon, with all that ever existed in it."""
+        """The cluster at the end of the run, including every object that ever existed in it."""
         return self.timeline.state
 
     def once(self, function: Callable[..., T], *arguments: Hashable) -> T:
-        """``function(run, *arguments)``, which is computed the first time only."""
+        """Return ``function(run, *arguments)``, computing it only on the first call."""
         key = (function, *arguments)
         if key not in self._computed:
             self._computed[key] = function(self, *arguments)
         return self._computed[key]
 
     def shows_node(self, node: int) -> bool:
-        """Whether the kubelet and its like on the node in that row are scraped; a negative row is no node."""
+        """Return True if the per-node targets on row *node* are scraped.
+
+        A negative row means no node and is always in focus.
+        """
         return self.focus is None or node < 0 or node in self.focus.nodes
 
     def shows_pod(self, pod: int) -> bool:
-        """Whether the pod in that row has series."""
+        """Return True if the pod with row index *pod* gets series."""
         return self.focus is None or pod in self.focus.pods
 
     def column(self, quantity: str, row: int) -> Signal:
-        """A quantity of the Timeline, such as ``pod_ready``, of one pod or node."""
+        """Return a Timeline quantity, such as ``pod_ready``, for one pod or node row as a signal."""
         at_start, changing = self.once(_steady, quantity)
         return self.once(_column, quantity, row) if row in changing else constant(at_start[row])
 
     def column_in(self, quantity: str, row: int, *values: float) -> Signal:
-        """1 while that quantity has one of *values*."""
+        """Return a signal that is 1 while *quantity* of a pod or node row has one of *values*."""
         column = self.column(quantity, row)
         if len(column.values) == 1:
             return constant(float(column.values.item() in values))
         return steps(column.times_s, np.isin(column.values, values))
 
     def level(self, *key: str, before: float = 0.0) -> Signal:
-        """A level of the Timeline, and *before* until it is first recorded."""
+        """Return the Timeline level with *key* as a signal that is *before* until the first record."""
         return steps(*self.timeline.levels(*key), before)
 
     def starts_s(self, pod: int) -> Floats:
-        """When the containers of *pod* started within the run; their counters begin at 0 then."""
+        """Return the times at which the containers of *pod* started during the run. Their counters reset then."""
         times_s, running, _ = self.column("pod_running", pod)
         return np.union1d(times_s[1:][running[1:] > 0], self.column("pod_restarts", pod).times_s[1:])
 
     def unix_ms(self, time_s: float) -> int:
-        """A time of the run in milliseconds since 1970, as series have it."""
+        """Convert seconds since the start of the run to a Unix timestamp in milliseconds."""
         return round((self.case.began_unix_s + time_s) * 1000)
 
     def time_s(self, unix_ms: int) -> float:
-        """The time of the run that *unix_ms* is."""
+        """Convert a Unix timestamp in milliseconds to seconds since the start of the run."""
         return (unix_ms - self.unix_ms(0.0)) / 1000
 
 
 def _steady(run: Run, quantity: str) -> tuple[list[float], set[int]]:
-    """The values of all rows at 0, and the rows that change later."""
+    """Return the value of *quantity* in every row at t = 0, and the rows that change later."""
     changes = run.timeline.changes(quantity)
     return run.timeline.at(quantity, 0.0).astype(float).tolist(), set(changes.rows[changes.times_s > 0].tolist())
 

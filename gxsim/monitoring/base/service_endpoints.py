@@ -1,4 +1,4 @@
-"""What the API says of a Service over a run: its object as written, and when which pod is among its endpoints."""
+"""The manifests, ports and endpoints of Services over the course of a run."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -22,34 +22,36 @@ LISTED = (ENDPOINT_READY, ENDPOINT_NOT_READY, ENDPOINT_TERMINATING, ENDPOINT_SER
 
 
 def documents_of(run: Run, kind: str) -> Mapping[str, Mapping[str, Any]]:
-    """The objects of *kind* in the input as they are written, by ``namespace/name``."""
+    """Return the raw input objects of *kind* by ``namespace/name``."""
     return run.once(_documents_of, kind)
 
 
 def listed_pods(run: Run, service: Service, conditions: tuple[int, ...]) -> dict[int, Signal]:
-    """For each pod that *service* ever has, 1 while it is an endpoint with one of *conditions* of ``pod_endpoint``.
+    """Map each pod row that *service* ever selects to a signal that is 1 while it is an endpoint in one of
+    *conditions*.
 
-    Without a selector, or with ``publishNotReadyAddresses``, each endpoint is ready.
+    *conditions* are values of the ``pod_endpoint`` column. Every endpoint counts as ready if the Service has no
+    selector or sets ``publishNotReadyAddresses``.
     """
     periods = run.once(_members)[service.key]
     return {pod: all_of(_is_member(periods, pod), _has(run, service, pod, conditions)) for pod in ever(periods)}
 
 
 def with_each_ports(run: Run, service: Service) -> list[tuple[Service, Signal]]:
-    """*service* with each list of ports that it has in the run, and 1 while it has that."""
+    """Return a copy of *service* for each port list that it has during the run, with a signal that is 1 meanwhile."""
     spans_s = defaultdict[tuple[ServicePort, ...], list[tuple[float, float]]](list)
     for from_s, to_s, version in spans_of(run.state, service):
         spans_s[version.ports].append((from_s or -np.inf, to_s))
     if len(spans_s) == 1:
         return [(replace(service, ports=ports), ALWAYS) for ports in spans_s]
-    return [(replace(service, ports=ports), within(own)) for ports, own in spans_s.items()]
+    return [(replace(service, ports=ports), within(intervals_s)) for ports, intervals_s in spans_s.items()]
 
 
 def target_port(template: PodTemplate, port: ServicePort) -> int:
-    """The number that *port* of a Service has in pods of *template*; 0 where they lack its name."""
+    """Resolve the ``targetPort`` of a Service *port* in pods of *template*. Return 0 if they lack the named port."""
     if isinstance(port.target_port, int):
         return port.target_port or port.port
-    return next((own.number for own in ports_of(template) if own.name == port.target_port), 0)
+    return next((declared.number for declared in ports_of(template) if declared.name == port.target_port), 0)
 
 
 def _documents_of(run: Run, kind: str) -> dict[str, Mapping[str, Any]]:
@@ -62,13 +64,15 @@ def _members(run: Run) -> dict[str, Periods]:
 
 
 def _is_member(periods: Periods, pod: int) -> Signal:
+    """Return a signal that is 1 while *pod* is a member according to *periods*."""
     if len(periods) == 1:
         return ALWAYS
-    seen = [period for period in periods if np.isfinite(period[0])]
-    return steps([from_s for from_s, _ in seen], [pod in pods for _, pods in seen])
+    finite_periods = [period for period in periods if np.isfinite(period[0])]
+    return steps([from_s for from_s, _ in finite_periods], [pod in pods for _, pods in finite_periods])
 
 
 def _has(run: Run, service: Service, pod: int, conditions: tuple[int, ...]) -> Signal:
+    """Return a signal that is 1 while *pod*, as an endpoint of *service*, is in one of *conditions*."""
     if service.selector is not None and not service.publish_not_ready_addresses:
         return run.column_in("pod_endpoint", pod, *conditions)
     if ENDPOINT_READY not in conditions:

@@ -1,4 +1,7 @@
-"""Exporters that run in the pod of an application, and go on while its container crashes, hangs or starts up."""
+"""Exporter sidecars, which keep running while the application container crashes, hangs or starts.
+
+A scrape of such a pod therefore gives ``up`` = 1 while, for example, ``redis_up`` is 0.
+"""
 
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
@@ -16,34 +19,39 @@ from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import NEVER, Signal, all_of, any_of, combined, since, within
 from gxsim.util.units import listed
 
-# Chosen: words in the names or images of containers that serve another, so that an exporter is not their sidecar.
+# Heuristic: a container with one of these words in its name or image is not an application.
 HELPERS = frozenset(("proxy", "agent", "sidecar", "envoy", "reload"))
-OF_ALL_CONTAINERS = "pod-failure"  # Chaos Mesh gives each container of the pod another image
+OF_ALL_CONTAINERS = "pod-failure"  # Chaos Mesh replaces the image of every container in the pod.
 
 
 def has_sidecar(run: Run, pod: int) -> bool:
-    """Whether the pod in row *pod* has an exporter beside an application."""
+    """Return True if the pod with row index *pod* runs an exporter next to an application."""
     return pod != NONE and bool(_sidecars(template_of(run, pod)))
 
 
 def is_sidecar(run: Run, endpoint: Endpoint) -> bool:
-    """Whether *endpoint* is an exporter beside an application."""
+    """Return True if *endpoint* is an exporter that runs next to an application."""
     return endpoint.pod != NONE and endpoint.container in _sidecars(template_of(run, endpoint.pod))
 
 
 def sidecar_runs(run: Run, pod: int, is_powered: Signal) -> Signal:
-    """1 from each start of the containers of *pod* until the pod ends or fails as a whole, or its node stops."""
-    is_whole = combined(np.logical_not, _fails_as_a_whole(run, pod))
+    """Return a signal that is 1 while the sidecar of *pod* runs.
+
+    It runs from each container start until the pod ends, all of its containers fail, or its node loses power.
+    """
+    is_intact = combined(np.logical_not, _fails_as_a_whole(run, pod))
     may_run = all_of(
-        run.column("pod_exists", pod), run.column_in("pod_phase", pod, PHASE_RUNNING), is_powered, is_whole
+        run.column("pod_exists", pod), run.column_in("pod_phase", pod, PHASE_RUNNING), is_powered, is_intact
     )
     starts = any_of(run.column("pod_running", pod), combined(np.logical_not, since(SOONEST_S)))
     return may_run.held(any_of(starts, combined(np.logical_not, may_run)))
 
 
 def notes_on_sidecars(run: Run, endpoints: Iterable[Endpoint]) -> Iterator[Note]:
-    """Which container is taken to fail in the pods of those *endpoints* that are sidecars."""
-    if workloads := sorted({workload_of(run.state, one.pod) for one in endpoints if is_sidecar(run, one)}):
+    """Yield a note that only the application container is assumed to fail, if any of *endpoints* is a sidecar."""
+    if workloads := sorted(
+        {workload_of(run.state, endpoint.pod) for endpoint in endpoints if is_sidecar(run, endpoint)}
+    ):
         reason = (
             "only the application container crashes, hangs or runs out of memory; the exporter sidecar answers "
             f"scrapes in time until the pod or its node fails, or a {OF_ALL_CONTAINERS} takes all containers; "
@@ -54,10 +62,14 @@ def notes_on_sidecars(run: Run, endpoints: Iterable[Endpoint]) -> Iterator[Note]
 
 @lru_cache(maxsize=2**15)
 def _sidecars(template: PodTemplate) -> frozenset[str]:
-    """The names of the exporters of *template*, if it has an application too."""
-    if all(one.is_observer or not HELPERS.isdisjoint(_words(one)) for one in template.containers):
+    """Return the names of the exporter containers of *template*, or none if it has no application container."""
+    if all(container.is_observer or not HELPERS.isdisjoint(_words(container)) for container in template.containers):
         return frozenset()
-    return frozenset(one.name for one in (*template.containers, *template.init_containers) if "exporter" in _words(one))
+    return frozenset(
+        container.name
+        for container in (*template.containers, *template.init_containers)
+        if "exporter" in _words(container)
+    )
 
 
 def _words(container: Container) -> list[str]:
@@ -65,7 +77,7 @@ def _words(container: Container) -> list[str]:
 
 
 def _fails_as_a_whole(run: Run, pod: int) -> Signal:
-    """1 while *pod* is stalled by a fault of all containers: as its target, or as the successor of one."""
+    """Return a signal that is 1 while a whole-pod fault stalls *pod*, as its target or the target's replacement."""
     state, is_stalled = run.state, combined(np.sign, run.column("pod_stalled", pod))
     if is_stalled.is_never:
         return NEVER
@@ -78,8 +90,8 @@ def _fails_as_a_whole(run: Run, pod: int) -> Signal:
 
 
 def _whole_failures(run: Run) -> dict[str, list[tuple[str, float, float]]]:
-    """The key of each pod that such a fault strikes, from when and to when, by its workload."""
-    state, events = run.state, [one for one in run.timeline.fault_events if one.action == OF_ALL_CONTAINERS]
+    """Return the pod key, start and end in seconds of each whole-pod fault, by workload."""
+    state, events = run.state, [event for event in run.timeline.fault_events if event.action == OF_ALL_CONTAINERS]
     workloads = {state.pod_key(pod): workload_of(state, pod) for pod in range(len(state.pod_names))}
     failures, ends_s = dict[str, list[tuple[str, float, float]]](), dict[tuple[str, str], float]()
     for event in reversed(events):

@@ -1,4 +1,8 @@
-"""Signals: what a program would answer for a metric at any moment, as straight pieces between change-points."""
+"""Signals: piecewise linear functions of time that give the value of a metric at any moment.
+
+A condition is a signal that is 1 while it holds and 0 otherwise. Functions that combine signals treat them as step
+functions and ignore slopes, unless they say otherwise.
+"""
 
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -10,15 +14,19 @@ from numpy.typing import ArrayLike
 from gxsim.monitoring.promql.series import Floats
 from gxsim.util.kernels.intervals import runs
 
-HISTORY_S = 3 * 86400.0  # the cluster was as it is at 0 for so long before: the longest window of a stock alert
-AT_ONCE = 32  # signals that are added up in one step, in which each is looked at at the times of all
-ABSENT = np.nan  # the value while the metric is not exposed
+# The state at t = 0 is assumed to have held for this long, the longest window of a stock alert.
+HISTORY_S = 3 * 86400.0
+AT_ONCE = 32  # Signals summed per batch. Each is evaluated at the change points of the whole batch.
+ABSENT = np.nan  # The value while a metric is not exposed.
 
 
 class Signal(NamedTuple):
-    """From ``times_s[i]`` on it is ``values[i]`` and rises by ``slopes[i]`` per second; all are (pieces,).
+    """A piecewise linear function.
 
-    Times are those of the run and rise strictly; the first is ``-HISTORY_S``.
+    From ``times_s[i]`` on, it starts at ``values[i]`` and rises by ``slopes[i]`` per second.
+
+    All arrays have shape (pieces,). Times are seconds since the start of the run and increase strictly. The first is
+    ``-HISTORY_S``.
     """
 
     times_s: Floats
@@ -26,25 +34,25 @@ class Signal(NamedTuple):
     slopes: Floats
 
     def pieces_at(self, times_s: ArrayLike) -> np.ndarray:
-        """Which piece holds at each of *times_s*."""
+        """Return the index of the piece that applies at each of *times_s*."""
         return np.maximum(np.searchsorted(self.times_s, times_s, side="right") - 1, 0)
 
     def at(self, times_s: ArrayLike) -> Floats:
-        """The values at *times_s*, changes at those very times included."""
+        """Return the values at *times_s*. A change at exactly such a time is included."""
         piece = self.pieces_at(times_s)
         return self.values[piece] + self.slopes[piece] * (np.asarray(times_s) - self.times_s[piece])
 
     @property
     def is_never(self) -> bool:
-        """Whether none of its steps is above 0."""
+        """True if no piece starts above 0."""
         return not (self.values[0] > 0 if len(self.values) == 1 else (self.values > 0).any())
 
     def scaled(self, factor: float, offset: float = 0.0) -> "Signal":
-        """*factor* times the signal, plus *offset*."""
+        """Return ``factor * signal + offset``."""
         return Signal(self.times_s, self.values * factor + offset, self.slopes * factor)
 
     def during(self, condition: "Signal", otherwise: float = ABSENT) -> "Signal":
-        """The signal while the steps of *condition* are above 0, else *otherwise*."""
+        """Return a signal that equals this one while *condition* is above 0, and *otherwise* at other times."""
         if len(condition.values) == 1 and condition.values[0] > 0:
             return self
         times_s = np.union1d(self.times_s, condition.times_s)
@@ -53,7 +61,10 @@ class Signal(NamedTuple):
         return _without_repeats(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
 
     def held(self, is_current: "Signal") -> "Signal":
-        """Its steps as they are last seen while *is_current* is above 0; the first one is always seen."""
+        """Return a step signal that follows this one while *is_current* is above 0 and keeps its last value otherwise.
+
+        The first value is always visible.
+        """
         if len(self.values) == 1 or is_current.values.min() > 0:
             return self
         times_s = np.union1d(self.times_s, is_current.times_s)
@@ -61,7 +72,10 @@ class Signal(NamedTuple):
         return _without_repeats(Signal(times_s, self.at(times_s)[last_seen], np.zeros(len(times_s))))
 
     def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
-        """From when to when its steps are above 0."""
+        """Return the start and end in seconds of each interval in which the signal is above 0.
+
+        The last ends at *until_s* if open.
+        """
         if len(self.values) == 1:
             return [(-HISTORY_S, until_s)] if self.values[0] > 0 else []
         bounds_s, (starts, ends) = np.append(self.times_s, until_s), runs(self.values > 0)
@@ -70,7 +84,7 @@ class Signal(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def constant(value: float) -> Signal:
-    """*value* at all times; its arrays are shared and cannot be written."""
+    """Return a signal that is always *value*. Its arrays are shared and read-only."""
     columns = np.array([[-HISTORY_S], [value], [0.0]], float)
     columns.flags.writeable = False
     return Signal(*columns)
@@ -80,16 +94,16 @@ ALWAYS, NEVER = constant(1.0), constant(0.0)
 
 
 def since(time_s: float) -> Signal:
-    """0 until *time_s*, which may be in the history, and 1 from then on."""
+    """Return a signal that is 0 before *time_s* and 1 from then on. *time_s* may be negative."""
     if not -HISTORY_S < time_s < np.inf:
         return ALWAYS if time_s < 0 else NEVER
     return Signal(np.array([-HISTORY_S, time_s]), np.array([0.0, 1.0]), np.zeros(2))
 
 
 def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
-    """*values* from their sorted *times_s* on, and *before* until the first; of equal times the last counts.
+    """Build a step signal that takes *values* at the sorted *times_s* and is *before* until the first.
 
-    What holds at 0 has held through the history.
+    If times are equal, the last value wins. The value at t = 0 also applies to the history before the run.
     """
     times = np.asarray(times_s, float)
     if not len(times) or times[-1] <= 0:
@@ -101,7 +115,7 @@ def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
 
 
 def within(intervals: Iterable[tuple[float, float]]) -> Signal:
-    """1 in each of *intervals*, which may overlap, else 0."""
+    """Return a signal that is 1 inside any of *intervals* and 0 elsewhere. The intervals may overlap."""
     bounds = np.array([*intervals], float).reshape(-1)
     order = np.argsort(bounds, kind="stable")
     is_finite = np.isfinite(bounds[order]) | (bounds[order] < 0)
@@ -109,7 +123,7 @@ def within(intervals: Iterable[tuple[float, float]]) -> Signal:
 
 
 def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
-    """The steps of *function* of the steps of *signals*; it gets one array for each."""
+    """Apply *function* pointwise to step *signals*. It receives one array of values per signal."""
     if all(len(signal.values) == 1 for signal in signals):
         return constant(np.asarray(function(*(signal.values for signal in signals)), float).item())
     times_s = np.unique(np.concatenate([signal.times_s for signal in signals]))
@@ -118,21 +132,22 @@ def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
 
 
 def product(*factors: Signal) -> Signal:
-    """The product of the steps of *factors*."""
+    """Multiply step signals pointwise."""
     return combined(lambda *values: np.prod(values, axis=0), *factors)
 
 
 def all_of(*conditions: Signal) -> Signal:
-    """1 while all *conditions*, which are 0 or 1, are 1."""
+    """Return the logical AND of 0/1 signals."""
     return _joined(np.minimum, conditions, ALWAYS)
 
 
 def any_of(*conditions: Signal) -> Signal:
-    """1 while one of *conditions*, which are 0 or 1, is 1."""
+    """Return the logical OR of 0/1 signals."""
     return _joined(np.maximum, conditions, NEVER)
 
 
 def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -> Signal:
+    """Reduce 0/1 signals with *function*, whose identity is *neutral*. Constant signals take a fast path."""
     changing = []
     for condition in conditions:
         if len(condition.values) > 1:
@@ -145,7 +160,7 @@ def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -
 
 
 def total(signals: Iterable[Signal]) -> Signal:
-    """The sum of *signals*, in which one that is absent counts as 0."""
+    """Add *signals*, including their slopes. An absent value counts as 0."""
     parts = [constant(0.0), *signals]
     while len(parts) > AT_ONCE + 1:
         parts = [total(parts[first : first + AT_ONCE]) for first in range(0, len(parts), AT_ONCE)]
@@ -158,7 +173,7 @@ def total(signals: Iterable[Signal]) -> Signal:
 
 
 def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
-    """The counter that rises by the steps of *rate* per second, and begins anew at 0 at each of *resets_s*."""
+    """Integrate the per-second step signal *rate* into a counter that resets to 0 at each of *resets_s*."""
     begins_s = np.union1d(resets_s, [-HISTORY_S])
     times_s = np.union1d(rate.times_s, begins_s)
     slopes = np.nan_to_num(rate.at(times_s))
@@ -168,7 +183,7 @@ def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
 
 
 def _without_repeats(signal: Signal) -> Signal:
-    """*signal* without the level pieces that go on as the one before."""
+    """Drop each flat piece that only continues the previous one."""
     _, values, slopes = signal
     is_same = (values[1:] == values[:-1]) | (np.isnan(values[1:]) & np.isnan(values[:-1]))
     is_new = np.append(True, ~is_same | (slopes[1:] != 0) | (slopes[:-1] != 0))

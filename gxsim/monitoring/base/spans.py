@@ -1,4 +1,4 @@
-"""Spans of time in whole milliseconds, which are asked about one moment at a time."""
+"""Sets of time intervals in whole milliseconds, for fast lookups of single timestamps."""
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
@@ -9,7 +9,7 @@ NEVER = 1 << 62
 
 @dataclass(frozen=True, slots=True)
 class Spans:
-    """*edges_ms* rise strictly: a begin, which is inside, its end, which is not, the next begin, and so on."""
+    """Disjoint half-open intervals. *edges_ms* increases strictly and alternates between starts and ends."""
 
     edges_ms: tuple[int, ...] = ()
 
@@ -17,12 +17,12 @@ class Spans:
         return bisect_right(self.edges_ms, time_ms) % 2 == 1
 
     def edge_after(self, time_ms: int) -> int:
-        """The first begin or end after *time_ms*, else NEVER."""
+        """Return the first start or end after *time_ms*, or NEVER."""
         index = bisect_right(self.edges_ms, time_ms)
         return self.edges_ms[index] if index < len(self.edges_ms) else NEVER
 
     def between(self, begin_ms: int, end_ms: int) -> Iterator[tuple[int, int]]:
-        """Begin and end of what each span has from *begin_ms* to *end_ms*."""
+        """Yield the start and end of each interval, clipped to the range from *begin_ms* to *end_ms*."""
         begin_ms = begin_ms if begin_ms in self else self.edge_after(begin_ms)
         while begin_ms < end_ms:
             edge_ms = self.edge_after(begin_ms)
@@ -31,7 +31,7 @@ class Spans:
 
 
 def spans_of(intervals_ms: Iterable[tuple[int, int]]) -> Spans:
-    """The times that lie in any of *intervals_ms*."""
+    """Return the union of *intervals_ms*."""
     edges_ms: list[int] = []
     for begin_ms, end_ms in sorted(intervals_ms):
         if edges_ms and begin_ms <= edges_ms[-1]:

@@ -1,1 +1,1 @@
-"""Read Prometheus, Alertmanager and prometheus-operator configuration. Start with ``monitoring_setup``."""
+"""Read the configuration of Prometheus, Alertmanager and prometheus-operator. Start with ``monitoring_setup``."""

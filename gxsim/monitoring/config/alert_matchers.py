@@ -1,7 +1,7 @@
-"""Matchers as the configuration of Alertmanager writes them: ``severity=critical``, ``{"k8s.pod"=~"web-.*", a!=b}``.
+"""Parse Alertmanager matchers such as ``severity=critical`` or ``{"k8s.pod"=~"web-.*", a!=b}``.
 
-As Alertmanager does by default, a text is read in the classic syntax wherever that can read it, else in the UTF-8
-syntax (FallbackMatchersParser in its matcher/compat/parse.go).
+Like Alertmanager by default, the parser tries the classic syntax first and falls back to the UTF-8 syntax
+(FallbackMatchersParser in matcher/compat/parse.go).
 """
 
 import re
@@ -21,7 +21,7 @@ _GO_LETTERS = dict(zip(b'abfnrtv\\"', b'\a\b\f\n\r\t\v\\"', strict=True))
 
 
 def matchers_of(text: str) -> list[Matcher]:
-    """The matchers in *text*; raises ValueError."""
+    """Parse the matchers in *text*. Raise ValueError if it is invalid."""
     if (classic := _split(_CLASSIC, text.removeprefix("{").removesuffix("}"))) is not None:
         return [checked(Matcher(name, operator, _classic_value(value))) for name, operator, value in classic]
     inner = text.strip()
@@ -31,7 +31,7 @@ def matchers_of(text: str) -> list[Matcher]:
 
 
 def checked(matcher: Matcher) -> Matcher:
-    """*matcher* itself; raises ValueError if its regular expression is none."""
+    """Return *matcher* unchanged. Raise ValueError if its regular expression is invalid."""
     if "~" in matcher.operator:
         try:
             pattern_of(matcher.value)
@@ -40,11 +40,14 @@ def checked(matcher: Matcher) -> Matcher:
     return matcher
 
 
-def _split(matcher: re.Pattern[str], text: str) -> list[tuple[str, ...]] | None:
-    """Name, operator and value of each *matcher* in *text*; None if it has anything else."""
+def _split(pattern: re.Pattern[str], text: str) -> list[tuple[str, ...]] | None:
+    """Split *text* into the name, operator and value of each match of *pattern*.
+
+    Return None if anything is left over.
+    """
     parts, position, end = [], 0, len(text.rstrip())
     while position < end:
-        if (match := matcher.match(text, position)) is None:
+        if (match := pattern.match(text, position)) is None:
             return None
         parts.append(match.groups())
         position = match.end()
@@ -52,13 +55,13 @@ def _split(matcher: re.Pattern[str], text: str) -> list[tuple[str, ...]] | None:
 
 
 def _classic_value(text: str) -> str:
-    """The value that *text* means; a backslash that escapes nothing stands for itself (pkg/labels/parse.go)."""
+    """Unescape a value in the classic syntax. A backslash that escapes nothing is literal (pkg/labels/parse.go)."""
     inner = text.rstrip()[1:-1] if text.startswith('"') else text.rstrip()
     return re.sub(r'\\([n"\\])', lambda escape: escape[1].replace("n", "\n"), inner)
 
 
 def _unquoted(text: str) -> str:
-    """What *text* means, which is a string of Go if it has quotes; raises ValueError."""
+    """Unquote *text* if it is a Go string literal. Raise ValueError for an invalid escape."""
     return _GO_ESCAPE.sub(_escaped, text[1:-1].encode()).decode() if text.startswith('"') else text
 
 

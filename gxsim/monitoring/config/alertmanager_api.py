@@ -1,4 +1,4 @@
-"""Whether an Alertmanager serves the path and the version of the API to which a Prometheus posts alerts."""
+"""Check that an Alertmanager serves the path and API version to which a Prometheus posts alerts."""
 
 import re
 from typing import NamedTuple
@@ -8,44 +8,44 @@ from gxsim.monitoring.config.alertmanager_servers import AlertmanagerServer
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.prometheus_servers import PrometheusServer
 
-_WITHOUT_V1 = 27  # the minor version that answers 410: api/v1_deprecation_router.go of Alertmanager
+_WITHOUT_V1 = 27  # The first minor version that answers 410: api/v1_deprecation_router.go in Alertmanager.
 _MINOR_VERSION = re.compile(r"v?0\.(\d{1,4})\b")
 _BEFORE_PATH = re.compile(r"^\w+://[^/]*")
 
 
 class Refusal(NamedTuple):
-    """*why* each post fails; it *is_sure* unless something that is not followed may let the posts through."""
+    """The *reason* why every post fails. *is_certain* is False if something not simulated may let them through."""
 
     why: str
     is_sure: bool = True
 
 
 def refusal_of(sender: PrometheusServer, entry: ScrapeConfig, server: AlertmanagerServer) -> Refusal | None:
-    """Why *server* takes no alert that *sender* posts by *entry*; None where it takes them."""
+    """Return why *server* rejects the alerts that *sender* posts through its ``alerting`` *entry*, or None."""
     if entry.api_version == "v1" and sender.prometheus.version >= 3:
         # SupportedAlertmanagerAPIVersions in config/config.go of Prometheus.
-        why = "Prometheus 3 does not start with api_version: v1 under alerting.alertmanagers; write v2"
-        return Refusal(why, is_sure=sender.version is not None)
+        reason = "Prometheus 3 does not start with api_version: v1 under alerting.alertmanagers; write v2"
+        return Refusal(reason, is_sure=sender.version is not None)
     minor = _minor_version(server)
     if entry.api_version == "v1" and (minor is None or minor >= _WITHOUT_V1):
-        why = f"Prometheus posts to the API v1, which Alertmanager lacks since 0.{_WITHOUT_V1}; write v2"
-        return Refusal(why, is_sure=minor is not None)
-    served, asked = _route_prefix(server), _rooted(entry.path_prefix)
-    if served is None or served == asked:
+        reason = f"Prometheus posts to the API v1, which Alertmanager lacks since 0.{_WITHOUT_V1}; write v2"
+        return Refusal(reason, is_sure=minor is not None)
+    served, requested = _route_prefix(server), _rooted(entry.path_prefix)
+    if served is None or served == requested:
         return None
-    why = f"{server.subject} serves its API under {served}, and Prometheus posts under {asked}"
+    reason = f"{server.subject} serves its API under {served}, and Prometheus posts under {requested}"
     field = "pathPrefix" if sender.subject.startswith("Prometheus ") else "path_prefix"
-    is_relabeled = any(one.target_label == "__alerts_path__" for one in entry.relabelings)
+    is_relabeled = any(relabeling.target_label == "__alerts_path__" for relabeling in entry.relabelings)
     if "$" in served or is_relabeled or _may_have_proxy(server):
-        return Refusal(f"{why}, unless a variable, a relabeling or a proxy makes them equal", is_sure=False)
-    return Refusal(f"{why}; write {field}: {served} under alerting.alertmanagers")
+        return Refusal(f"{reason}, unless a variable, a relabeling or a proxy makes them equal", is_sure=False)
+    return Refusal(f"{reason}; write {field}: {served} under alerting.alertmanagers")
 
 
 def _route_prefix(server: AlertmanagerServer) -> str | None:
-    """The path under which *server* answers; None where the input lacks its options.
+    """Return the path prefix under which *server* serves, or None if the input lacks its flags.
 
-    It defaults to the path of the external URL (app/app.go of Alertmanager 0.34), but the operator always sets it
-    (pkg/alertmanager/statefulset.go of prometheus-operator 0.93).
+    It defaults to the path of the external URL (app/app.go in Alertmanager 0.34), but the operator always sets it
+    (pkg/alertmanager/statefulset.go in prometheus-operator 0.93).
     """
     if server.owner:
         return _rooted(str(_spec(server).get("routePrefix") or ""))
@@ -56,7 +56,10 @@ def _route_prefix(server: AlertmanagerServer) -> str | None:
 
 
 def _minor_version(server: AlertmanagerServer) -> int | None:
-    """27 for version 0.27; an object of the operator that names no image has a current one."""
+    """Return the minor version of *server*, such as 27 for 0.27, or None if it is unknown.
+
+    An operator object that names no image is assumed to run a current version.
+    """
     texts = [str(_spec(server).get(name) or "") for name in ("image", "tag", "version")]
     texts = [server.program.container.image, *texts] if server.program else texts
     if server.owner and not any(texts):
@@ -66,11 +69,17 @@ def _minor_version(server: AlertmanagerServer) -> int | None:
 
 
 def _may_have_proxy(server: AlertmanagerServer) -> bool:
-    """Whether its pods have a container besides Alertmanager and what reloads it."""
-    written = _spec(server).get("containers")
-    names = [str(one.get("name")) for one in written if isinstance(one, dict)] if isinstance(written, list) else []
+    """Return True if the pods of *server* have a container other than Alertmanager and its config reloader."""
+    containers = _spec(server).get("containers")
+    names = (
+        [str(container.get("name")) for container in containers if isinstance(container, dict)]
+        if isinstance(containers, list)
+        else []
+    )
     if program := server.program:
-        names = [one.name for one in program.template.containers if one.name != program.container.name]
+        names = [
+            container.name for container in program.template.containers if container.name != program.container.name
+        ]
     return any(name != "alertmanager" and "reload" not in name for name in names)
 
 

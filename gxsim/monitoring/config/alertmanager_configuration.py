@@ -1,6 +1,6 @@
-"""An alertmanager.yml into a Routing; routes, rules and times that Alertmanager refuses are refused here too.
+"""Parse alertmanager.yml into a Routing, rejecting the routes, rules and times that Alertmanager rejects.
 
-A configuration holds keys and secret addresses, so an error never shows a value of ``global`` or of an integration.
+The file holds keys and secret URLs, so errors never show a value from ``global`` or from an integration.
 """
 
 import re
@@ -20,7 +20,7 @@ from gxsim.util.units import listed
 
 T = TypeVar("T")
 
-# The default of send_resolved for each kind: Default…Config in Alertmanager 0.34, config/notifiers.go and notify/*/.
+# The default of send_resolved per integration: Default…Config in Alertmanager 0.34, config/notifiers.go and notify/*/.
 SENDS_RESOLVED = {
     **dict.fromkeys(("email", "rocketchat", "slack", "wechat"), False),
     **dict.fromkeys(("discord", "incidentio", "jira", "mattermost", "msteams", "msteamsv2", "opsgenie"), True),
@@ -44,20 +44,20 @@ _CLOCK = re.compile(r"([01]\d|2[0-3]):[0-5]\d|24:00")
 _WEEKDAYS = {name: day for day, name in enumerate("sunday monday tuesday wednesday thursday friday saturday".split())}
 _MONTH_NAMES = "january february march april may june july august september october november december".split()
 _MONTHS = {name: month for month, name in enumerate(_MONTH_NAMES, 1)}
-_MOST_DEPTH = 100  # of routes within routes
+_MOST_DEPTH = 100  # Of nested routes.
 
 
 def routing_of(value: Mapping[str, Any], source: str) -> Routing:
-    """The Routing of the parsed alertmanager.yml *value*, which stands at *source*; raises ScenarioError."""
+    """Build the Routing of an already parsed alertmanager.yml located at *source*. Raise ScenarioError if invalid."""
     return routing_in(Part.placed(value, source))
 
 
 def routing_in(part: Part) -> Routing:
-    """The Routing of the alertmanager.yml in *part*; raises ScenarioError."""
+    """Build the Routing of the alertmanager.yml in *part*. Raise ScenarioError if it is invalid."""
     top, source = replace(part, has_secrets=True), part.source
     top.check_names(("route", "receivers", "inhibit_rules", *_INTERVAL_LISTS, *_WITHOUT_EFFECT))
     receivers = _by_name(top["receivers"].entries(), _integrations)
-    intervals = _by_name([item for name in _INTERVAL_LISTS for item in top[name].entries()], _time_intervals)
+    intervals = _by_name([entry for name in _INTERVAL_LISTS for entry in top[name].entries()], _time_intervals)
     root = top["route"]
     if not root["receiver"].text():
         raise root.error('the root route needs a receiver; one that is named null needs quotes: "null"')
@@ -79,12 +79,13 @@ def routing_in(part: Part) -> Routing:
 
 
 def _without_effect(top: Part, root: Route) -> Iterator[tuple[str, str]]:
-    """Subject and reason for each part of the configuration that changes no notification."""
+    """Yield the subject and reason for each ignored section, unused receiver and unreachable route."""
     yield from ((name, reason) for name, reason in _WITHOUT_EFFECT.items() if top[name].value)
     used = {route.receiver for route in root.walk()}
     names = [receiver["name"].text() for receiver in top["receivers"].entries()]
     if unused := [name for name in names if name not in used]:
-        yield f"receiver{'s' * (len(unused) > 1)} {listed(unused)}", "no route leads there"
+        noun = "receivers" if len(unused) > 1 else "receiver"
+        yield f"{noun} {listed(unused)}", "no route leads there"
     for parent in root.walk():
         for route, following in zip(parent.routes, parent.routes[1:], strict=False):
             if not route.matchers and not route.continues:
@@ -93,16 +94,16 @@ def _without_effect(top: Part, root: Route) -> Iterator[tuple[str, str]]:
                 break
 
 
-def _by_name(items: Sequence[Part], read: Callable[[Part], T]) -> dict[str, T]:
-    """What *read* makes of each of *items*, by their names."""
+def _by_name(entries: Sequence[Part], read: Callable[[Part], T]) -> dict[str, T]:
+    """Apply *read* to each of *entries* and index the results by name. Names must be present and unique."""
     result: dict[str, T] = {}
-    for item in items:
-        name = item["name"].text()
+    for entry in entries:
+        name = entry["name"].text()
         if not name:
-            raise item.error('the name is missing; the name null needs quotes: "null"')
+            raise entry.error('the name is missing; the name null needs quotes: "null"')
         if name in result:
-            raise item["name"].error(f"{name!r} is defined twice; give each its own name")
-        result[name] = read(item)
+            raise entry["name"].error(f"{name!r} is defined twice; give each its own name")
+        result[name] = read(entry)
     return result
 
 
@@ -117,10 +118,12 @@ def _integrations(receiver: Part) -> tuple[Integration, ...]:
 
 
 def _cluster_address(settings: Part) -> tuple[str, int]:
-    """Host and port that an integration sends to, if they can be in the cluster; else an empty host."""
+    """Return the host and port to which an integration sends, or ("", 0) if they cannot be in the cluster."""
     address = next((text for name in _ADDRESSES if isinstance(text := settings[name].value, str)), "")
+    if "//" not in address:
+        address = f"//{address}" if settings["smarthost"].value else ""
     try:
-        url = urlsplit(address if "//" in address else f"//{address}" if settings["smarthost"].value else "")
+        url = urlsplit(address)
         host, port = url.hostname or "", url.port or (443 if url.scheme == "https" else 80)
     except ValueError:
         return "", 0
@@ -128,16 +131,16 @@ def _cluster_address(settings: Part) -> tuple[str, int]:
 
 
 def _route(route: Part, parent: Route, receivers: Collection[str], intervals: Collection[str]) -> Route:
-    """The Route with those below it. Time intervals, matchers and ``continue`` are not inherited."""
+    """Parse a route and its children. Time intervals, matchers and ``continue`` are not inherited from *parent*."""
     if route.value is None or len(route.path) > 2 * _MOST_DEPTH:
         raise route.error(f"expected a route, at most {_MOST_DEPTH} levels deep")
     route.check_names(_ROUTE_FIELDS)
     receiver = route["receiver"]
     mute, active = (
-        tuple(item.parsed(_defined, "time interval", intervals) for item in route[name].entries())
+        tuple(entry.parsed(_defined, "time interval", intervals) for entry in route[name].entries())
         for name in _ROUTE_TIMES
     )
-    own = Route(
+    parsed = Route(
         receiver=receiver.parsed(_defined, "receiver", receivers) if receiver.text() else parent.receiver,
         matchers=_matchers(route, *_ROUTE_MATCHERS),
         continues=route["continue"].flag(),
@@ -148,16 +151,20 @@ def _route(route: Part, parent: Route, receivers: Collection[str], intervals: Co
         mute_time_intervals=mute,
         active_time_intervals=active,
     )
-    return replace(own, routes=tuple(_route(child, own, receivers, intervals) for child in route["routes"].entries()))
+    return replace(
+        parsed, routes=tuple(_route(child, parsed, receivers, intervals) for child in route["routes"].entries())
+    )
 
 
 def _defined(noun: str, names: Collection[str], name: str) -> str:
+    """Return *name* if it is one of *names*. Otherwise raise a ValueError that calls it a *noun*."""
     if name not in names:
         raise ValueError(f"no {noun} is named {name!r}; {unknown_name(name, list(names)) if names else 'define it'}")
     return name
 
 
 def _group_by(labels: Part) -> tuple[str, ...] | None:
+    """Parse ``group_by``. Return None for ``...``, which groups by all labels."""
     names = labels.texts()
     if set(names) == {"..."}:
         return None
@@ -167,6 +174,7 @@ def _group_by(labels: Part) -> tuple[str, ...] | None:
 
 
 def _wait_s(duration: Part, inherited_s: float, *, may_be_zero: bool = False) -> float:
+    """Parse a timer of a route in seconds, or return *inherited_s* if it is not set."""
     if duration.value is None:
         return inherited_s
     seconds = duration.duration_s()
@@ -176,13 +184,13 @@ def _wait_s(duration: Part, inherited_s: float, *, may_be_zero: bool = False) ->
 
 
 def _matchers(owner: Part, equal: str, regex: str, texts: str) -> tuple[Matcher, ...]:
-    """The matchers in the three fields of *owner* that can hold some."""
+    """Collect the matchers of *owner* from the fields named *equal*, *regex* and *texts*."""
     matchers = [
         owner[field][name].parsed(_matcher, name, operator)
         for field, operator in ((equal, "="), (regex, "=~"))
         for name in owner[field].names()
     ]
-    return (*matchers, *(matcher for item in owner[texts].entries() for matcher in item.parsed(matchers_of)))
+    return (*matchers, *(matcher for entry in owner[texts].entries() for matcher in entry.parsed(matchers_of)))
 
 
 def _matcher(name: str, operator: str, value: str) -> Matcher:
@@ -207,15 +215,16 @@ def _time_interval(interval: Part) -> TimeInterval:
 
     return TimeInterval(
         minutes=ranges("times", _minutes),
-        weekdays=ranges("weekdays", lambda item: item.parsed(_range, _WEEKDAYS.__getitem__, "monday:friday")),
-        days_of_month=ranges("days_of_month", lambda item: item.parsed(_days_of_month)),
-        months=ranges("months", lambda item: item.parsed(_range, _month, "january:march")),
-        years=ranges("years", lambda item: item.parsed(_range, int, "2026:2027")),
+        weekdays=ranges("weekdays", lambda entry: entry.parsed(_range, _WEEKDAYS.__getitem__, "monday:friday")),
+        days_of_month=ranges("days_of_month", lambda entry: entry.parsed(_days_of_month)),
+        months=ranges("months", lambda entry: entry.parsed(_range, _month, "january:march")),
+        years=ranges("years", lambda entry: entry.parsed(_range, int, "2026:2027")),
         location=interval["location"].parsed(_location),
     )
 
 
 def _minutes(times: Part) -> tuple[int, int]:
+    """Parse ``start_time`` and ``end_time`` into minutes since midnight."""
     times.check_names(("start_time", "end_time"))
     start, end = times["start_time"].text(), times["end_time"].text()
     if not (_CLOCK.fullmatch(start) and _CLOCK.fullmatch(end) and start < end):
@@ -224,10 +233,10 @@ def _minutes(times: Part) -> tuple[int, int]:
     return int(start[:2]) * 60 + int(start[3:]), int(end[:2]) * 60 + int(end[3:])
 
 
-def _range(number_of: Callable[[str], int], example: str, text: str) -> tuple[int, int]:
-    """The first and the last number of ``first:last``, or of a single value; raises ValueError."""
+def _range(to_number: Callable[[str], int], example: str, text: str) -> tuple[int, int]:
+    """Parse ``first:last`` or a single value with *to_number*. Raise a ValueError that shows *example* if invalid."""
     try:
-        numbers = [number_of(part) for part in text.lower().split(":")]
+        numbers = [to_number(part) for part in text.lower().split(":")]
     except (KeyError, ValueError):
         numbers = []
     if len(numbers) not in (1, 2) or numbers[0] > numbers[-1]:
@@ -240,8 +249,8 @@ def _month(text: str) -> int:
 
 
 def _days_of_month(text: str) -> tuple[int, int]:
-    """The first and the last day of a range, which has to rise in a month of 28 days; raises ValueError."""
-    _range(lambda part: int(part) + 28 * (int(part) < 0), "1:5 or -3:-1", text)
+    """Parse a range of days, which must be ascending in a 28-day month. Raise ValueError otherwise."""
+    _range(lambda part: int(part) + 28 if int(part) < 0 else int(part), "1:5 or -3:-1", text)
     first, last = int(text.partition(":")[0]), int(text.rpartition(":")[2])
     if not (0 < abs(first) <= 31 and 0 < abs(last) <= 31) or first < 0 < last:
         raise ValueError(f"expected days from 1 to 31, or from the end of the month -31 to -1, got {text!r:.60}")
@@ -249,7 +258,7 @@ def _days_of_month(text: str) -> tuple[int, int]:
 
 
 def _location(name: str) -> str:
-    """The time zone *name*; ``Local`` is that of Alertmanager's container, whose image has UTC."""
+    """Validate a time zone name. ``Local`` means UTC, the time zone of the Alertmanager image."""
     if name in ("", "Local", "UTC"):
         return "UTC"
     try:

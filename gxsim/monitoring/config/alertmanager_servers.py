@@ -1,4 +1,4 @@
-"""The Alertmanagers of an input, each with its routes: those of the operator, of other workloads, and of files."""
+"""Find the Alertmanagers of an input and their routing, from operator objects, other workloads and files."""
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
@@ -11,16 +11,16 @@ from gxsim.loader.files.monitoring_files import ALERTMANAGER
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT
 from gxsim.model.prometheus.alertmanager import Routing
 from gxsim.monitoring.config.alertmanager_configuration import routing_in, routing_of
-from gxsim.monitoring.config.configuration_files import configuration_file
-from gxsim.monitoring.config.key_selectors import check_keys
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.monitoring.config.monitoring_programs import (
     ALERTMANAGER_SIGNS,
     ALWAYS_RUNS,
     Program,
+    configuration_file,
     pods_of_operator,
     programs_of,
 )
+from gxsim.monitoring.config.operator_fields import check_keys
 from gxsim.monitoring.config.operator_routes import Object, default_configuration, merged, translated
 from gxsim.monitoring.config.operator_selection import REJECTED, note_unselected, selected
 from gxsim.monitoring.config.parts import Part
@@ -32,17 +32,18 @@ from gxsim.monitoring.config.receiver_fields import (
 )
 
 CONFIG = "AlertmanagerConfig"
-_PATH = "/etc/alertmanager/alertmanager.yml"  # in the command of its image
-_KEY = "alertmanager.yaml"  # in the Secret of an Alertmanager of the operator
+_PATH = "/etc/alertmanager/alertmanager.yml"  # The default in the image's command.
+_KEY = "alertmanager.yaml"  # In the Secret of an operator-managed Alertmanager.
 _STRATEGIES = ("onnamespace", "onnamespaceexceptforalertmanagernamespace", "none")
 _REFUSED = "a new Alertmanager does not start with this, and a running one keeps the routes that it had before"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class AlertmanagerServer:
-    """An Alertmanager; *program* is None where the input lacks its pods, *routing* where it lacks its configuration.
+    """An Alertmanager in the input.
 
-    *owner* is its object of the operator. *why_unrouted* says why its configuration is refused.
+    *program* is None if the input lacks its pods, and *routing* is None if its configuration is missing or invalid.
+    *owner* is its operator object. *why_unrouted* explains why its configuration is rejected.
     """
 
     subject: str
@@ -54,23 +55,23 @@ class AlertmanagerServer:
 
 
 class _Translated(NamedTuple):
-    """An AlertmanagerConfig that the operator accepts, and the *fields* of alertmanager.yml that it writes for it."""
+    """An AlertmanagerConfig that the operator accepts, and the alertmanager.yml *fields* generated from it."""
 
     config: Document
     fields: Object
 
 
 class _RefusedError(Exception):
-    """The whole configuration is refused for the *error* in *subject*."""
+    """The whole configuration is rejected because of *error* in *subject*."""
 
     def __init__(self, subject: str, error: ScenarioError):
         self.subject, self.error = subject, error
 
 
 def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) -> list[AlertmanagerServer]:
-    """The Alertmanagers of *objects*; the last of the plain *files* takes the place of their configurations.
+    """Return the Alertmanagers in *objects*. The last of the plain *files* replaces their configurations.
 
-    Raises ScenarioError for such a file.
+    Raise ScenarioError if that file is invalid.
     """
     for file in files[:-1]:
         objects.note(NO_EFFECT, file.file, f"{files[-1].file} is used as the {ALERTMANAGER}", first=True)
@@ -89,12 +90,16 @@ def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) 
 
 @dataclass(frozen=True, slots=True)
 class _Reader:
-    """Reads Alertmanagers from *objects*; *given* is the configuration that the user names in place of theirs."""
+    """Reads Alertmanagers from *objects*.
+
+    *override* is the configuration file that the user passed to replace theirs.
+    """
 
     objects: MonitoringObjects
     given: Document | None
 
     def of_operator(self, owner: Document, program: Program | None) -> AlertmanagerServer:
+        """Read the Alertmanager of the operator object *owner*, which runs as *program*."""
         server = AlertmanagerServer(
             subject=subject_of(owner), namespace=namespace_of(owner.value), program=program, owner=owner
         )
@@ -104,13 +109,14 @@ class _Reader:
         return replace(server, why_unrouted=f"the operator rejects {server.subject}")
 
     def of_program(self, program: Program) -> AlertmanagerServer:
+        """Read an Alertmanager that runs as *program* without the operator."""
         path = program.options.get("config.file") or _PATH
         file = None if self.given else configuration_file(self.objects, program, path, ALERTMANAGER)
         server = AlertmanagerServer(subject=program.subject, namespace=program.workload.namespace, program=program)
         return self._routed(server, lambda: self._routing(file, self._unowned_parts(program.subject)))
 
     def without_pods(self) -> list[AlertmanagerServer]:
-        """The Alertmanager of a configuration that no workload or object of the operator has, if there is one."""
+        """Return an assumed Alertmanager if a configuration exists that no workload or operator object uses."""
         file = None if self.given else next(iter(self.objects.unused_files(ALERTMANAGER)), None)
         if not (file or self.given or self.objects.of_kind(CONFIG)):
             return []
@@ -119,16 +125,17 @@ class _Reader:
         return [self._routed(server, lambda: self._routing(file, self._unowned_parts("the Alertmanager")))]
 
     def _routed(self, server: AlertmanagerServer, read: Callable[[], Routing | None]) -> AlertmanagerServer:
-        """*server* with the routes that *read* returns, or with why they are refused."""
+        """Return *server* with the routing that *read* returns, or with the reason why it is rejected."""
         try:
             return replace(server, routing=read())
-        except _RefusedError as refused:
-            with self.objects.refusals_noted(refused.subject, _REFUSED):
-                raise refused.error from None
-            why = f"the whole configuration of Alertmanager is rejected because of an error in {refused.subject}"
-            return replace(server, why_unrouted=why)
+        except _RefusedError as rejected:
+            with self.objects.refusals_noted(rejected.subject, _REFUSED):
+                raise rejected.error from None
+            reason = f"the whole configuration of Alertmanager is rejected because of an error in {rejected.subject}"
+            return replace(server, why_unrouted=reason)
 
     def _routing_of_operator(self, owner: Document) -> Routing | None:
+        """Build the routing that the operator generates for *owner*, or return None if the input lacks it."""
         spec, namespace, name = Part.of(owner)["spec"], namespace_of(owner.value), name_of(owner.value)
         secret = "Secret", namespace, spec["configSecret"].text() or f"alertmanager-{name}"
         file = self.objects.files(secret).get(_KEY)
@@ -137,8 +144,10 @@ class _Reader:
         configs = selected(self.objects, owner, CONFIG)
         root = self._root(spec["alertmanagerConfiguration"]["name"], namespace)
         strategy = spec["alertmanagerConfigMatcherStrategy"]["type"].choice(_STRATEGIES, _STRATEGIES[0])
-        free = {"none": {namespace_of(one.value) for one in configs}, _STRATEGIES[1]: {namespace}}.get(strategy, ())
-        parts = self._parts([config for config in configs if config is not root], free)
+        unconfined = {"none": {namespace_of(config.value) for config in configs}, _STRATEGIES[1]: {namespace}}.get(
+            strategy, ()
+        )
+        parts = self._parts([config for config in configs if config is not root], unconfined)
         if root and not self.given:
             defaults = spec["alertmanagerConfiguration"]["global"]
             check_keys(self.objects, defaults)
@@ -151,10 +160,10 @@ class _Reader:
             return _merged_routing(base.fields, parts, root.source)
         if file or self.given:
             return self._routing(file, parts)
-        if whole := next((one for one in generated if one.format == ALERTMANAGER), None):
-            return self._routing(whole, ())
-        if others := self.objects.files(secret):
-            self.objects.used.update(others.values())
+        if generated_file := next((stored for stored in generated if stored.format == ALERTMANAGER), None):
+            return self._routing(generated_file, ())
+        if other_keys := self.objects.files(secret):
+            self.objects.used.update(other_keys.values())
             reason = f"the operator reads the key {_KEY}, which it lacks, and writes a route to no receiver"
             self.objects.note(NO_EFFECT, f"Secret {namespace}/{secret[2]}", reason, owner.source, first=True)
             _check_defaults(parts, ())
@@ -163,7 +172,7 @@ class _Reader:
         return self._routing(None, parts)
 
     def _root(self, name: Part, namespace: str) -> Document | None:
-        """The AlertmanagerConfig with this *name*, which takes the place of the Secret."""
+        """Return the AlertmanagerConfig *name*, which replaces the Secret, or None if no name is set."""
         for config in self.objects.of_kind(CONFIG) if name else ():
             if (namespace_of(config.value), name_of(config.value)) == (namespace, name.text()):
                 self.objects.used.add(config)
@@ -173,7 +182,7 @@ class _Reader:
         return None
 
     def _routing(self, file: StoredFile | None, parts: Sequence[_Translated]) -> Routing | None:
-        """The routes of the given configuration, or else of *file*, after those of *parts*."""
+        """Build the routing from the override or else *file*, with the routes of *parts* in front."""
         self.objects.used.update(filter(None, [file]))
         if self.given:
             if file:
@@ -193,11 +202,11 @@ class _Reader:
             raise _RefusedError(file.subject, error) from None
         return routing
 
-    def _given_routing(self, given: Document, parts: Sequence[_Translated]) -> Routing:
-        """The routes of a file that the user names; he may have taken its keys and secret addresses out."""
-        routing = _with_parts(given, parts)
+    def _given_routing(self, override: Document, parts: Sequence[_Translated]) -> Routing:
+        """Build the routing from the user's file. Missing keys and URLs are assumed to have been redacted."""
+        routing = _with_parts(override, parts)
         try:
-            _check_receivers(given, parts)
+            _check_receivers(override, parts)
         except ScenarioError as error:
             source, _, field = error.path.partition(": ")
             reason = (
@@ -207,23 +216,26 @@ class _Reader:
         return routing
 
     def _unowned_parts(self, subject: str) -> list[_Translated]:
-        """The AlertmanagerConfigs of an input that has no Alertmanager object to select them."""
+        """Translate all AlertmanagerConfigs if the input has no Alertmanager object to select them."""
         configs = [] if self.objects.of_kind("Alertmanager") else self.objects.of_kind(CONFIG)
         for config in configs:
             reason = f"the input has no Alertmanager object that says what is selected; assumed to be part of {subject}"
             self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return self._parts(configs, ())
 
-    def _parts(self, configs: Sequence[Document], free: Collection[str]) -> list[_Translated]:
-        """Those of *configs* that the operator accepts; those in the namespaces *free* get no matcher added."""
+    def _parts(self, configs: Sequence[Document], unconfined: Collection[str]) -> list[_Translated]:
+        """Translate the *configs* that the operator accepts.
+
+        Those in *unconfined* namespaces get no namespace matcher.
+        """
         parts = []
         for config in configs:
             with self.objects.refusals_noted(subject_of(config), REJECTED):
                 namespace = namespace_of(config.value)
-                part = self._translated(config, is_confined=namespace not in free)
+                part = self._translated(config, is_confined=namespace not in unconfined)
                 _merged_routing(default_configuration(), [part], config.source)
                 parts.append(part)
-                if "route" in part.fields and namespace not in free:
+                if "route" in part.fields and namespace not in unconfined:
                     reason = (
                         f'the operator adds namespace="{namespace}" to its route, so other namespaces do not match; '
                         "alertmanagerConfigMatcherStrategy: {type: None} in the Alertmanager disables that"
@@ -232,7 +244,7 @@ class _Reader:
         return parts
 
     def _translated(self, config: Document, *, is_confined: bool) -> _Translated:
-        """Raises ScenarioError where the operator rejects *config* (checkAlertmanagerConfigResource)."""
+        """Translate *config*. Raise ScenarioError if the operator rejects it (checkAlertmanagerConfigResource)."""
         spec, fields = Part.of(config)["spec"], translated(config, is_confined=is_confined)
         check_alertmanager_config(spec)
         check_keys(self.objects, spec)
@@ -240,16 +252,18 @@ class _Reader:
 
 
 def _is_generated(file: StoredFile) -> bool:
-    """Whether the operator wrote *file*, so that it has the AlertmanagerConfigs in it."""
+    """Return True if the operator generated *file*, which then already includes the AlertmanagerConfigs."""
     return name_of(file.holder.value).endswith("-generated")
 
 
 def _with_parts(document: Document, parts: Sequence[_Translated]) -> Routing:
+    """Parse the alertmanager.yml in *document* and merge the AlertmanagerConfigs *parts* into it."""
     routing = routing_in(Part.of(document))
     return _merged_routing(document.value, parts, document.source) if parts else routing
 
 
 def _check_receivers(document: Document, parts: Sequence[_Translated]) -> None:
+    """Raise an error if a receiver in *document* or *parts* lacks a required field."""
     top = replace(Part.of(document), has_secrets=True)
     check_configuration(top)
     _check_defaults(parts, names_set(top["global"]))
@@ -260,7 +274,10 @@ def _merged_routing(base: Object, parts: Sequence[_Translated], source: str) -> 
 
 
 def _check_defaults(parts: Sequence[_Translated], defaults: Collection[str]) -> None:
-    """The operator does not skip an AlertmanagerConfig that lacks a field for which ``global`` could stand in."""
+    """Reject the whole configuration if one of *parts* lacks a field that the ``global`` *defaults* lack too.
+
+    The operator does not skip such an AlertmanagerConfig.
+    """
     for part in parts:
         if error := _lacking_default(part, defaults):
             raise _RefusedError(subject_of(part.config), error)

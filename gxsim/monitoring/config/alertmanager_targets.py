@@ -1,21 +1,56 @@
-"""Which Alertmanagers of an input the entries under ``alerting`` of a Prometheus mean."""
+"""Match the ``alerting.alertmanagers`` entries of a Prometheus to the Alertmanagers in the input.
+
+The default Service of the operator follows makeStatefulSetService in pkg/alertmanager/statefulset.go of
+prometheus-operator 0.93.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.errors import ScenarioError
+from gxsim.kube.apiserver.admission_context import name_of, namespace_of
+from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.prometheus.labels import pattern_of
-from gxsim.model.prometheus.prometheus import Alertmanager, Relabeling, ScrapeConfig
+from gxsim.model.prometheus.prometheus import ALERTMANAGER, Alertmanager, Relabeling, ScrapeConfig
 from gxsim.monitoring.config.alertmanager_api import refusal_of
 from gxsim.monitoring.config.alertmanager_servers import AlertmanagerServer
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
 from gxsim.monitoring.config.monitoring_programs import ALWAYS_RUNS, NO_REPLICAS, is_scaled_to_zero
-from gxsim.monitoring.config.operator_services import OPERATED, endpoint_labels, has_other_ports
+from gxsim.monitoring.config.operator_pods import pod_of
+from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.prometheus_servers import PrometheusServer
 from gxsim.monitoring.config.relabelings import META, label_name
 from gxsim.util.units import listed
+
+OPERATED = "alertmanager-operated"  # Shared by all Alertmanagers of a namespace that have no serviceName.
+
+
+def endpoint_labels(objects: MonitoringObjects, owner: Document) -> list[Mapping[str, str]]:
+    """Return the discovery labels of each endpoint that serves the API of the Alertmanager object *owner*.
+
+    Raise ScenarioError if the object is invalid.
+    """
+    spec, pod = Part.of(owner)["spec"], pod_of(owner, ALERTMANAGER)
+    services = [service for service in objects.of_kind("Service") if namespace_of(service.value) == pod.namespace]
+    if not spec["serviceName"].text() and OPERATED not in (name_of(service.value) for service in services):
+        ports = [{"name": pod.port_name, "port": pod.port}]
+        service_spec = {"selector": {"app.kubernetes.io/name": ALERTMANAGER}, "ports": ports}
+        services.append(
+            Document({"metadata": {"name": OPERATED, "namespace": pod.namespace}, "spec": service_spec}, owner.file)
+        )
+    return (
+        []
+        if spec["listenLocal"].flag()
+        else [endpoint.labels for service in services for endpoint in pod.as_endpoints(service)]
+    )
+
+
+def has_other_ports(owner: Document) -> bool:
+    """Return True if *owner* adds container ports, as for a proxy. Raise ScenarioError if it is invalid."""
+    return any(container["ports"].entries() for container in Part.of(owner)["spec"]["containers"].entries())
+
 
 _LOCAL = ("localhost", "127.0.0.1")
 _SERVICE, _PORT = f"{META}service_name", f"{META}endpoint_port_name"
@@ -26,36 +61,42 @@ _ENDPOINT_LABELS = (*_KNOWN_LABELS, _PORT, f"{META}endpointslice_port_name", f"{
 def alertmanagers_for(
     objects: MonitoringObjects, sender: PrometheusServer, servers: Sequence[AlertmanagerServer]
 ) -> tuple[Alertmanager, ...]:
-    """The Alertmanagers that *sender* sends to, among *servers* or unknown; what is assumed is noted."""
-    near = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
+    """Return the Alertmanagers to which *sender* posts, from *servers* or unknown. Note all assumptions."""
+    nearby = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
     if sender.alerting is None:
-        for server in near:
+        for server in nearby:
             objects.note(ASSUMED, f"alerting of {sender.subject}", f"it is assumed to send to {server.subject}")
-        return tuple(_alertmanager(server, None) for server in near) or (Alertmanager(routing=None),)
+        return tuple(_alertmanager(server, None) for server in nearby) or (Alertmanager(routing=None),)
     if not sender.alerting:
-        lack = "names no Alertmanager under alerting.alertmanagers"
-        reason = f"it {lack}, so its alerts are sent nowhere"
+        problem = "names no Alertmanager under alerting.alertmanagers"
+        reason = f"it {problem}, so its alerts are sent nowhere"
         objects.note(NO_EFFECT, f"alerts of {sender.subject}", reason, sender.source, first=True)
-        return tuple(Alertmanager(routing=one.routing, why_unreached=f"{sender.subject} {lack}") for one in near)
+        return tuple(
+            Alertmanager(routing=server.routing, why_unreached=f"{sender.subject} {problem}") for server in nearby
+        )
     missed: dict[AlertmanagerServer | None, Alertmanager] = {}
-    found: dict[tuple[AlertmanagerServer | None, tuple[Relabeling, ...]], Alertmanager] = {}
+    resolved: dict[tuple[AlertmanagerServer | None, tuple[Relabeling, ...]], Alertmanager] = {}
     for entry in sender.alerting:
-        meanings = list(_meant(objects, sender, entry, servers))
-        if not meanings:
+        matches = list(_meant(objects, sender, entry, servers))
+        if not matches:
             server, alertmanager = _missed(objects, sender, entry, servers)
-            missed[server] = max(missed.get(server, alertmanager), alertmanager, key=lambda one: one.may_be_reached)
-        for meant, targets in meanings:
-            if meant and (refusing := _refusing(objects, sender, entry, meant, targets)):
-                missed[meant] = max(refusing, missed.get(meant, refusing), key=lambda one: one.may_be_reached)
+            missed[server] = max(
+                missed.get(server, alertmanager), alertmanager, key=lambda candidate: candidate.may_be_reached
+            )
+        for matched, targets in matches:
+            if matched and (rejecting := _refusing(objects, sender, entry, matched, targets)):
+                missed[matched] = max(
+                    rejecting, missed.get(matched, rejecting), key=lambda candidate: candidate.may_be_reached
+                )
                 continue
-            key = meant, entry.alert_relabelings
-            earlier = found[key].targets if key in found else None
+            key = matched, entry.alert_relabelings
+            earlier = resolved[key].targets if key in resolved else None
             if earlier and targets and earlier.relabelings == targets.relabelings:
                 targets = replace(earlier, discoveries=(*earlier.discoveries, *targets.discoveries))
-            alertmanager = _alertmanager(meant, targets) if meant else Alertmanager(routing=None)
-            found[key] = replace(alertmanager, alert_relabelings=entry.alert_relabelings)
-    reached = {server for server, _ in found}
-    return (*(one for server, one in missed.items() if server not in reached), *found.values())
+            alertmanager = _alertmanager(matched, targets) if matched else Alertmanager(routing=None)
+            resolved[key] = replace(alertmanager, alert_relabelings=entry.alert_relabelings)
+    reached = {server for server, _ in resolved}
+    return (*(unreached for server, unreached in missed.items() if server not in reached), *resolved.values())
 
 
 def _refusing(
@@ -65,17 +106,21 @@ def _refusing(
     server: AlertmanagerServer,
     targets: ScrapeConfig | None,
 ) -> Alertmanager | None:
-    """The Alertmanager of *server* if it takes no post of *entry*, which is noted."""
-    if (refusal := refusal_of(sender, entry, server)) is None:
+    """Return an unreachable Alertmanager, with a note, if *server* rejects the posts of *entry*.
+
+    Otherwise return None.
+    """
+    if (rejection := refusal_of(sender, entry, server)) is None:
         return None
     subject = f"Alertmanager of {sender.subject}"
-    objects.note(NO_EFFECT if refusal.is_sure else UNKNOWN, subject, refusal.why, entry.source, first=True)
+    objects.note(NO_EFFECT if rejection.is_sure else UNKNOWN, subject, rejection.why, entry.source, first=True)
     reason = "prometheus_notifications_errors_total does not count them"
     objects.note(NOT_MODELLED, f"rejected posts of {sender.subject}", reason, entry.source)
-    return replace(_alertmanager(server, targets), why_refused=refusal.why, may_be_reached=not refusal.is_sure)
+    return replace(_alertmanager(server, targets), why_refused=rejection.why, may_be_reached=not rejection.is_sure)
 
 
 def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> Alertmanager:
+    """Convert *server* to the model's Alertmanager, which Prometheus discovers through *targets*."""
     if server.owner and is_scaled_to_zero(server.owner):
         return Alertmanager(routing=server.routing, why_unreached=f"{server.subject} {NO_REPLICAS}")
     workload = server.program.workload if server.program else None
@@ -90,9 +135,9 @@ def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> A
 def _meant(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> Iterator[tuple[AlertmanagerServer | None, ScrapeConfig | None]]:
-    """Each server that *entry* means, None for an unknown one, and *entry* where the input shows the way there.
+    """Yield each server that *entry* addresses (None if unknown), with *entry* if the input shows the path to it.
 
-    There is none where it misses the Alertmanagers of the operator whose pods the input lacks.
+    Yield nothing if *entry* misses the operator-managed Alertmanagers whose pods the input lacks.
     """
     services = {server: _services(objects, server) for server in servers}
     subject = f"Alertmanager of {sender.subject}"
@@ -103,29 +148,33 @@ def _meant(
     ]:
         yield from ((server, entry) for server in reached)
         return
-    near = [server for server in _near(entry, servers) if not _lacks_pods(server)]
-    if servers and not near:
+    nearby = [server for server in _near(entry, servers) if not _lacks_pods(server)]
+    if servers and not nearby:
         return
     hosts = [host for discovery in entry.discoveries for host in map(_host, discovery.targets)]
-    names_operated = any(OPERATED in text for text in (*hosts, *(one.regex for one in entry.relabelings)))
-    if unshown := [server for server in near if names_operated or not services[server]]:
-        named = [s for s in unshown if s.program and s.program.workload.name in {r.regex for r in entry.relabelings}]
-        for server in named or unshown:
+    names_operated = any(OPERATED in text for text in (*hosts, *(relabeling.regex for relabeling in entry.relabelings)))
+    if without_service := [server for server in nearby if names_operated or not services[server]]:
+        named = [
+            server
+            for server in without_service
+            if server.program and server.program.workload.name in {relabeling.regex for relabeling in entry.relabelings}
+        ]
+        for server in named or without_service:
             if server.program:
                 reason = f"the input lacks the Service that leads there; assumed to be the pods of {server.subject}"
                 objects.note(ASSUMED, subject, reason, entry.source)
             yield server, None
-    elif near and entry.discoveries and all(map(_is_in_cluster, hosts)):
-        reason = f"it leads to no pod of {near[0].subject}, whose Service is {services[near[0]][0].key}"
+    elif nearby and entry.discoveries and all(map(_is_in_cluster, hosts)):
+        reason = f"it leads to no pod of {nearby[0].subject}, whose Service is {services[nearby[0]][0].key}"
         objects.note(NO_EFFECT, subject, reason, entry.source, first=True)
-        yield near[0], entry
+        yield nearby[0], entry
     else:
         objects.note(UNKNOWN, subject, f"it is not in the input, and is {ALWAYS_RUNS}", entry.source)
         yield None, None
 
 
 def _near(entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]) -> Sequence[AlertmanagerServer]:
-    """The *servers* in the namespaces that *entry* names; all where there is none."""
+    """Return the *servers* in the namespaces that *entry* names, or all of them if there are none."""
     return [server for server in servers if server.namespace in _namespaces(entry)] or servers
 
 
@@ -138,7 +187,7 @@ def _lacks_pods(server: AlertmanagerServer) -> bool:
 
 
 def _endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Mapping[str, str]]:
-    """The labels of the endpoints of a *server* of the operator whose pods the input lacks."""
+    """Return the endpoint labels of an operator-managed *server* whose pods the input lacks."""
     try:
         return endpoint_labels(objects, server.owner) if server.owner and _lacks_pods(server) else []
     except ScenarioError:
@@ -146,7 +195,7 @@ def _endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[M
 
 
 def _finds(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
-    """Whether *entry* keeps one of the *endpoints*, or has the name of its Service."""
+    """Return True if *entry* keeps one of the *endpoints* or names its Service as a static target."""
     for labels in endpoints:
         namespace = labels[f"{META}namespace"]
         for discovery in entry.discoveries:
@@ -162,31 +211,49 @@ def _finds(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
 def _missed(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> tuple[AlertmanagerServer, Alertmanager]:
-    """The server without pods that *entry* seems meant for, and its Alertmanager with why *entry* misses it."""
+    """Return the pod-less server that *entry* seems meant for, and an Alertmanager that says why it is missed."""
     server, namespaces = _near(entry, servers)[0], _namespaces(entry)
     endpoints = _endpoints(objects, server)
-    of_names = [one for one in entry.relabelings if one.action == "keep" and one.source_labels == (_SERVICE,)]
-    name = of_names[0].regex if of_names else ""
-    named = [one for one in objects.cluster.services if one.name == name and one.namespace in namespaces]
-    what = f"Service {listed([f'{namespace}/{name}' for namespace in namespaces] or [name])}" if name else "an address"
-    of_ports = [one for one in entry.relabelings if one.action == "keep" and "_port_" in "".join(one.source_labels)]
-    ports = [one.regex for one in of_ports]
-    what += f" with the port {ports[0]}" if ports else ""
-    ways = listed([f"{server.namespace}/{one[_SERVICE]} with the port {one[_PORT]}" for one in endpoints])
-    is_shown = name == OPERATED or any(one.selector is not None for one in named)
-    is_sure = is_shown and not _may_lead_on(objects, server, named)
-    how = "which does not lead to" if is_sure else "which the input does not show to lead to"
-    why = f"alerting.alertmanagers names {what}, {how} {server.subject}" + (f"; {ways} does" if ways else "")
-    if _finds(replace(entry, relabelings=(*of_names[:1], *of_ports[:1])), endpoints):
-        why, is_sure = f"the relabelings under alerting.alertmanagers drop each pod of {server.subject}", True
-    objects.note(NO_EFFECT if is_sure else UNKNOWN, f"Alertmanager of {sender.subject}", why, entry.source, first=True)
+    name_filters = [
+        relabeling
+        for relabeling in entry.relabelings
+        if relabeling.action == "keep" and relabeling.source_labels == (_SERVICE,)
+    ]
+    name = name_filters[0].regex if name_filters else ""
+    named = [
+        service for service in objects.cluster.services if service.name == name and service.namespace in namespaces
+    ]
+    addressed = (
+        f"Service {listed([f'{namespace}/{name}' for namespace in namespaces] or [name])}" if name else "an address"
+    )
+    port_filters = [
+        relabeling
+        for relabeling in entry.relabelings
+        if relabeling.action == "keep" and "_port_" in "".join(relabeling.source_labels)
+    ]
+    ports = [relabeling.regex for relabeling in port_filters]
+    addressed += f" with the port {ports[0]}" if ports else ""
+    alternatives = listed(
+        [f"{server.namespace}/{endpoint[_SERVICE]} with the port {endpoint[_PORT]}" for endpoint in endpoints]
+    )
+    is_service_known = name == OPERATED or any(service.selector is not None for service in named)
+    is_certain = is_service_known and not _may_lead_on(objects, server, named)
+    relation = "which does not lead to" if is_certain else "which the input does not show to lead to"
+    reason = f"alerting.alertmanagers names {addressed}, {relation} {server.subject}" + (
+        f"; {alternatives} does" if alternatives else ""
+    )
+    if _finds(replace(entry, relabelings=(*name_filters[:1], *port_filters[:1])), endpoints):
+        reason, is_certain = f"the relabelings under alerting.alertmanagers drop each pod of {server.subject}", True
+    objects.note(
+        NO_EFFECT if is_certain else UNKNOWN, f"Alertmanager of {sender.subject}", reason, entry.source, first=True
+    )
     if server.owner and is_scaled_to_zero(server.owner):
         return server, _alertmanager(server, None)
-    return server, Alertmanager(routing=server.routing, why_unreached=why, may_be_reached=not is_sure)
+    return server, Alertmanager(routing=server.routing, why_unreached=reason, may_be_reached=not is_certain)
 
 
 def _may_lead_on(objects: MonitoringObjects, server: AlertmanagerServer, services: Sequence[Service]) -> bool:
-    """Whether a proxy, in the pods of *server* or in those of one of the *services*, may pass alerts on."""
+    """Return True if a proxy in the pods of *server*, or behind one of *services*, may forward alerts."""
     try:
         if server.owner and has_other_ports(server.owner):
             return True
@@ -203,38 +270,43 @@ def _services(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Se
 def _reaches(
     sender: PrometheusServer, entry: ScrapeConfig, server: AlertmanagerServer, services: Sequence[Service]
 ) -> bool:
-    """Whether *entry* names the pods of *server*, or one of their *services*."""
+    """Return True if *entry* addresses the pods of *server* or one of their *services*."""
     if server.program is None:
         return False
-    of_pod = {f"{META}pod_label_{label_name(key)}": value for key, value in server.program.template.labels.items()}
-    of_pod[f"{META}namespace"] = server.namespace
+    pod_labels = {f"{META}pod_label_{label_name(key)}": value for key, value in server.program.template.labels.items()}
+    pod_labels[f"{META}namespace"] = server.namespace
     for discovery in entry.discoveries:
         if discovery.role == "static":
             hosts = list(map(_host, discovery.targets))
-            is_beside = sender.program is not None and sender.program.workload == server.program.workload
-            is_local = is_beside and any(host in _LOCAL for host in hosts)
+            is_same_workload = sender.program is not None and sender.program.workload == server.program.workload
+            is_local = is_same_workload and any(host in _LOCAL for host in hosts)
             if is_local or any(_names(host, service, sender) for host in hosts for service in services):
                 return True
         elif not discovery.namespaces or server.namespace in discovery.namespaces:
             names = [""] if discovery.role == "pod" else [service.name for service in services]
-            if any(_may_keep(entry, {**of_pod, f"{META}service_name": name}) for name in names):
+            if any(_may_keep(entry, {**pod_labels, f"{META}service_name": name}) for name in names):
                 return True
     return False
 
 
 def _names(host: str, service: Service, sender: PrometheusServer) -> bool:
-    """Whether *host* is a name of *service*, or of a pod behind it, for *sender*."""
+    """Return True if *sender* resolves *host* to *service* or to a pod behind it."""
     words = host.partition(".svc")[0].split(".")
     is_near = sender.program is None or service.namespace == sender.defaults.namespace
     return words[-2:] == [service.name, service.namespace] or (is_near and words[-1] == service.name)
 
 
-def _may_keep(entry: ScrapeConfig, labels: Mapping[str, str], known: tuple[str, ...] = _KNOWN_LABELS) -> bool:
-    """Whether the relabelings of *entry* keep a target, as far as its *labels* with the prefixes *known* decide."""
-    for one in entry.relabelings:
-        if one.action in ("keep", "drop") and all(name.startswith(known) for name in one.source_labels):
-            value = one.separator.join(labels.get(name, "") for name in one.source_labels)
-            if bool(pattern_of(one.regex).fullmatch(value)) != (one.action == "keep"):
+def _may_keep(entry: ScrapeConfig, labels: Mapping[str, str], known_prefixes: tuple[str, ...] = _KNOWN_LABELS) -> bool:
+    """Return False if the relabelings of *entry* drop a target with *labels*.
+
+    Only rules whose source labels all start with one of *known_prefixes* are evaluated.
+    """
+    for relabeling in entry.relabelings:
+        if relabeling.action in ("keep", "drop") and all(
+            name.startswith(known_prefixes) for name in relabeling.source_labels
+        ):
+            value = relabeling.separator.join(labels.get(name, "") for name in relabeling.source_labels)
+            if bool(pattern_of(relabeling.regex).fullmatch(value)) != (relabeling.action == "keep"):
                 return False
     return True
 

@@ -1,4 +1,4 @@
-"""What ``monitoring`` and ``alerts`` of a Model say where the cluster's own configuration does not."""
+"""Apply the ``monitoring`` and ``alerts`` sections of a Model where the cluster's configuration is silent."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -22,15 +22,17 @@ _OF_ALERTMANAGER = ("routes", "groupBy", "groupWait", "groupInterval", "repeatIn
 
 @dataclass(frozen=True, slots=True)
 class StatedMonitoring:
-    """A *model* and its *spec* as written."""
+    """A *model* together with its raw *spec*, which shows which fields are set."""
 
     model: Model
     spec: Part
 
     @classmethod
     def of(cls, case: Case) -> "StatedMonitoring":
-        """What the Model of *case* states."""
-        document = next((one for one in case.own_documents if one.kind == "Model"), Document(None, "Model"))
+        """Read the Model of *case*."""
+        document = next(
+            (candidate for candidate in case.own_documents if candidate.kind == "Model"), Document(None, "Model")
+        )
         return cls(case.model, Part.of(document)["spec"])
 
     @property
@@ -38,19 +40,21 @@ class StatedMonitoring:
         return self.model.monitoring or Monitoring()
 
     def evaluation_interval_s(self, default_s: float) -> float:
-        """The interval of rules that it states, or else *default_s*."""
+        """Return the rule evaluation interval from the Model, or *default_s* if it sets none."""
         return self.monitoring.evaluation_interval_s if self.spec["monitoring"]["evaluationInterval"] else default_s
 
     def with_interval(self, job: ScrapeConfig) -> ScrapeConfig:
-        """*job*, which gxsim assumes, with the interval that the Model states for it."""
+        """Apply the Model's scrape interval to the assumed *job*."""
         common_s = self.monitoring.scrape_interval_s if self.spec["monitoring"]["scrapeInterval"] else job.interval_s
-        interval_s = next((one.interval_s for one in self.monitoring.jobs if one.job == job.job_name), common_s)
+        interval_s = next(
+            (configured.interval_s for configured in self.monitoring.jobs if configured.job == job.job_name), common_s
+        )
         return replace(job, interval_s=interval_s, timeout_s=min(job.timeout_s, interval_s))
 
     def groups(self, present: Sequence[RuleGroup], notes: list[Note]) -> list[RuleGroup]:
-        """Its alerts as a group, but those with a name among the *present* ones; raises ScenarioError.
+        """Return the Model's alerts as a rule group, except those named like an alert in the *present* groups.
 
-        *notes* receives those that differ from the rule of their name.
+        A skipped alert that differs from its namesake gets a note in *notes*. Raise ScenarioError for invalid PromQL.
         """
         known = [rule for group in present for rule in group.rules if rule.is_alert]
         rules = []
@@ -65,7 +69,7 @@ class StatedMonitoring:
         return [RuleGroup(name=self.model.name, rules=tuple(rules), source=self.spec["alerts"].source)] if rules else []
 
     def routing(self) -> Routing | None:
-        """Its routes, of which the first that matches counts; None where it has none."""
+        """Build a Routing from the Model's routes, where the first match wins. Return None if it has no routes."""
         monitoring = self.monitoring
         if not monitoring.routes:
             return None
@@ -75,7 +79,10 @@ class StatedMonitoring:
         route = {
             "receiver": "null",
             "group_by": list(monitoring.group_by),
-            "routes": [{"receiver": one.receiver, "match": dict(one.labels)} for one in monitoring.routes],
+            "routes": [
+                {"receiver": model_route.receiver, "match": dict(model_route.labels)}
+                for model_route in monitoring.routes
+            ],
             **{
                 name: f"{round(wait_s * 1000)}ms"
                 for name, wait_s in zip(("group_wait", "group_interval", "repeat_interval"), waits_s, strict=True)
@@ -84,7 +91,10 @@ class StatedMonitoring:
         return routing_of({"route": route, "receivers": receivers}, self.spec["monitoring"]["routes"].source)
 
     def notes_without_effect(self, servers: Sequence[PrometheusServer], *, is_routed: bool) -> Iterator[Note]:
-        """The note on its fields that change nothing for *servers*; its routes count if one *is routed* by them."""
+        """Yield a note on the Model's monitoring fields that have no effect on *servers*.
+
+        *is_routed* says whether any server uses the Model's routes.
+        """
         part = self.spec["monitoring"]
         unused = [*(_OF_PROMETHEUS if all(server.is_configured for server in servers) else ())]
         unused += () if is_routed else _OF_ALERTMANAGER
@@ -105,4 +115,5 @@ class StatedMonitoring:
 
 
 def _content(rule: Rule) -> tuple[object, ...]:
+    """Return a key under which rules compare equal if their expression, ``for`` and labels are the same."""
     return rule.expr.split(), rule.for_s, dict(rule.labels)

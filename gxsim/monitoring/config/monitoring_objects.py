@@ -1,4 +1,4 @@
-"""The objects of an input that configure monitoring: those of the Prometheus operator, ConfigMaps and Secrets."""
+"""An index of the objects that configure monitoring: prometheus-operator resources, ConfigMaps and Secrets."""
 
 import re
 from base64 import b64decode
@@ -25,16 +25,17 @@ from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Cluster
 from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection
 from gxsim.monitoring.config.parts import Part
 
-Key = tuple[str, str, str]  # kind, namespace and name
+Key = tuple[str, str, str]  # Kind, namespace and name.
 _GZIP = b"\x1f\x8b"
-_FIELD = re.compile(r"\b(groups|scrape_configs|rule_files|alerting|receivers)[\"']?\s*:")  # spares parsing the others
+# Avoids parsing unrelated files.
+_FIELD = re.compile(r"\b(groups|scrape_configs|rule_files|alerting|receivers)[\"']?\s*:")
 _ALERT_OR_RECORD = re.compile(r"\b(alert|record)[\"']?\s*:")
 _RULES = re.compile(r"^groups:.*?\sexpr:", re.MULTILINE | re.DOTALL)
 
 
 @dataclass(frozen=True, eq=False)
 class StoredFile:
-    """The value of *key* under *field* of the ConfigMap or Secret in *holder*."""
+    """The file stored under *key* in the *field*, such as ``data``, of the ConfigMap or Secret *holder*."""
 
     holder: Document
     field: str
@@ -46,7 +47,7 @@ class StoredFile:
 
     @property
     def subject(self) -> str:
-        """``rules.yml of ConfigMap monitoring/prometheus``."""
+        """A description such as ``rules.yml of ConfigMap monitoring/prometheus``."""
         return f"{self.key} of {subject_of(self.holder)}"
 
     @property
@@ -55,7 +56,7 @@ class StoredFile:
 
     @cached_property
     def text(self) -> str:
-        """Its content without base64 and gzip; raises ScenarioError."""
+        """The content after decoding base64 and gzip. Raises ScenarioError if that fails."""
         part = Part.of(self.holder)[self.field][self.key]
         if self.field == "stringData" or (self.holder.kind, self.field) == ("ConfigMap", "data"):
             return part.text()
@@ -67,7 +68,7 @@ class StoredFile:
 
     @cached_property
     def document(self) -> Document:
-        """Its YAML, whose fields know their lines where it is written as a block; raises ScenarioError."""
+        """The parsed YAML, with line numbers if it is written as a block scalar. Raises ScenarioError if invalid."""
         path = self.field, self.key
         file, key_line = self.holder.written_at(path)[0].file, int(self.source.rpartition(":")[2])
         has_lines = self.holder.is_block_at(path) and self.holder.text_at(path) == self.text
@@ -82,7 +83,10 @@ class StoredFile:
 
     @cached_property
     def format(self) -> str:
-        """That of ``monitoring_files`` which it has; empty for any other. Rules are known also in broken YAML."""
+        """The file's format from ``monitoring_files``, or "".
+
+        Rule files are recognized even if their YAML is broken.
+        """
         text = ""
         try:
             text = self.text
@@ -92,7 +96,7 @@ class StoredFile:
 
     @property
     def has_loose_rules(self) -> bool:
-        """Whether it has rules, but not under the field ``groups`` that a rule file needs."""
+        """True if the file has rules outside the ``groups`` field that a rule file requires."""
         try:
             return bool(_ALERT_OR_RECORD.search(self.text)) and has_rules_outside_groups(self.document.value)
         except ScenarioError:
@@ -100,11 +104,11 @@ class StoredFile:
 
 
 class MonitoringObjects:
-    """The objects in *documents*, of which a later one holds, and the ``notes`` on reading them.
+    """The monitoring objects in *documents*, and the ``notes`` collected while reading them.
 
-    ``used`` are the files and objects that have found the program which they configure. *distribution* is that
-    of the cluster's release; empty where it is unknown. ``exports``, ``monitors`` and ``idle`` are as in
-    MonitoringSetup.
+    A later document replaces an earlier one with the same name. ``used`` holds the files and objects that have been
+    assigned to a Prometheus or Alertmanager. *distribution* is the Kubernetes distribution, or "" if unknown.
+    ``exports``, ``monitors`` and ``idle`` are as in MonitoringSetup.
     """
 
     def __init__(self, documents: tuple[Document, ...], cluster: Cluster, distribution: str):
@@ -123,49 +127,54 @@ class MonitoringObjects:
         }
 
     def of_kind(self, kind: str) -> list[Document]:
-        """The objects of *kind* by namespace and name."""
+        """Return the objects of *kind*, sorted by namespace and name."""
         return [document for _, document in sorted(self._by_kind[kind].items())]
 
     def files(self, key: Key) -> Mapping[str, StoredFile]:
-        """The files of a ConfigMap or Secret by their keys; none where the input lacks it or its contents."""
+        """Return the files of the ConfigMap or Secret *key* by name.
+
+        The result is empty if the input lacks its data.
+        """
         return self._files.get(key, {})
 
     def unused(self) -> list[StoredFile]:
-        """The files that configure no program so far."""
+        """Return the files that are not yet assigned to any program."""
         return [file for files in self._files.values() for file in files.values() if file not in self.used]
 
     def unused_files(self, file_format: str) -> list[StoredFile]:
-        """Those of them with this format."""
+        """Return the unassigned files that have *file_format*."""
         return [file for file in self.unused() if file.format == file_format]
 
     def subjects_read(self) -> set[str]:
-        """The objects of the operator, and the ConfigMaps and Secrets with a file that is used."""
+        """Return the note subjects of all operator objects and of the ConfigMaps and Secrets with a used file."""
         holders = (file.holder for file in self.used if isinstance(file, StoredFile))
-        return set(map(subject_of, (*holders, *(one for kind in OPERATOR_KINDS for one in self.of_kind(kind)))))
+        return set(
+            map(subject_of, (*holders, *(document for kind in OPERATOR_KINDS for document in self.of_kind(kind))))
+        )
 
     def note(self, category: str, subject: str, reason: str, source: str = "", *, first: bool = False) -> None:
-        """Add a note."""
+        """Add a note. With *first*, it is listed before the others."""
         self.notes.append(Note(category=category, subject=subject, reason=reason, source=source, first=first))
 
     def note_idle(self, document: Document, effect: str, reason: str, source: str) -> None:
-        """Say that the object in *document* does nothing."""
+        """Record and note that the object in *document* has no effect."""
         self.idle.append(IdleObject(key_of(document), effect, reason, source))
         self.note(NO_EFFECT, subject_of(document), reason, source, first=True)
 
     def note_lacking(self, key: Key, content: str) -> None:
-        """Say that the input lacks the ConfigMap or Secret with this *content*, and how it is added."""
+        """Note that the input lacks the ConfigMap or Secret *key*, which holds *content*, and how to add it."""
         kind, namespace, name = key
         reason = f"it has {content}, and the input lacks its contents"
         self.note_export(f"{kind} {namespace}/{name}", reason, f"{kind.lower()} {name} -n {namespace}", f"{name}.yaml")
 
     def note_export(self, subject: str, reason: str, resources: str, file: str) -> None:
-        """Say that *subject* is unknown until the *resources* of ``kubectl get`` are added as *file*."""
+        """Note that *subject* is unknown until the output of ``kubectl get`` *resources* is added as *file*."""
         self.exports[file] = f"kubectl get {resources} -o yaml > {file}"
         self.note(UNKNOWN, subject, f"{reason}; add them: {self.exports[file]}, then -f {file}", first=True)
 
     @contextmanager
     def refusals_noted(self, subject: str, outcome: str) -> Iterator[None]:
-        """A ScenarioError within ends the block and becomes a note on *subject*, which ends with the *outcome*."""
+        """Turn a ScenarioError in the block into a note on *subject* that ends with *outcome*."""
         try:
             yield
         except ScenarioError as error:
@@ -175,11 +184,12 @@ class MonitoringObjects:
 
 
 def key_of(document: Document) -> Key:
-    """Kind, namespace and name of the object in *document*."""
+    """Return the kind, namespace and name of the object in *document*."""
     return document.kind, namespace_of(document.value), name_of(document.value)
 
 
 def _is_needed(document: Document) -> bool:
+    """Return True if *document* is an operator resource, ConfigMap, Secret or Service."""
     if document.kind in OPERATOR_KINDS:
         return is_of_operator(document)
     is_read = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"

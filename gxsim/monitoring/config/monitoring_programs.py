@@ -1,4 +1,4 @@
-"""The containers that run Prometheus, Alertmanager or an exporter: their options, and the files that they see."""
+"""Find the containers that run Prometheus, Alertmanager or an exporter, with their flags and mounted files."""
 
 from __future__ import annotations
 
@@ -13,13 +13,15 @@ from gxsim.kube.apiserver.admission_context import name_of, namespace_of
 from gxsim.loader.files.documents import Document, subject_of
 from gxsim.loader.objects.pod_owners import HASH_LABEL, workload_key
 from gxsim.loader.usage.pod_workloads import parents_of
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT
+from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.k8s.cluster import REPLACING_PODS, Cluster
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.prometheus.prometheus import WorkloadName
+from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 
 if TYPE_CHECKING:
     from gxsim.monitoring.config.monitoring_objects import Key, MonitoringObjects, StoredFile
+
 
 Object = Mapping[str, Any]
 ALWAYS_RUNS = "assumed to be always up, even if its own pod or node fails"
@@ -29,21 +31,21 @@ _GONE_WITH_POD = ("emptyDir", "ephemeral")
 
 
 class Signs(NamedTuple):
-    """What tells a program: the name of its *image*, or else that of its *container* together with an *option*."""
+    """Patterns that identify a program: its *image* name, or its *container* name together with a flag (*option*)."""
 
     image: str
     container: str = ""
     option: str = ""
 
 
-# Rancher and OpenShift put words before the names of images; OpenShift also names them by digest alone.
+# Rancher and OpenShift add prefixes to image names. OpenShift also refers to images by digest only.
 PROMETHEUS_SIGNS = Signs(r"(.*prometheus-|prom-|ose-)?prometheus", r"prometheus(-server)?", "storage.tsdb.path")
 ALERTMANAGER_SIGNS = Signs(r"(.*-)?alertmanager", "alertmanager", "config.file")
 
 
 @dataclass(frozen=True, eq=False)
 class Program:
-    """A *container* in the pods of *workload*; *fields* is the container as written."""
+    """A *container* in the pods of *workload*. *fields* is the container's raw manifest."""
 
     workload: WorkloadName
     template: PodTemplate
@@ -57,7 +59,7 @@ class Program:
 
     @cached_property
     def options(self) -> dict[str, str]:
-        """The values of the options of its command line, also where a shell starts it."""
+        """The values of its command-line flags by name, even if a shell starts it."""
         words = (str(word) for field in ("command", "args") for word in self.fields.get(field) or ())
         return dict(_OPTION.findall(" ".join(words)))
 
@@ -67,34 +69,37 @@ class Program:
         return [key for volume in self.template.volumes for key, _ in self._holders_in(volume)]
 
     def holders_at(self, path: str) -> list[Key]:
-        """Those that are mounted at *path* or around it."""
+        """Return the ConfigMaps and Secrets in the volume that contains *path*."""
         return [key for key, _ in self._holders_in(self._volume_at(path) or {})]
 
     def holders_of(self, name: str) -> list[Key]:
-        """Those of the volume with this *name*."""
+        """Return the ConfigMaps and Secrets in the volume called *name*."""
         volumes = (volume for volume in self.template.volumes if volume.get("name") == name)
         return [key for volume in volumes for key, _ in self._holders_in(volume)]
 
     def keeps_files_at(self, path: str) -> bool:
-        """Whether the volume at *path* outlives the pod; a claim of a StatefulSet is among no volumes of a template."""
+        """Return True if the volume that contains *path* outlives the pod.
+
+        A mount without a volume in the template comes from the volumeClaimTemplates of a StatefulSet.
+        """
         volume = self._volume_at(path)
         return volume is not None and not any(source in volume for source in _GONE_WITH_POD)
 
     def mounted_files(self, objects: MonitoringObjects) -> dict[str, StoredFile]:
-        """The files of ConfigMaps and Secrets by their paths in the container."""
+        """Return the files from ConfigMaps and Secrets by their path in the container."""
         mounted = {}
         for folder, sub_path, volume in self._mounts:
             for key, reference in self._holders_in(volume):
                 files = objects.files(key)
-                items = [(item.get("path"), item.get("key")) for item in reference.get("items") or ()]
-                for path, name in items or zip(files, files, strict=True):
+                projections = [(entry.get("path"), entry.get("key")) for entry in reference.get("items") or ()]
+                for path, name in projections or zip(files, files, strict=True):
                     if name in files and (not sub_path or _is_within(str(path), sub_path)):
                         mounted[posixpath.normpath(f"{folder}/{str(path).removeprefix(sub_path)}")] = files[name]
         return mounted
 
     @cached_property
     def _mounts(self) -> list[tuple[str, str, Object]]:
-        """Path, subPath and volume of each mount, the outer ones first."""
+        """The path, subPath and volume of each mount, outermost first."""
         volumes = {volume.get("name"): volume for volume in self.template.volumes}
         mounts = (
             (
@@ -107,9 +112,11 @@ class Program:
         return sorted(mounts, key=lambda mount: len(mount[0]))
 
     def _volume_at(self, path: str) -> Object | None:
+        """Return the volume of the innermost mount that contains *path*, or None."""
         return next((volume for folder, _, volume in reversed(self._mounts) if _is_within(path, folder)), None)
 
     def _holders_in(self, volume: Object) -> Iterator[tuple[Key, Object]]:
+        """Yield the key and volume source of each ConfigMap and Secret in *volume*, including projected ones."""
         for source in (volume, *((volume.get("projected") or {}).get("sources") or ())):
             for kind, field in (("ConfigMap", "configMap"), ("Secret", "secret")):
                 if reference := source.get(field):
@@ -117,25 +124,25 @@ class Program:
                     yield (kind, self.workload.namespace, str(name)), reference
 
 
-def programs_of(cluster: Cluster, signs: Signs) -> list[Program]:
-    """The program with these *signs* in each workload that runs it, by namespace and name."""
+def programs_of(cluster: Cluster, signature: Signs) -> list[Program]:
+    """Return the first container that matches *signature* in each workload, sorted by namespace and name."""
     programs = []
     for workload, (template, source) in _templates(cluster).items():
-        written = (template.manifest.get("spec") or {}).get("containers") or ()
-        pairs = zip(template.containers, written, strict=False)
+        manifests = (template.manifest.get("spec") or {}).get("containers") or ()
+        pairs = zip(template.containers, manifests, strict=False)
         containers = (Program(workload, template, container, fields, source) for container, fields in pairs)
-        programs += [program for program in containers if _has_signs(program, signs)][:1]
+        programs += [program for program in containers if _has_signs(program, signature)][:1]
     return sorted(programs, key=lambda program: program.workload[1:])
 
 
 def program_of_owner(owner: Document, programs: Sequence[Program]) -> Program | None:
-    """The one of *programs* that the operator runs for a Prometheus or Alertmanager object, if any."""
+    """Return the one of *programs* that the operator runs for the Prometheus or Alertmanager *owner*, or None."""
     key = namespace_of(owner.value), _workload_of(owner)
     return next((program for program in programs if program.workload[1:] == key), None)
 
 
 def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequence[Program]) -> Program | None:
-    """The same, with a note where there is none or the operator runs no pod."""
+    """Return the program that the operator runs for *owner*. Add a note if it is missing or scaled to zero."""
     program = program_of_owner(owner, programs)
     if is_scaled_to_zero(owner):
         objects.note(NO_EFFECT, subject_of(owner), f"it {NO_REPLICAS}", owner.at(("spec", "replicas")), first=True)
@@ -146,7 +153,7 @@ def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequ
 
 
 def is_scaled_to_zero(owner: Document) -> bool:
-    """Whether a Prometheus or Alertmanager object asks for no pod."""
+    """Return True if the Prometheus or Alertmanager object *owner* has ``replicas: 0``."""
     spec = owner.value.get("spec")
     return isinstance(spec, dict) and spec.get("replicas") == 0
 
@@ -156,7 +163,7 @@ def _workload_of(owner: Document) -> str:
 
 
 def _templates(cluster: Cluster) -> dict[WorkloadName, tuple[PodTemplate, str]]:
-    """Template and source of each workload that keeps pods running, also of one that only its pods show."""
+    """Return the pod template and source of each long-running workload, including those known only by their pods."""
     parents, templates = parents_of(cluster), dict[WorkloadName, tuple[PodTemplate, str]]()
     for workload in cluster.workloads:
         if workload.kind in REPLACING_PODS and not (workload.kind == "ReplicaSet" and workload.owner):
@@ -170,11 +177,50 @@ def _templates(cluster: Cluster) -> dict[WorkloadName, tuple[PodTemplate, str]]:
     return templates
 
 
-def _has_signs(program: Program, signs: Signs) -> bool:
-    if re.fullmatch(signs.image, program.container.image_name):
+def _has_signs(program: Program, signature: Signs) -> bool:
+    if re.fullmatch(signature.image, program.container.image_name):
         return True
-    return bool(re.fullmatch(signs.container, program.container.name)) and signs.option in program.options
+    return bool(re.fullmatch(signature.container, program.container.name)) and signature.option in program.options
 
 
 def _is_within(path: str, folder: str) -> bool:
     return f"{path}/".startswith(f"{folder}/")
+
+
+def configuration_file(objects: MonitoringObjects, program: Program, path: str, file_format: str) -> StoredFile | None:
+    """Find the file that *program* reads at *path* and mark it as used. Return None, with a note, if missing.
+
+    If nothing is mounted at *path*, a file of *file_format* in another volume is used, because a sidecar such as the
+    operator's config reloader may copy it. Failing that, an unmounted file in the same namespace is assumed.
+    """
+    in_volumes = (file for key in program.holders for file in objects.files(key).values())
+    file = program.mounted_files(objects).get(path) or next(
+        (stored for stored in in_volumes if stored.format == file_format), None
+    )
+    file = file or _unmounted(objects, program, file_format)
+    if file:
+        objects.used.add(file)
+    else:
+        _note_lacking(objects, program, path, file_format)
+    return file
+
+
+def _unmounted(objects: MonitoringObjects, program: Program, file_format: str) -> StoredFile | None:
+    """Assume an unused file of *file_format* in the program's namespace, preferring one named like its workload."""
+    _, namespace, name = program.workload
+    files = [file for file in objects.unused_files(file_format) if file.namespace == namespace]
+    if not files:
+        return None
+    file = min(files, key=lambda file: name_of(file.holder.value) != name)
+    reason = f"used as the configuration of {program.subject}, whose pods do not mount it"
+    objects.note(ASSUMED, file.subject, reason, file.source)
+    return file
+
+
+def _note_lacking(objects: MonitoringObjects, program: Program, path: str, file_format: str) -> None:
+    holders = [*program.holders_at(path), *program.holders_of("config"), *program.holders_of("config-volume")]
+    if missing := [key for key in holders if not objects.files(key)]:
+        objects.note_lacking(missing[0], f"the {file_format}")
+    else:
+        reason = "no ConfigMap or Secret of the input has it; pass that object, or the plain file, with -f"
+        objects.note(UNKNOWN, f"configuration of {program.subject}", reason, program.source, first=True)

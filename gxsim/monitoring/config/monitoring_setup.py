@@ -1,4 +1,4 @@
-"""Each Prometheus of a Case with its jobs, its rules and its Alertmanagers, from all that the input says of them."""
+"""Assemble each Prometheus of a Case, with its jobs, rules and Alertmanagers, from all parts of the input."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -57,35 +57,38 @@ from gxsim.monitoring.config.stock_jobs import (
 )
 from gxsim.util.units import counted, listed
 
-# Those that the operator has had since 0.43; kubectl writes nothing if the server lacks one.
+# The resources that exist since operator 0.43. kubectl prints nothing if the server lacks one of them.
 _RESOURCES = "prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,alertmanagerconfigs"
 
 
 def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | None = None) -> MonitoringSetup:
-    """Each Prometheus of *case*; none where the input has neither one nor any rule, unless *at_least_one*.
+    """Read the monitoring configuration of *case*.
 
-    A *version* takes the place of that which the input gives or leaves unknown.
+    The result has no Prometheus if the input has neither one nor any rules, unless *at_least_one* is set. *version*
+    overrides the major version of Prometheus.
 
-    Raises ScenarioError for what is wrong in a plain file or in the Model. What is wrong in an object of the cluster is
-    left out with a note, as the operator or the program that reads it would refuse it.
+    Errors in plain files or the Model raise ScenarioError. An invalid cluster object is skipped with a note, as the
+    operator or the program would reject it.
     """
-    objects, stated = MonitoringObjects(case.objects, case.cluster, _distribution(case)), StatedMonitoring.of(case)
+    objects, from_model = MonitoringObjects(case.objects, case.cluster, _distribution(case)), StatedMonitoring.of(case)
     files = {name: list[Document]() for name in (RULES, PROMETHEUS, ALERTMANAGER)}
     for document in case.monitoring_files:
         files[format_of(document.value, is_meant=True)].append(document)
     _note_lacking_objects(objects, case)
     servers = list(_servers(objects, files[PROMETHEUS]))
     added = _added_groups(objects, servers, files[RULES])
-    added += stated.groups([*_groups_of(servers), *added], objects.notes)
+    added += from_model.groups([*_groups_of(servers), *added], objects.notes)
     if (added or at_least_one) and not servers:
         objects.note(ASSUMED, "Prometheus", f"the input has none; one is {ALWAYS_RUNS}")
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)
-    servers = [_completed(objects, stated, server, added, is_main=server is main) for server in servers]
-    servers = [_with_version(objects, server, version or stated.monitoring.prometheus_version) for server in servers]
+    servers = [_completed(objects, from_model, server, added, is_main=server is main) for server in servers]
+    servers = [
+        _with_version(objects, server, version or from_model.monitoring.prometheus_version) for server in servers
+    ]
     objects.notes += notes_on_unrendered(_groups_of(servers))
     _note_unused(objects, servers)
-    prometheuses = _with_alertmanagers(objects, stated, servers, files[ALERTMANAGER])
+    prometheuses = _with_alertmanagers(objects, from_model, servers, files[ALERTMANAGER])
     objects.notes += notes_on_unread_fields(objects)
     overruled = _note_read_though_refused(objects, case)
     if _groups_of(servers):
@@ -103,26 +106,36 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | N
 
 
 def is_read_for_alerts(note: Note) -> bool:
-    """Whether *note* of a Case says that an object or a file is not used which ``monitoring_setup`` reads."""
+    """Return True if *note* calls an object or file unused although ``monitoring_setup`` reads it."""
     is_of_kind = note.category == NOT_MODELLED and note.reason == KIND_NOT_MODELLED
     return note.reason == ONLY_FOR_ALERTS or (is_of_kind and note.subject.partition(" ")[0] in OPERATOR_KINDS)
 
 
 def _distribution(case: Case) -> str:
+    """Return the Kubernetes distribution of *case*, or "" if it is unknown."""
     known = release_of(case.model, case.cluster.nodes)
     return "" if known is UNNAMED else known.release.distribution
 
 
 def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[PrometheusServer]:
-    """The Prometheuses of the operator, of other workloads, and of configurations that no workload has.
+    """Yield the Prometheus servers of the operator, of other workloads, and of configurations without a workload.
 
-    A single plain prometheus.yml among *files* takes the place of the configuration of a single workload.
+    If there is exactly one plain prometheus.yml in *files* and one workload, the file replaces that workload's
+    configuration.
     """
-    programs = [one for one in programs_of(objects.cluster, PROMETHEUS_SIGNS) if _evaluates_rules(objects, one)]
+    programs = [
+        candidate
+        for candidate in programs_of(objects.cluster, PROMETHEUS_SIGNS)
+        if _evaluates_rules(objects, candidate)
+    ]
     for owner in objects.of_kind("Prometheus"):
         program = pods_of_operator(objects, owner, programs)
         shards = f"{program.workload.name}-shard-" if program else "/"
-        programs = [one for one in programs if one is not program and not one.workload.name.startswith(shards)]
+        programs = [
+            candidate
+            for candidate in programs
+            if candidate is not program and not candidate.workload.name.startswith(shards)
+        ]
         with objects.refusals_noted(subject_of(owner), REJECTED):
             yield of_operator(objects, owner, program)
     if len(files) == len(programs) == 1:
@@ -138,18 +151,19 @@ def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[
 
 
 def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
-    """Say how the objects of the operator are added, where the input has a trace of a Prometheus and lacks its spec."""
+    """Note how to export the operator's objects if the input refers to a Prometheus but lacks its spec."""
     is_owned = any(workload.owner and workload.owner.kind == "Prometheus" for workload in case.cluster.workloads)
-    is_named = any(one.kind in OPERATOR_KINDS and "spec" not in one.value for one in case.objects)
+    is_named = any(document.kind in OPERATOR_KINDS and "spec" not in document.value for document in case.objects)
     if (is_owned or is_named) and not objects.of_kind("Prometheus"):
         reason = "they have the rules and the jobs, and the input lacks their contents"
         objects.note_export("objects of the Prometheus operator", reason, f"{_RESOURCES} -A", "monitoring.yaml")
 
 
 def _note_read_though_refused(objects: MonitoringObjects, case: Case) -> tuple[Note, ...]:
-    """The notes of *case* on objects that its cluster would refuse and that are read here; each gets one that says so.
+    """Note the objects that are read here although the cluster would reject them.
 
-    Rules beside a snapshot are meant to be evaluated, also where it lacks their namespace.
+    Return the notes of *case* that this overrules. Rules passed with a snapshot are meant to be evaluated even if the
+    snapshot lacks their namespace.
     """
     subjects = objects.subjects_read()
     overruled = tuple(note for note in case.notes if note.category == LEFT_OUT and note.subject in subjects)
@@ -160,7 +174,7 @@ def _note_read_though_refused(objects: MonitoringObjects, case: Case) -> tuple[N
 
 
 def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
-    """Say which files are anonymised snapshots: these have an Origin, and no object has a resourceVersion."""
+    """Note each anonymised snapshot, which has an Origin but no object with a resourceVersion."""
     saved = [document for document in case.objects if document.origin and document.is_live]
     plain = {document.file for document in saved if document.value["metadata"].get("resourceVersion")}
     for file in dict.fromkeys(document.file for document in saved if document.file not in plain):
@@ -172,6 +186,7 @@ def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
 
 
 def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
+    """Return False, with a note, if *program* is a Prometheus in agent mode."""
     is_agent = "agent" in program.options or "agent" in program.options.get("enable-feature", "").split(",")
     if is_agent:
         reason = "a Prometheus in agent mode evaluates no rules, and remote write is not simulated"
@@ -180,6 +195,7 @@ def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
 
 
 def _without_pods(objects: MonitoringObjects, configuration: str) -> PrometheusServer:
+    """Return an assumed, always-up Prometheus for a *configuration* that no workload uses, with a note."""
     subject = f"the Prometheus of {configuration}"
     objects.note(ASSUMED, subject, f"the input lacks its pods; it is {ALWAYS_RUNS}")
     return PrometheusServer(subject=subject, prometheus=Prometheus())
@@ -192,14 +208,15 @@ def _groups_of(servers: Sequence[PrometheusServer]) -> list[RuleGroup]:
 def _added_groups(
     objects: MonitoringObjects, servers: Sequence[PrometheusServer], files: Sequence[Document]
 ) -> list[RuleGroup]:
-    """The rules of plain *files*, and of objects of which the input cannot say that *servers* do not load them.
+    """Return the rule groups from plain *files* and from objects that *servers* may load.
 
-    A group that a server has already, rule for rule, is not among them.
+    Groups that a server already has, rule for rule, are omitted.
     """
     groups = list[RuleGroup]()
     for document in files:
-        groups += (own := rule_groups(document))
-        if not any(group.rules for group in own):
+        file_groups = rule_groups(document)
+        groups += file_groups
+        if not any(group.rules for group in file_groups):
             objects.note(NO_EFFECT, document.file, "it has no rule under groups", document.source, first=True)
     rules = [] if objects.of_kind("Prometheus") else objects.of_kind(PROMETHEUS_RULE)
     groups += groups_of(objects, rules)
@@ -216,31 +233,32 @@ def _added_groups(
 
 
 def _content(group: RuleGroup) -> tuple[object, ...]:
+    """Return a key under which groups compare equal if their name and rules are the same."""
     rules = ((rule.name, rule.expr.strip(), rule.for_s, labels_of(rule.labels)) for rule in group.rules)
     return group.name, *rules
 
 
 def _completed(
     objects: MonitoringObjects,
-    stated: StatedMonitoring,
+    from_model: StatedMonitoring,
     server: PrometheusServer,
     added: Sequence[RuleGroup],
     *,
     is_main: bool,
 ) -> PrometheusServer:
-    """*server* with what is assumed of it; if it *is the main one*, also with the *added* rules."""
+    """Fill in the assumed monitors, interval and jobs of *server*. The main server also gets the *added* rules."""
     added = added if is_main else ()
     if added and (server.program or server.is_configured):
         subject = counted(sum(len(group.rules) for group in added), "rule")
         objects.note(ASSUMED, subject, f"added to those of {server.subject}", added[0].source)
     if not server.is_configured:
         server = _with_monitors(objects, server) if is_main else server
-        server = server.with_fields(evaluation_interval_s=stated.evaluation_interval_s(INTERVAL_S))
-    return _with_stock_jobs(objects, stated, server, added).with_groups(added)
+        server = server.with_fields(evaluation_interval_s=from_model.evaluation_interval_s(INTERVAL_S))
+    return _with_stock_jobs(objects, from_model, server, added).with_groups(added)
 
 
 def _with_version(objects: MonitoringObjects, server: PrometheusServer, version: int | None) -> PrometheusServer:
-    """*server* with this *version*, else with its own, else with an assumed one."""
+    """Set the major version of *server* to *version*, else to its own, else to the default with a note."""
     version = version or server.version
     if version is None:
         reason = "assumed to be 3; set monitoring.prometheusVersion in the Model to change that"
@@ -249,8 +267,10 @@ def _with_version(objects: MonitoringObjects, server: PrometheusServer, version:
 
 
 def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> PrometheusServer:
-    """*server*, whose configuration is unknown, with the jobs of the monitors that no Prometheus object can select."""
-    monitors = [] if objects.of_kind("Prometheus") else [one for kind in MONITORS for one in objects.of_kind(kind)]
+    """Add the jobs of all monitors to an unconfigured *server* if no Prometheus object exists to select them."""
+    monitors = (
+        [] if objects.of_kind("Prometheus") else [monitor for kind in MONITORS for monitor in objects.of_kind(kind)]
+    )
     if not monitors:
         return server
     objects.used.update(monitors)
@@ -262,11 +282,11 @@ def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> Prom
 
 
 def _with_stock_jobs(
-    objects: MonitoringObjects, stated: StatedMonitoring, server: PrometheusServer, added: Sequence[RuleGroup]
+    objects: MonitoringObjects, from_model: StatedMonitoring, server: PrometheusServer, added: Sequence[RuleGroup]
 ) -> PrometheusServer:
-    """*server* with the jobs of kube-prometheus that it lacks, if its own are unknown or the Model asks for them.
+    """Add the kube-prometheus jobs that *server* lacks if its own are unknown or the Model asks for them.
 
-    Otherwise it gets those that the *added* rules name, as these were not written for its configuration.
+    Otherwise add only the jobs that the *added* rules name, since those rules were not written for its configuration.
     """
     present = job_labels(server.prometheus.jobs) | server.service_jobs
     jobs = [job for job in stock_jobs(objects.cluster, server.program) if job.job_name not in present]
@@ -274,25 +294,25 @@ def _with_stock_jobs(
     server = server.with_fields(has_all_jobs=has_all_jobs, service_jobs=server.service_jobs)
     if not has_all_jobs:
         jobs.append(annotated_pods())
-        why = "the input does not list all its targets"
-    elif stated.monitoring.stock_jobs:
-        why = "the Model has monitoring.stockJobs"
+        cause = "the input does not list all its targets"
+    elif from_model.monitoring.stock_jobs:
+        cause = "the Model has monitoring.stockJobs"
     else:
         named = set(jobs_named_in(added))
         jobs = [job for job in jobs if job.job_name in named]
-        why = "it does not scrape them, and the added rules name them"
+        cause = "it does not scrape them, and the added rules name them"
     if names := list(dict.fromkeys(job.job_name for job in jobs)):
-        reason = f"{why}; these kube-prometheus jobs are assumed: {listed(names, len(names))}"
+        reason = f"{cause}; these kube-prometheus jobs are assumed: {listed(names, len(names))}"
         objects.note(ASSUMED, f"jobs of {server.subject}", reason, server.source, first=True)
     for job in jobs:
-        if why_not := why_hidden(job.discoveries[0].process, objects.distribution):
-            reason = f"it is assumed to have targets; on the real cluster it has none by default, as {why_not}"
+        if hidden_reason := why_hidden(job.discoveries[0].process, objects.distribution):
+            reason = f"it is assumed to have targets; on the real cluster it has none by default, as {hidden_reason}"
             objects.note(ASSUMED, f"job {job.job_name}", f"{reason}, and {FIRES_WITHOUT_TARGETS}", server.source)
-    return server.with_jobs([stated.with_interval(job) for job in jobs])
+    return server.with_jobs([from_model.with_interval(job) for job in jobs])
 
 
 def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]) -> None:
-    """Say which rules, monitors and configurations none of *servers* reads, before all other notes."""
+    """Note the rules, monitors and configurations that none of *servers* reads, ahead of all other notes."""
     others, objects.notes = objects.notes, []
     owners = objects.of_kind("Prometheus")
     for file in objects.unused_files(RULES):
@@ -304,9 +324,8 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
         objects.note(NO_EFFECT, file.subject, reason, file.source, first=True)
     for kind in (PROMETHEUS_RULE, *MONITORS) if owners else ():
         note_unselected(objects, owners, kind)
-    for monitor in (
-        one for kind in MONITORS for one in objects.of_kind(kind) if not owners and one not in objects.used
-    ):
+    monitors = [] if owners else [monitor for kind in MONITORS for monitor in objects.of_kind(kind)]
+    for monitor in (monitor for monitor in monitors if monitor not in objects.used):
         reason = "only a Prometheus of the operator reads it, and the input has no Prometheus object"
         objects.note(NO_EFFECT, subject_of(monitor), reason, monitor.source, first=True)
     for file in objects.unused_files(PROMETHEUS):
@@ -315,20 +334,26 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
 
 
 def _with_alertmanagers(
-    objects: MonitoringObjects, stated: StatedMonitoring, servers: Sequence[PrometheusServer], files: Sequence[Document]
+    objects: MonitoringObjects,
+    from_model: StatedMonitoring,
+    servers: Sequence[PrometheusServer],
+    files: Sequence[Document],
 ) -> tuple[Prometheus, ...]:
-    """The Prometheus of each of *servers* with its Alertmanagers; the Model routes those without a configuration."""
-    receivers, of_model = alertmanager_servers(objects, files), stated.routing()
+    """Attach the Alertmanagers to each of *servers*. Those without a configuration use the Model's routes."""
+    candidates, model_routing = alertmanager_servers(objects, files), from_model.routing()
     prometheuses, is_routed = [], False
     for server in servers:
-        found = alertmanagers_for(objects, server, receivers)
-        if any(one.routing is None and not one.why_unrouted for one in found):
-            is_routed = of_model is not None
+        managers = alertmanagers_for(objects, server, candidates)
+        if any(manager.routing is None and not manager.why_unrouted for manager in managers):
+            is_routed = model_routing is not None
             if not is_routed:
                 reason = "the input has no configuration of its Alertmanager; pass alertmanager.yml with -f"
                 objects.note(UNKNOWN, f"receivers of {server.subject}", reason)
-        found = tuple(one if one.why_unrouted else replace(one, routing=one.routing or of_model) for one in found)
-        objects.notes += [note for one in found if one.routing for note in one.routing.notes]
-        prometheuses.append(replace(server.prometheus, alertmanagers=found))
-    objects.notes += stated.notes_without_effect(servers, is_routed=is_routed)
+        managers = tuple(
+            manager if manager.why_unrouted else replace(manager, routing=manager.routing or model_routing)
+            for manager in managers
+        )
+        objects.notes += [note for manager in managers if manager.routing for note in manager.routing.notes]
+        prometheuses.append(replace(server.prometheus, alertmanagers=managers))
+    objects.notes += from_model.notes_without_effect(servers, is_routed=is_routed)
     return tuple(prometheuses)

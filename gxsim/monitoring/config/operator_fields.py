@@ -1,7 +1,8 @@
-"""The fields of the Prometheus operator's objects that gxsim neither reads nor knows to be harmless.
+"""Check the fields of prometheus-operator objects: references to Secret keys, and settings that gxsim ignores.
 
-A field is harmless if it decides neither whether a series exists nor whether a notification leaves. The names are those
-of pkg/apis/monitoring in prometheus-operator 0.93.
+The operator reads every referenced key, even an ``optional`` one (GetSecretKey and GetConfigMapKey in
+pkg/assets/store.go). An ignored field gets a note unless it is harmless, meaning that it affects neither which series
+exist nor whether notifications are sent. Field names follow pkg/apis/monitoring in prometheus-operator 0.93.
 """
 
 from collections import defaultdict
@@ -9,8 +10,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from gxsim.errors import ScenarioError
+from gxsim.kube.apiserver.admission_context import namespace_of
 from gxsim.loader.files.documents import Document, subject_of
-from gxsim.model.base.notes import Note
+from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.prometheus_configuration import not_followed
@@ -18,7 +20,45 @@ from gxsim.monitoring.config.prometheus_servers import OPTIONS
 from gxsim.monitoring.config.receiver_fields import integrations_in
 from gxsim.util.units import listed
 
-# These count through the StatefulSet; without it a note says that the pods are taken to always run.
+_FREE_NAMES = ("labels", "matchLabels", "params")  # Mappings with user-defined keys.
+
+
+def check_keys(objects: MonitoringObjects, part: Part) -> None:
+    """Raise ScenarioError if *part* refers to a key that its Secret or ConfigMap lacks.
+
+    If the input lacks that object, the key is assumed to exist, with a note.
+    """
+    namespace, assumed = namespace_of(part.document.value), []
+    for selector in _selectors(part):
+        kind = "ConfigMap" if selector.path[-1] == "configMap" else "Secret"
+        name, key = selector["name"].text(), selector["key"].text()
+        holder, keys = f"{kind} {namespace}/{name}", objects.files((kind, namespace, name))
+        if not keys:
+            assumed.append((f"key {key} of {holder}", selector.source))
+        elif key not in keys:
+            raise selector["key"].error(f"{holder} has no key {key!r}, only {listed(sorted(map(str, keys)))}")
+    reason = f"not in the input; assumed to exist, as the operator rejects {subject_of(part.document)} without it"
+    for subject, source in assumed:
+        objects.note(ASSUMED, subject, reason, source)
+
+
+def _selectors(part: Part) -> Iterator[Part]:
+    """Yield the key selectors (mappings of ``name`` and ``key``) within *part*, in document order."""
+    waiting, seen = [part], set[int]()
+    while waiting:
+        value = (part := waiting.pop()).value
+        if not isinstance(value, list | dict) or id(value) in seen:
+            continue
+        seen.add(id(value))
+        if isinstance(value, list):
+            waiting += reversed(part.entries())
+        elif value.keys() - {"optional"} != {"name", "key"}:
+            waiting += (part[name] for name in reversed(value) if name not in _FREE_NAMES)
+        elif value["name"]:
+            yield part
+
+
+# These take effect through the StatefulSet. Without it, a note says that the pods are assumed to be always up.
 _OF_PODS = """podMetadata version image baseImage tag sha imagePullPolicy imagePullSecrets replicas storage volumes
     volumeMounts persistentVolumeClaimRetentionPolicy resources nodeSelector schedulerName affinity tolerations
     topologySpreadConstraints securityContext podManagementPolicy updateStrategy priorityClassName minReadySeconds
@@ -30,7 +70,7 @@ _OF_MONITOR = """scrapeClass keepDroppedTargets sampleLimit targetLimit labelLim
     labelValueLengthLimit bodySizeLimit nativeHistogramBucketLimit"""
 _OF_SELECTING = f"{_OF_MONITOR} jobLabel podTargetLabels selector selectorMechanism namespaceSelector attachMetadata"
 _OF_ENDPOINT = f"{_OF_JOB} port portNumber targetPort path interval filterRunning"
-# What is read, has a note of its own, or is harmless: by kind, and by the path below ``spec``.
+# Fields that are read, have their own note or are harmless, by kind and by path below ``spec``.
 _KNOWN = {
     "Prometheus": {
         "": f"""{_OF_PODS} serviceMonitorSelector serviceMonitorNamespaceSelector podMonitorSelector
@@ -61,7 +101,7 @@ _KNOWN = {
     "Probe": {"": f"{_OF_MONITOR} {_OF_JOB} jobName prober module targets interval", "prober": "url path"},
     "ScrapeConfig": {"": f"{_OF_MONITOR} {_OF_JOB} jobName staticConfigs metricsPath scrapeInterval enableCompression"},
 }
-# Where an integration sends to and with which key, which a receiver is taken to accept, and the texts of its message.
+# The address and credentials of an integration, which the receiver is assumed to accept, and its message texts.
 _OF_INTEGRATION = """sendResolved url urlSecret apiURL webhookUrl webhookURL smarthost to from channel routingKey
     serviceKey apiKey apiSecret corpID userKey token tokenID botToken chatID roomID topicARN targetARN phoneNumber
     title titleLink text html message description summary subject pretext footer fallback color username iconEmoji
@@ -74,20 +114,21 @@ _REASON = "gxsim ignores this field when it simulates scrapes and notifications"
 
 
 def notes_on_unread_fields(objects: MonitoringObjects) -> Iterator[Note]:
-    """One note for each such field that is set in objects of one kind that are in use."""
+    """Yield one note per kind for each ignored field that is set in an object in use."""
     for kind in _KNOWN:
-        places = defaultdict[str, dict[Document, Part]](dict)
+        occurrences = defaultdict[str, dict[Document, Part]](dict)
         for document in objects.of_kind(kind):
             if document in objects.used or kind in ("Prometheus", "Alertmanager"):
-                with suppress(ScenarioError):  # the reader of the object says what is wrong
+                with suppress(ScenarioError):  # The reader of the object reports the error.
                     for name, part in _unread(Part.of(document)["spec"], kind):
-                        places[name].setdefault(document, part)
-        for name, parts in places.items():
+                        occurrences[name].setdefault(document, part)
+        for name, parts in occurrences.items():
             subject = f"{name} of {listed([*map(subject_of, parts)], 2)}"
             yield not_followed(next(iter(parts.values())), subject, _REASON)
 
 
 def _unread(spec: Part, kind: str) -> Iterator[tuple[str, Part]]:
+    """Yield the dotted name and node of each field or extra flag in *spec* that is set but ignored."""
     mappings = [(part, known.split()) for path, known in _KNOWN[kind].items() for part in _mappings_at(spec, path)]
     mappings += [(settings, _OF_INTEGRATION) for _, settings in integrations_in(spec["receivers"])]
     for part, known in mappings:
@@ -100,13 +141,14 @@ def _unread(spec: Part, kind: str) -> Iterator[tuple[str, Part]]:
 
 
 def _mappings_at(spec: Part, path: str) -> list[Part]:
+    """Return the mapping at the dotted *path* in *spec*, or its entries if it is a list."""
     for name in filter(None, path.split(".")):
         spec = spec[name]
     return spec.entries() if isinstance(spec.value, list) else [spec]
 
 
 def _is_set(name: str, value: object) -> bool:
-    """Whether *value* is not the default of the field *name*; a mapping of empty values is none."""
+    """Return True if *value* differs from the default of the field *name*. A mapping of empty values is unset."""
     if name in _DEFAULTS:
         return value is not None and str(value).lower() != str(_DEFAULTS[name]).lower()
     return any(value.values()) if isinstance(value, dict) else bool(value)

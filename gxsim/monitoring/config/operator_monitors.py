@@ -1,6 +1,6 @@
-"""ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as the jobs that the Prometheus operator writes for them.
+"""Translate ServiceMonitors, PodMonitors, Probes and ScrapeConfigs into the jobs that the operator generates.
 
-Source: pkg/prometheus/promcfg.go of prometheus-operator 0.93.
+Source: pkg/prometheus/promcfg.go in prometheus-operator 0.93.
 """
 
 from collections.abc import Iterator, Sequence
@@ -14,10 +14,9 @@ from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.prometheus.prometheus import API_SERVER, KUBELET, Discovery, MonitorSelection, Relabeling, ScrapeConfig
-from gxsim.monitoring.config.discovery_selectors import selecting
 from gxsim.monitoring.config.enforced_namespaces import enforced_job
-from gxsim.monitoring.config.key_selectors import check_keys
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, key_of
+from gxsim.monitoring.config.operator_fields import check_keys
 from gxsim.monitoring.config.operator_pods import LackingPod, lacking_pods
 from gxsim.monitoring.config.operator_selection import REJECTED, labels_in, selector_of
 from gxsim.monitoring.config.parts import Part
@@ -41,6 +40,7 @@ from gxsim.monitoring.config.relabelings import (
     meta_labels,
     regex_of,
     relabelings_of,
+    selecting,
     set_label,
 )
 from gxsim.monitoring.config.stock_jobs import (
@@ -63,21 +63,21 @@ _SERVICE_NAME = f"{META}service_name"
 
 
 def endpoints_role(*specs: Part) -> str:
-    """The role by which the endpoints of Services are found: that of the first of *specs* which names one."""
+    """Return the ``serviceDiscoveryRole`` of the first of *specs* that sets one, or ``endpoints``."""
     roles = (spec["serviceDiscoveryRole"] for spec in specs if spec["serviceDiscoveryRole"])
     return next((role.choice(("endpoints", "endpointslice")) for role in roles), "endpoints")
 
 
 def keep_port(role: str, name: str) -> Relabeling:
-    """The relabeling that keeps the endpoints at the port of their Service with this *name*."""
+    """Return a relabeling that keeps the endpoints of the Service port *name*."""
     return keep(f"{META}{'endpoint' if role == 'endpoints' else role}_port_name", name)
 
 
 @dataclass
 class MonitorReader:
-    """Makes the jobs of the Prometheus with the spec *prometheus*.
+    """Builds the scrape jobs of the Prometheus whose spec is *prometheus*.
 
-    ``service_jobs`` receives the values of the label ``job`` that come from Services.
+    ``service_jobs`` collects the values of the ``job`` label that come from Services.
     """
 
     objects: MonitoringObjects
@@ -86,19 +86,23 @@ class MonitorReader:
     service_jobs: set[str] = field(default_factory=set)
 
     def jobs(self, monitor: Document) -> list[ScrapeConfig]:
-        """The jobs of *monitor*; none, and a note, where the operator rejects it."""
+        """Return the jobs of *monitor*. If the operator rejects it, return none and add a note."""
         readers = (self._of_service_monitor, self._of_pod_monitor, self._of_probe, self._of_scrape_config)
         with self.objects.refusals_noted(subject_of(monitor), REJECTED):
             spec = Part.of(monitor)["spec"]
             check_keys(self.objects, spec)
             for name in (name for name in spec.names() if name.endswith("Limit") and spec[name].value):
-                why = SOME_SAMPLES if name == "sampleLimit" else NO_LIMIT
-                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", why))
+                reason = SOME_SAMPLES if name == "sampleLimit" else NO_LIMIT
+                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", reason))
             jobs = readers[MONITORS.index(monitor.kind)](monitor, spec)
             return [enforced_job(job, monitor, self.prometheus) for job in jobs]
         return []
 
     def _of_service_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        """Yield a job per endpoint of a ServiceMonitor.
+
+        A monitor for a Kubernetes component whose Services have no pods targets that process directly.
+        """
         selector, namespaces = _required_selector(spec), self._namespaces(monitor, spec)
         services = [
             service
@@ -107,33 +111,34 @@ class MonitorReader:
         ]
         role, job_label = endpoints_role(spec, self.prometheus), spec["jobLabel"].text()
         self.service_jobs.update(labels_in(service).get(job_label) or name_of(service.value) for service in services)
-        if process := "" if any(map(self._has_pods, services)) else _process(monitor, selector, namespaces):
+        process = "" if any(map(self._has_pods, services)) else _process(monitor, selector, namespaces)
+        if process:
             discoveries = [_of_process(process, selector, services)] if self._finds(monitor, process, services) else []
             self.service_jobs.add(JOB_OF[process])
         else:
             discoveries = [Discovery(role=role, namespaces=namespaces)]
-            discoveries += (one for pod in self._lacking for service in services for one in pod.as_endpoints(service))
+            discoveries += (
+                entry for pod in self._lacking for service in services for entry in pod.as_endpoints(service)
+            )
             self._note_missed(monitor, services, namespaces)
             self.objects.monitors.append(MonitorSelection(key_of(monitor), selector, namespaces))
         for index, endpoint in enumerate(spec["endpoints"].entries()):
             if process:
-                chosen = [copy_label(NODE_NAME, "node")] if process == KUBELET else []
+                filters = [copy_label(NODE_NAME, "node")] if process == KUBELET else []
+            elif endpoint["port"].value:
+                filters = [*keep_selected("service", selector), keep_port(role, regex_of(endpoint["port"]))]
             else:
-                port = (
-                    [keep_port(role, regex_of(endpoint["port"]))]
-                    if endpoint["port"].value
-                    else _keep_target_port(endpoint)
-                )
-                chosen = [*keep_selected("service", selector), *port]
+                filters = [*keep_selected("service", selector), *_keep_target_port(endpoint)]
             labels = [
                 *_copied("service", spec["targetLabels"].texts()),
                 copy_label(_SERVICE_NAME, "service"),
                 set_label("job", JOB_OF[process]) if process and not services else copy_label(_SERVICE_NAME, "job"),
                 *([copy_label(f"{META}service_label_{label_name(job_label)}", "job")] if job_label else []),
             ]
-            yield self._of_endpoint(monitor, index, endpoint, discoveries, [*chosen, *labels])
+            yield self._of_endpoint(monitor, index, endpoint, discoveries, [*filters, *labels])
 
     def _of_pod_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        """Yield a job per ``podMetricsEndpoints`` entry of a PodMonitor."""
         selector, job_label = _required_selector(spec), spec["jobLabel"].text()
         namespaces = self._namespaces(monitor, spec)
         ports = tuple(endpoint["port"].text() for endpoint in spec["podMetricsEndpoints"].entries())
@@ -152,25 +157,29 @@ class MonitorReader:
     def _of_endpoint(
         self, monitor: Document, index: int, endpoint: Part, discoveries: list[Discovery], first: list[Relabeling]
     ) -> ScrapeConfig:
-        """The job for one *endpoint* of a ServiceMonitor or PodMonitor, with the relabelings of its kind *first*."""
-        of_pods = (*Part.of(monitor)["spec"]["podTargetLabels"].texts(), *self.prometheus["podTargetLabels"].texts())
+        """Build the job for one *endpoint* of a ServiceMonitor or PodMonitor.
+
+        *first* are the relabelings of its kind.
+        """
+        pod_labels = (*Part.of(monitor)["spec"]["podTargetLabels"].texts(), *self.prometheus["podTargetLabels"].texts())
         port = endpoint["port"].text() or endpoint["targetPort"].text()
         relabelings = [
             *([_NOT_ENDED] if endpoint["filterRunning"].flag(default=True) else []),
             *_OF_POD,
             *first,
-            *_copied("pod", of_pods),
+            *_copied("pod", pod_labels),
             *([set_label("endpoint", port)] if port else []),
         ]
         job = self._job(monitor, endpoint, relabelings, endpoint["relabelings"])
         path = endpoint["path"].text() or job.metrics_path
         spec = Part.of(monitor)["spec"]
-        stated = (one["attachMetadata"]["node"] for one in (spec, *self._scrape_classes(spec["scrapeClass"])))
-        with_node = next((one.flag() for one in stated if one), False)
-        found = tuple(replace(discovery, with_node=with_node) for discovery in discoveries)
-        return replace(job, job_name=f"{job.job_name}/{index}", discoveries=found, metrics_path=path)
+        settings = (source["attachMetadata"]["node"] for source in (spec, *self._scrape_classes(spec["scrapeClass"])))
+        with_node = next((setting.flag() for setting in settings if setting), False)
+        with_metadata = tuple(replace(discovery, with_node=with_node) for discovery in discoveries)
+        return replace(job, job_name=f"{job.job_name}/{index}", discoveries=with_metadata, metrics_path=path)
 
     def _of_probe(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        """Yield the job of a Probe with static targets. Ingress targets are not simulated and get a note."""
         static, prober = spec["targets"]["staticConfig"], spec["prober"]
         if not static:
             subject = f"targets.ingress of {subject_of(monitor)}"
@@ -178,7 +187,7 @@ class MonitorReader:
             return
         labels = {"namespace": namespace_of(monitor.value), **static["labels"].labels()}
         params = {
-            one["name"].text(): values[0] for one in spec["params"].entries() if (values := one["values"].texts())
+            param["name"].text(): values[0] for param in spec["params"].entries() if (values := param["values"].texts())
         }
         relabelings = [
             *_job_label(spec),
@@ -194,10 +203,11 @@ class MonitorReader:
         )
 
     def _of_scrape_config(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        """Yield the job of a ScrapeConfig, with notes on the discovery mechanisms that are not simulated."""
         discoveries, notes = list(map(static_targets, spec["staticConfigs"].entries())), list[Note]()
         for entry in spec["kubernetesSDConfigs"].entries():
-            own = (self.defaults.namespace,) if entry["namespaces"]["ownNamespace"].flag() else ()
-            namespaces = (*entry["namespaces"]["names"].texts(), *own)
+            own_namespace = (self.defaults.namespace,) if entry["namespaces"]["ownNamespace"].flag() else ()
+            namespaces = (*entry["namespaces"]["names"].texts(), *own_namespace)
             role, with_node = entry["role"].choice(ROLES), entry["attachMetadata"]["node"].flag()
             discovery = Discovery(role=role, namespaces=namespaces, with_node=with_node, selectors=selecting(entry))
             discoveries.append(discovery)
@@ -211,9 +221,12 @@ class MonitorReader:
         yield replace(job, discoveries=tuple(discoveries), metrics_path=spec["metricsPath"].text(job.metrics_path))
 
     def _job(
-        self, monitor: Document, part: Part, first: list[Relabeling], own: Part, *, interval: str = "interval"
+        self, monitor: Document, part: Part, first: list[Relabeling], custom: Part, *, interval: str = "interval"
     ) -> ScrapeConfig:
-        """A job without targets, by the fields that all kinds have in *part*; the *own* relabelings come last."""
+        """Build a job without targets from the fields in *part* that all monitor kinds share.
+
+        The relabelings are *first*, then those of the scrape class, then the user's in *custom*.
+        """
         interval_s, timeout_s = self.defaults.times_s(part[interval], part["scrapeTimeout"])
         classes = self._scrape_classes(Part.of(monitor)["spec"]["scrapeClass"])
         kind = monitor.kind[0].lower() + monitor.kind[1:]
@@ -229,60 +242,63 @@ class MonitorReader:
             honor_labels=may_honor and part["honorLabels"].flag(),
             honor_timestamps=has_timestamps and part["honorTimestamps"].flag(default=True),
             track_timestamps_staleness=part["trackTimestampsStaleness"].flag(),
-            relabelings=(*first, *_relabelings(*(one["relabelings"] for one in classes), own)),
-            metric_relabelings=_relabelings(*(one["metricRelabelings"] for one in (*classes, part))),
+            relabelings=(*first, *_relabelings(*(source["relabelings"] for source in classes), custom)),
+            metric_relabelings=_relabelings(*(source["metricRelabelings"] for source in (*classes, part))),
             sample_limit=self._sample_limit(Part.of(monitor)["spec"]),
             source=part.source,
         )
 
     def _sample_limit(self, spec: Part) -> int:
-        """That of the monitor with this *spec*, else that of its Prometheus, and at most the enforced one."""
-        own = spec["sampleLimit"].whole(0) or self.prometheus["sampleLimit"].whole(0)
-        return min(filter(None, (own, self.prometheus["enforcedSampleLimit"].whole(0))), default=0)
+        """Return the sample limit of the monitor *spec* or else of its Prometheus, capped at the enforced limit."""
+        limit = spec["sampleLimit"].whole(0) or self.prometheus["sampleLimit"].whole(0)
+        return min(filter(None, (limit, self.prometheus["enforcedSampleLimit"].whole(0))), default=0)
 
     def _scrape_classes(self, name: Part) -> list[Part]:
-        """The scrape class with this *name*, or else the default one, if there is one."""
+        """Return the scrape class *name*, or else the default class, as a list that may be empty."""
         classes = self.prometheus["scrapeClasses"].entries()
-        named = [one for one in classes if one["name"].text() == name.text()]
+        named = [entry for entry in classes if entry["name"].text() == name.text()]
         if name and self.prometheus and not named:
             raise name.error(f"its Prometheus has no scrape class {name.text()!r}")
-        return named or [one for one in classes if one["default"].flag()][:1]
+        return named or [entry for entry in classes if entry["default"].flag()][:1]
 
     def _namespaces(self, monitor: Document, spec: Part) -> tuple[str, ...]:
-        """Where *monitor* looks for Services or pods; none means everywhere."""
-        own, selector = (namespace_of(monitor.value),), spec["namespaceSelector"]
+        """Return the namespaces in which *monitor* selects Services or pods. An empty tuple means all."""
+        own_namespace, selector = (namespace_of(monitor.value),), spec["namespaceSelector"]
         if self.prometheus["ignoreNamespaceSelectors"].flag():
-            return own
-        return () if selector["any"].flag() else selector["matchNames"].texts() or own
+            return own_namespace
+        return () if selector["any"].flag() else selector["matchNames"].texts() or own_namespace
 
     def _finds(self, monitor: Document, process: str, services: Sequence[Document]) -> bool:
-        """Whether *monitor* has *process* as its target, although none of its *services* has a pod; noted if in doubt.
+        """Return True if *monitor* can scrape *process* although none of its *services* has a pod. Note any doubt.
 
-        The Services of API servers and kubelets are written by those and by the operator; one without a selector has
-        the addresses that its owner gave it.
+        API servers maintain their own Service, and the operator maintains that of the kubelets. A Service without a
+        selector has the addresses that its owner gave it.
         """
-        if process in (API_SERVER, KUBELET) or any(not Part.of(one)["spec"]["selector"].value for one in services):
+        if process in (API_SERVER, KUBELET) or any(
+            not Part.of(service)["spec"]["selector"].value for service in services
+        ):
             return True
         cluster, subject = self.objects.cluster, subject_of(monitor)
         has_services = any(
-            one.is_live and namespace_of(one.value) == namespace_of_process(process)
-            for one in self.objects.of_kind("Service")
+            service.is_live and namespace_of(service.value) == namespace_of_process(process)
+            for service in self.objects.of_kind("Service")
         )
         has_pods = any(pod.template.namespace == namespace_of_process(process) for pod in cluster.pods)
         if services:
-            why_not = f"{subject_of(services[0])} selects no pod" if has_pods else ""
+            obstacle = f"{subject_of(services[0])} selects no pod" if has_pods else ""
         else:
-            why_not = "no Service has the labels of its selector" if has_services else ""
-        if why_not := why_hidden(process, self.objects.distribution) or why_not:
-            reason = f"it has no targets, as {why_not}; {FIRES_WITHOUT_TARGETS}"
+            obstacle = "no Service has the labels of its selector" if has_services else ""
+        if obstacle := why_hidden(process, self.objects.distribution) or obstacle:
+            reason = f"it has no targets, as {obstacle}; {FIRES_WITHOUT_TARGETS}"
             self.objects.note(NO_EFFECT, subject, reason, monitor.source, first=True)
         else:
             reason = f"the input does not show a Service that leads to {process}; it is assumed to have one"
             self.objects.note(ASSUMED, subject, f"{reason}, without which {FIRES_WITHOUT_TARGETS}", monitor.source)
-        return not why_not
+        return not obstacle
 
     @cached_property
     def _lacking(self) -> Sequence[LackingPod]:
+        """Placeholders for the operator-managed pods that the input lacks."""
         return lacking_pods(self.objects)
 
     def _has_pods(self, service: Document) -> bool:
@@ -298,7 +314,7 @@ class MonitorReader:
         return self.objects.cluster.templates
 
     def _note_missed(self, monitor: Document, services: Sequence[Document], namespaces: Sequence[str]) -> None:
-        """Say so where a ServiceMonitor selects no Service, or names a port that its *services* lack."""
+        """Add a note if a ServiceMonitor selects no Service or names a port that its *services* lack."""
         spec, subject = Part.of(monitor)["spec"], subject_of(monitor)
         if not services:
             where = f"in {listed(namespaces)}" if namespaces else "of the input"
@@ -319,8 +335,8 @@ def _required_selector(spec: Part) -> LabelSelector:
 
 
 def _process(monitor: Document, selector: LabelSelector, namespaces: Sequence[str]) -> str:
-    """The process of Kubernetes itself that the name or the selector of a ServiceMonitor names, or ""."""
-    names = [name_of(monitor.value), *(value for one in selector.requirements for value in one.values)]
+    """Return the Kubernetes component that the name or selector of a ServiceMonitor refers to, or ""."""
+    names = [name_of(monitor.value), *(value for requirement in selector.requirements for value in requirement.values)]
     for process, job in JOB_OF.items():
         is_named = any(f"-{name}".endswith(f"-{job}") for name in names)
         if is_named and (not namespaces or namespace_of_process(process) in namespaces):
@@ -329,9 +345,12 @@ def _process(monitor: Document, selector: LabelSelector, namespaces: Sequence[st
 
 
 def _of_process(process: str, selector: LabelSelector, services: Sequence[Document]) -> Discovery:
-    """The targets of *process*, as endpoints of the first of *services*, or of one that *selector* would match."""
-    name = name_of(services[0].value) if services else "kubernetes" if "apiserver" in process else process
-    implied = {one.key: one.values[0] for one in selector.requirements if one.operator == "In" and one.values}
+    """Discover *process* as endpoints of the first of *services*, or of a Service that *selector* would match."""
+    if services:
+        name = name_of(services[0].value)
+    else:
+        name = "kubernetes" if "apiserver" in process else process
+    implied = {term.key: term.values[0] for term in selector.requirements if term.operator == "In" and term.values}
     labels = labels_in(services[0]) if services else implied
     meta = meta_labels("service", labels)
     meta |= {f"{META}namespace": namespace_of_process(process), _SERVICE_NAME: name}
@@ -339,7 +358,7 @@ def _of_process(process: str, selector: LabelSelector, services: Sequence[Docume
 
 
 def _keep_target_port(endpoint: Part, fields: Sequence[str] = ("targetPort",)) -> list[Relabeling]:
-    """The relabeling that keeps the port of a container which the first of *fields* names, if any does."""
+    """Return a relabeling that keeps the container port in the first of *fields* that is set, if any is."""
     ports = [endpoint[name] for name in fields if endpoint[name].value][:1]
     return [
         keep(f"{META}pod_container_port_{'number' if isinstance(port.value, int) else 'name'}", regex_of(port))
@@ -348,10 +367,12 @@ def _keep_target_port(endpoint: Part, fields: Sequence[str] = ("targetPort",)) -
 
 
 def _copied(role: str, keys: Sequence[str]) -> list[Relabeling]:
+    """Return relabelings that copy the Kubernetes labels *keys* of the pod or service (*role*) to the target."""
     return [copy_label(f"{META}{role}_label_{label_name(key)}", label_name(key)) for key in keys]
 
 
 def _job_label(spec: Part) -> list[Relabeling]:
+    """Return a relabeling that sets ``job`` to the ``jobName`` of *spec*, if it has one."""
     return [set_label("job", name)] if (name := spec["jobName"].text()) else []
 
 

@@ -1,4 +1,4 @@
-"""The pod that the operator runs for a Prometheus or Alertmanager, as a target where the input lacks its StatefulSet.
+"""Placeholders for the pods of an operator-managed Prometheus or Alertmanager whose StatefulSet the input lacks.
 
 Source: operator.go and statefulset.go in pkg/prometheus/server/ and pkg/alertmanager/ of prometheus-operator 0.93.
 """
@@ -27,7 +27,7 @@ _PROGRAMS = {PROMETHEUS: (PROMETHEUS_SIGNS, 9090), ALERTMANAGER: (ALERTMANAGER_S
 
 
 class LackingPod(NamedTuple):
-    """One pod that stands for all replicas; its container has the name of its *process*."""
+    """A pod that stands in for all replicas. Its container is named after its *process*."""
 
     process: str
     namespace: str
@@ -36,16 +36,16 @@ class LackingPod(NamedTuple):
     port: int
     port_name: str
 
-    def as_target(self, more: Mapping[str, str] | None = None) -> Discovery:
-        """The pod as the role ``pod`` lists it, with *more* labels."""
-        own = {"name": self.name, "phase": "Running", "ready": "true", "container_name": self.process}
-        own |= {"container_port_name": self.port_name, "container_port_number": str(self.port)}
-        labels = {f"{META}pod_{name}": value for name, value in own.items()} | meta_labels("pod", self.labels)
-        labels |= {f"{META}namespace": self.namespace, **(more or {})}
+    def as_target(self, extra_labels: Mapping[str, str] | None = None) -> Discovery:
+        """Return a discovery that lists the pod as the role ``pod`` would, with *extra_labels* added."""
+        fields = {"name": self.name, "phase": "Running", "ready": "true", "container_name": self.process}
+        fields |= {"container_port_name": self.port_name, "container_port_number": str(self.port)}
+        labels = {f"{META}pod_{name}": value for name, value in fields.items()} | meta_labels("pod", self.labels)
+        labels |= {f"{META}namespace": self.namespace, **(extra_labels or {})}
         return Discovery(role="process", process=self.process, targets=(self.name,), labels=labels)
 
     def as_endpoints(self, service: Document) -> Iterator[Discovery]:
-        """The pod as an endpoint of each port of *service* that leads to it."""
+        """Yield a discovery that lists the pod as an endpoint for each port of *service* that targets it."""
         spec = Part.of(service)["spec"]
         selector = spec["selector"].labels().items()
         if namespace_of(service.value) != self.namespace or not selector or not selector <= self.labels.items():
@@ -58,12 +58,15 @@ class LackingPod(NamedTuple):
 
 
 def lacking_pods(objects: MonitoringObjects) -> Sequence[LackingPod]:
-    """A pod for each Prometheus and Alertmanager object whose own are not in the input; raises ScenarioError."""
+    """Return a placeholder for each Prometheus and Alertmanager object without pods in the input.
+
+    Raise ScenarioError if such an object is invalid.
+    """
     return [pod_of(owner, process) for owner, process in _without_pods(objects)]
 
 
 def unplaced_pods(objects: MonitoringObjects) -> Iterator[UnplacedPods]:
-    """Where the pods of the same objects may run; nothing for one that the operator would refuse."""
+    """Yield the replicas and node selector of each valid Prometheus and Alertmanager object without pods."""
     for owner, process in _without_pods(objects):
         with suppress(ScenarioError):
             spec = Part.of(owner)["spec"]
@@ -72,14 +75,17 @@ def unplaced_pods(objects: MonitoringObjects) -> Iterator[UnplacedPods]:
 
 
 def _without_pods(objects: MonitoringObjects) -> Iterator[tuple[Document, str]]:
-    for process, (signs, _) in _PROGRAMS.items():
+    """Yield each operator object that should have pods but has none in the input, with its process name."""
+    for process, (signature, _) in _PROGRAMS.items():
         for owner in objects.of_kind(process.capitalize()):
-            if program_of_owner(owner, programs_of(objects.cluster, signs)) is None and not is_scaled_to_zero(owner):
+            if program_of_owner(owner, programs_of(objects.cluster, signature)) is None and not is_scaled_to_zero(
+                owner
+            ):
                 yield owner, process
 
 
 def pod_of(owner: Document, process: str) -> LackingPod:
-    """The pod that runs the *process* of the object *owner*; raises ScenarioError."""
+    """Build the placeholder that runs *process* for the object *owner*. Raise ScenarioError if it is invalid."""
     spec, name, port = Part.of(owner)["spec"], name_of(owner.value), _PROGRAMS[process][1]
     labels = spec["podMetadata"]["labels"].labels() | {
         "app.kubernetes.io/name": process,

@@ -1,6 +1,6 @@
-"""A Prometheus object as the configuration that the Prometheus operator writes for it.
+"""Translate a Prometheus object into the configuration that the operator generates for it.
 
-Source: pkg/prometheus/promcfg.go and pkg/prometheus/server/ of prometheus-operator 0.93.
+Source: pkg/prometheus/promcfg.go and pkg/prometheus/server/ in prometheus-operator 0.93.
 """
 
 from collections.abc import Sequence
@@ -13,9 +13,9 @@ from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.prometheus import Discovery, Prometheus, ScrapeConfig
 from gxsim.monitoring.config.enforced_namespaces import enforced_group
-from gxsim.monitoring.config.key_selectors import check_keys
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.monitoring.config.monitoring_programs import Program, is_scaled_to_zero
+from gxsim.monitoring.config.operator_fields import check_keys
 from gxsim.monitoring.config.operator_monitors import MONITORS, MonitorReader, endpoints_role, keep_port
 from gxsim.monitoring.config.operator_selection import REJECTED, selected
 from gxsim.monitoring.config.parts import Part
@@ -42,7 +42,7 @@ from gxsim.monitoring.config.prometheus_servers import (
 from gxsim.monitoring.config.relabelings import META, keep, regex_of, relabelings_of
 from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE, rule_groups
 
-INTERVAL_S = 30.0  # the default of scrapeInterval and evaluationInterval
+INTERVAL_S = 30.0  # The default of scrapeInterval and evaluationInterval.
 _NOT_FOLLOWED = {
     "sampleLimit": SOME_SAMPLES,
     "enforcedSampleLimit": SOME_SAMPLES,
@@ -52,7 +52,7 @@ _NOT_FOLLOWED = {
 
 
 def of_operator(objects: MonitoringObjects, owner: Document, program: Program | None) -> PrometheusServer:
-    """The Prometheus of the object *owner*, which runs in the pods of *program*; raises ScenarioError."""
+    """Read the Prometheus object *owner*, which runs as *program*. Raise ScenarioError if it is invalid."""
     spec, namespace, name = Part.of(owner)["spec"], namespace_of(owner.value), name_of(owner.value)
     check_keys(objects, spec["alerting"])
     objects.notes += _notes(spec, subject_of(owner))
@@ -62,16 +62,16 @@ def of_operator(objects: MonitoringObjects, owner: Document, program: Program | 
     server = server.with_fields(name=f"{namespace}/{name}", keeps_data=keeps_data, **durations_of(_options(spec)))
     server = server.with_fields(is_scaled_to_zero=is_scaled_to_zero(owner))
     server = replace(server, subject=subject_of(owner), version=version)
-    for asked in (entry["apiVersion"] for entry in spec["alerting"]["alertmanagers"].entries()):
-        if asked.text().lower() == "v1" and version != 2:
+    for api_version in (entry["apiVersion"] for entry in spec["alerting"]["alertmanagers"].entries()):
+        if api_version.text().lower() == "v1" and version != 2:
             reason = "the operator leaves it out for Prometheus 3, which posts to the API v2"
-            objects.note(NO_EFFECT, f"apiVersion: v1 of {server.subject}", reason, asked.source)
+            objects.note(NO_EFFECT, f"apiVersion: v1 of {server.subject}", reason, api_version.source)
     server = _configured(objects, owner, server)
     return server.with_groups(_groups(objects, owner))
 
 
 def groups_of(objects: MonitoringObjects, rules: Sequence[Document], offset_s: float = 0.0) -> list[RuleGroup]:
-    """The groups of those PrometheusRule objects in *rules* that the operator accepts."""
+    """Return the groups of the PrometheusRule objects *rules*. Objects that the operator rejects get a note instead."""
     groups = list[RuleGroup]()
     for document in rules:
         with objects.refusals_noted(subject_of(document), f"{REJECTED} with all its rules"):
@@ -80,13 +80,16 @@ def groups_of(objects: MonitoringObjects, rules: Sequence[Document], offset_s: f
 
 
 def _notes(spec: Part, subject: str) -> list[Note]:
-    notes = [not_followed(spec[name], f"{name} of {subject}", why) for name, why in _NOT_FOLLOWED.items() if spec[name]]
+    notes = [
+        not_followed(spec[name], f"{name} of {subject}", reason) for name, reason in _NOT_FOLLOWED.items() if spec[name]
+    ]
     if spec["shards"].whole(1) > 1:
         notes.append(not_followed(spec["shards"], f"shards of {subject}", "the first one scrapes all targets"))
     return notes
 
 
 def _options(spec: Part) -> dict[str, Part]:
+    """Return the command-line flags that the operator derives from *spec*, by name."""
     return {
         "query.lookback-delta": spec["query"]["lookbackDelta"],
         "rules.alert.for-outage-tolerance": spec["rules"]["alert"]["forOutageTolerance"],
@@ -96,13 +99,14 @@ def _options(spec: Part) -> dict[str, Part]:
 
 
 def _configured(objects: MonitoringObjects, owner: Document, server: PrometheusServer) -> PrometheusServer:
-    """*server* with what *owner* and its monitors say; without monitors, with what the operator wrote for them."""
+    """Configure *server* from *owner* and its monitors or, without monitors, from the operator's generated Secret."""
     spec, namespace = Part.of(owner)["spec"], namespace_of(owner.value)
     files = objects.files(("Secret", namespace, f"prometheus-{name_of(owner.value)}")).values()
     objects.used.update(files)
     monitors = [monitor for kind in MONITORS for monitor in selected(objects, owner, kind)]
-    if written := None if monitors else next((file for file in files if file.format == PROMETHEUS), None):
-        configuration = configuration_of(Part.of(written.document), namespace)
+    generated = None if monitors else next((file for file in files if file.format == PROMETHEUS), None)
+    if generated:
+        configuration = configuration_of(Part.of(generated.document), namespace)
         objects.notes += configuration.notes
         return server.configured(configuration)
     interval_s, timeout_s = ScrapeDefaults(interval_s=INTERVAL_S).times_s(spec["scrapeInterval"], spec["scrapeTimeout"])
@@ -116,7 +120,7 @@ def _configured(objects: MonitoringObjects, owner: Document, server: PrometheusS
     )
     objects.notes += [*notes_on_jobs(more_jobs), *notes_on_alertmanagers(more_alertmanagers)]
     entries = (
-        _alertmanager(one, spec, namespace, server.version) for one in spec["alerting"]["alertmanagers"].entries()
+        _alertmanager(entry, spec, namespace, server.version) for entry in spec["alerting"]["alertmanagers"].entries()
     )
     configuration = Configuration(
         defaults=reader.defaults,
@@ -131,13 +135,16 @@ def _configured(objects: MonitoringObjects, owner: Document, server: PrometheusS
 
 
 def _external_labels(spec: Part, name: str) -> dict[str, str]:
-    """The label of the replica is not among them, as the operator has it dropped from each alert."""
+    """Return the external labels. The replica label is omitted because the operator drops it from alerts."""
     label = spec["prometheusExternalLabelName"].text("prometheus")
     return spec["externalLabels"].labels() | ({label: name} if label else {})
 
 
 def _additional(objects: MonitoringObjects, reference: Part, namespace: str) -> Part:
-    """The YAML in the key of a Secret that *reference* names; absent, with a note, where the input lacks it."""
+    """Return the YAML in the Secret key that *reference* names.
+
+    If the input lacks it, add a note and return an empty node.
+    """
     key = "Secret", namespace, reference["name"].text()
     if file := objects.files(key).get(reference["key"].text()):
         return Part.of(file.document)
@@ -147,7 +154,7 @@ def _additional(objects: MonitoringObjects, reference: Part, namespace: str) -> 
 
 
 def _alertmanager(entry: Part, spec: Part, namespace: str, version: int | None) -> ScrapeConfig:
-    """The operator leaves out ``apiVersion: v1`` unless the *version* of Prometheus is 2."""
+    """Translate one ``alerting.alertmanagers`` entry. The operator omits ``apiVersion: v1`` unless *version* is 2."""
     role, port = endpoints_role(spec), entry["port"]
     is_number = isinstance(port.value, int)
     return ScrapeConfig(
@@ -169,19 +176,22 @@ def _alertmanager(entry: Part, spec: Part, namespace: str, version: int | None) 
 
 
 def _groups(objects: MonitoringObjects, owner: Document) -> list[RuleGroup]:
-    """The rules that *owner* selects; without any, those in the ConfigMaps that the operator wrote for it."""
+    """Return the rule groups that *owner* selects.
+
+    Groups from the operator's generated ConfigMaps are added unless the PrometheusRules come from the live cluster.
+    """
     prefix, namespace = f"prometheus-{name_of(owner.value)}-rulefiles-", namespace_of(owner.value)
-    written: list[StoredFile] = [
+    generated: list[StoredFile] = [
         file
         for file in objects.unused_files(RULES)
         if file.namespace == namespace and name_of(file.holder.value).startswith(prefix)
     ]
-    objects.used.update(written)
+    objects.used.update(generated)
     spec = Part.of(owner)["spec"]
     offset_s = spec["ruleQueryOffset"].duration_s()
     rules = selected(objects, owner, PROMETHEUS_RULE)
-    is_listed = any(rule.is_live for rule in rules)
-    groups = [enforced_group(group, one, spec) for one in rules for group in groups_of(objects, [one], offset_s)]
+    is_live = any(rule.is_live for rule in rules)
+    groups = [enforced_group(group, rule, spec) for rule in rules for group in groups_of(objects, [rule], offset_s)]
     names = {group.name for group in groups}
-    earlier = [] if is_listed else stored_groups(objects, written, offset_s)
-    return [*(group for group in earlier if group.name not in names), *groups]
+    generated_groups = [] if is_live else stored_groups(objects, generated, offset_s)
+    return [*(group for group in generated_groups if group.name not in names), *groups]

@@ -1,4 +1,4 @@
-"""AlertmanagerConfig objects as the parts of alertmanager.yml that the Prometheus operator writes for them.
+"""Translate AlertmanagerConfig objects into the parts of alertmanager.yml that the operator generates.
 
 Source: ConfigBuilder in pkg/alertmanager/amcfg.go of prometheus-operator 0.93.
 """
@@ -18,41 +18,44 @@ _TIMES = ("muteTimeIntervals", "activeTimeIntervals")
 _RANGES = ("weekdays", "months", "years")
 _SETTINGS = {"sendResolved": "send_resolved", "url": "url", "apiURL": "api_url", "smarthost": "smarthost"}
 _ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n", '"': r"\""})
-_MOST_DEPTH = 100  # of routes within routes
+_MOST_DEPTH = 100  # Of nested routes.
 
 
 def default_configuration() -> Object:
-    """What an Alertmanager has without its Secret: it notifies no receiver."""
+    """Return the configuration of an Alertmanager without a Secret, which notifies no one."""
     return {"route": {"receiver": "null"}, "receivers": [{"name": "null"}]}
 
 
 def translated(config: Document, *, is_confined: bool) -> Object:
-    """The AlertmanagerConfig *config* in the fields of alertmanager.yml; raises ScenarioError.
+    """Translate the AlertmanagerConfig *config* into alertmanager.yml fields. Raise ScenarioError if it is invalid.
 
-    The route and the inhibition rules of one that *is confined* match alerts of its own namespace only.
+    With *is_confined*, its route and inhibition rules match only alerts from its own namespace.
     """
     spec, namespace = Part.of(config)["spec"], namespace_of(config.value)
     prefix = f"{namespace}/{name_of(config.value)}/"
-    own = [f'namespace="{namespace}"'] if is_confined else []
+    namespace_matchers = [f'namespace="{namespace}"'] if is_confined else []
     intervals = (*spec["muteTimeIntervals"].entries(), *spec["timeIntervals"].entries())
-    result: Object = {"inhibit_rules": [_inhibit_rule(rule, own) for rule in spec["inhibitRules"].entries()]}
+    result: Object = {
+        "inhibit_rules": [_inhibit_rule(rule, namespace_matchers) for rule in spec["inhibitRules"].entries()]
+    }
     if spec["route"]:
         route = _route(spec["route"], prefix)
         spec["route"]["receiver"].required_text("a receiver, which the first route must have")
-        result["route"] = {**route, "matchers": [*route["matchers"], *own]}
+        result["route"] = {**route, "matchers": [*route["matchers"], *namespace_matchers]}
         result["receivers"] = [_receiver(receiver, prefix) for receiver in spec["receivers"].entries()]
         result["mute_time_intervals"] = [_time_intervals(named, prefix) for named in intervals]
     return result
 
 
 def merged(base: Object, parts: Sequence[Object]) -> Object:
-    """The configuration *base* with the translated *parts*, whose routes come first and let each alert go on."""
+    """Merge the translated *parts* into the configuration *base*. Their routes come first, with ``continue: true``."""
     routes = [{**part["route"], "continue": True} for part in parts if "route" in part]
-    lists = {name: [item for part in (base, *parts) for item in part.get(name) or ()] for name in _LISTS}
+    lists = {name: [entry for part in (base, *parts) for entry in part.get(name) or ()] for name in _LISTS}
     return {**base, **lists, "route": {**base["route"], "routes": [*routes, *(base["route"].get("routes") or ())]}}
 
 
 def _route(part: Part, prefix: str) -> Object:
+    """Translate a route and its children. *prefix* is prepended to the names of receivers and time intervals."""
     part.check_names(("receiver", "groupBy", "matchers", "continue", "routes", *_WAITS, *_TIMES))
     if len(part.path) > 2 * _MOST_DEPTH:
         raise part.error(f"expected a route at most {_MOST_DEPTH} levels deep")
@@ -73,20 +76,25 @@ def _matchers(part: Part) -> list[str]:
 
 def _matcher(part: Part) -> str:
     name, kind = part["name"].required_text("the name of a label"), part["matchType"]
-    operator = kind.choice(("=", "!=", "=~", "!~")) if kind.text() else "=~" if part["regex"].flag() else "="
+    if kind.text():
+        operator = kind.choice(("=", "!=", "=~", "!~"))
+    else:
+        operator = "=~" if part["regex"].flag() else "="
     return f'{name}{operator}"{part["value"].text().translate(_ESCAPES)}"'
 
 
-def _inhibit_rule(part: Part, own: list[str]) -> Object:
-    sides = {f"{side}_matchers": [*_matchers(part[f"{side}Match"]), *own] for side in ("source", "target")}
+def _inhibit_rule(part: Part, namespace_matchers: list[str]) -> Object:
+    sides = {
+        f"{side}_matchers": [*_matchers(part[f"{side}Match"]), *namespace_matchers] for side in ("source", "target")
+    }
     return {**sides, "equal": list(part["equal"].texts())}
 
 
 def _receiver(part: Part, prefix: str) -> Object:
-    """Of each integration only whether it sends resolved alerts, and where to, counts."""
+    """Translate a receiver, keeping only the address and ``sendResolved`` of each integration."""
     integrations = {
         f"{name.removesuffix('Configs').lower()}_configs": [
-            {written: one[field].value for field, written in _SETTINGS.items()} for one in part[name].entries()
+            {key: settings[field].value for field, key in _SETTINGS.items()} for settings in part[name].entries()
         ]
         for name in part.names()
         if name != "name"

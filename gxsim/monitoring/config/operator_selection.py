@@ -1,7 +1,7 @@
-"""Which objects a Prometheus or Alertmanager of the operator selects, and why not the others.
+"""Determine which objects an operator-managed Prometheus or Alertmanager selects, and explain the others.
 
-An absent selector selects nothing and an empty one everything; an absent namespace selector means the own namespace
-(https://prometheus-operator.dev/docs/api-reference/api/).
+A missing selector selects nothing, and an empty one selects everything. A missing namespace selector means the owner's
+namespace (https://prometheus-operator.dev/docs/api-reference/api/).
 """
 
 from gxsim.kube.apiserver.admission_context import namespace_of
@@ -14,7 +14,7 @@ from gxsim.monitoring.config.parts import Part
 
 REJECTED = "the operator rejects it"
 _OPERATORS = {name.lower(): name for name in LABEL_OPERATORS}
-_FIELDS = {  # how the names of the two selectors for a kind begin
+_FIELDS = {  # The prefix of the two selector fields for each kind.
     "PrometheusRule": "rule",
     "ServiceMonitor": "serviceMonitor",
     "PodMonitor": "podMonitor",
@@ -25,7 +25,7 @@ _FIELDS = {  # how the names of the two selectors for a kind begin
 
 
 def selector_of(part: Part) -> LabelSelector:
-    """The label selector in *part*; raises ScenarioError."""
+    """Parse the label selector in *part*. Raise ScenarioError if it is invalid."""
     part.check_names(("matchLabels", "matchExpressions"))
     expressions = tuple(
         Requirement(entry["key"].text(), _OPERATORS[entry["operator"].choice(_OPERATORS)], entry["values"].texts())
@@ -35,45 +35,52 @@ def selector_of(part: Part) -> LabelSelector:
 
 
 def labels_in(document: Document) -> dict[str, str]:
-    """The labels of an object."""
+    """Return the ``metadata.labels`` of an object."""
     labels = document.value["metadata"].get("labels")
     return {name: str(value) for name, value in labels.items()} if isinstance(labels, dict) else {}
 
 
 def selected(objects: MonitoringObjects, owner: Document, kind: str) -> list[Document]:
-    """The objects of *kind* that *owner* selects, which count as used; raises ScenarioError."""
+    """Return the objects of *kind* that *owner* selects, and mark them as used.
+
+    Raise ScenarioError for an invalid selector.
+    """
     documents = [document for document in objects.of_kind(kind) if not _why_not(objects, owner, document)]
     objects.used.update(documents)
     return documents
 
 
 def note_unselected(objects: MonitoringObjects, owners: list[Document], kind: str) -> None:
-    """Say of each unused object of *kind* why none of *owners* selects it."""
+    """Add a note for each unused object of *kind* that explains why none of *owners* selects it."""
     for document in objects.of_kind(kind):
         if document not in objects.used:
-            reasons = (f"{subject_of(one)} does not select it: {_why_not(objects, one, document)}" for one in owners)
+            reasons = (
+                f"{subject_of(owner)} does not select it: {_why_not(objects, owner, document)}" for owner in owners
+            )
             objects.note_idle(document, "is not loaded", "; ".join(reasons), document.source)
 
 
 def _why_not(objects: MonitoringObjects, owner: Document, document: Document) -> str:
-    """Why *owner* does not select *document*; empty where it does."""
+    """Explain why *owner* does not select *document*, or return "" if it does."""
     spec, namespace = Part.of(owner)["spec"], namespace_of(document.value)
-    of_labels, of_namespaces = (f"{_FIELDS[document.kind]}{end}" for end in ("Selector", "NamespaceSelector"))
-    if not spec[of_labels]:
-        return f"it has no {of_labels}; {of_labels}: {{}} selects all"
-    if unmet := _unmet(selector_of(spec[of_labels]), labels_in(document)):
-        return f"its {of_labels} requires {unmet}"
-    if not spec[of_namespaces]:
-        is_beside = namespace == namespace_of(owner.value)
-        return "" if is_beside else f"without a {of_namespaces} it looks in its own namespace only; {{}} selects all"
+    label_field, namespace_field = (f"{_FIELDS[document.kind]}{end}" for end in ("Selector", "NamespaceSelector"))
+    if not spec[label_field]:
+        return f"it has no {label_field}; {label_field}: {{}} selects all"
+    if unmet := _unmet(selector_of(spec[label_field]), labels_in(document)):
+        return f"its {label_field} requires {unmet}"
+    if not spec[namespace_field]:
+        is_local = namespace == namespace_of(owner.value)
+        return "" if is_local else f"without a {namespace_field} it looks in its own namespace only; {{}} selects all"
     labels = {**objects.cluster.namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
-    unmet = _unmet(selector_of(spec[of_namespaces]), labels)
-    return unmet and f"its {of_namespaces} requires {unmet} on the Namespace {namespace}"
+    unmet = _unmet(selector_of(spec[namespace_field]), labels)
+    return unmet and f"its {namespace_field} requires {unmet} on the Namespace {namespace}"
 
 
 def _unmet(selector: LabelSelector, labels: dict[str, str]) -> str:
-    """The requirements of *selector* that *labels* do not meet, in words."""
-    return " and ".join(_in_words(one) for one in selector.requirements if not one.matches(labels))
+    """Describe the requirements of *selector* that *labels* do not meet, or return ""."""
+    return " and ".join(
+        _in_words(requirement) for requirement in selector.requirements if not requirement.matches(labels)
+    )
 
 
 def _in_words(requirement: Requirement) -> str:

@@ -1,4 +1,4 @@
-"""A part of a document in the formats of Prometheus, read as the type that is asked for; errors name its place."""
+"""Typed access to the fields of a configuration document, with errors that name the file, line and path."""
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import unknown_name
-from gxsim.monitoring.promql.durations import duration_ms
+from gxsim.monitoring.promql.go_time import duration_ms
 
 T = TypeVar("T")
 
@@ -16,9 +16,10 @@ _COLLECTIONS: dict[type, str] = {dict: "a mapping", list: "a list"}
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """The *value* at *path* of *document*; None where it is absent. Each reading raises ScenarioError.
+    """The *value* at *path* in *document*, or None if the field is absent.
 
-    Where it *has secrets*, an error does not show a value of a wrong type.
+    Each accessor raises ScenarioError if the value has the wrong type. With *has_secrets*, that error does not show the
+    value.
     """
 
     document: Document
@@ -28,18 +29,18 @@ class Part:
 
     @classmethod
     def of(cls, document: Document) -> "Part":
-        """The whole *document*."""
+        """Return the root node of *document*."""
         return cls(document, document.value)
 
     @classmethod
     def placed(cls, value: Any, source: str, *path: str) -> "Part":
-        """A *value* all of whose fields stand at *source*, which is ``file:line`` or a name."""
+        """Wrap a *value* whose fields are all located at *source*, which is ``file:line`` or a name."""
         file, _, line = source.rpartition(":")
         return cls(Document(value, file, line=int(line)) if line.isdecimal() else Document(value, source), value, path)
 
     @property
     def source(self) -> str:
-        """Its ``file:line``."""
+        """The location of the node, as ``file:line``."""
         return self.document.at(self.path)
 
     def __bool__(self) -> bool:
@@ -49,52 +50,52 @@ class Part:
         return Part(self.document, self._of_type(dict, "a mapping", {}).get(name), (*self.path, name), self.has_secrets)
 
     def error(self, problem: str) -> ScenarioError:
-        """A ScenarioError with its file, line and path."""
+        """Build a ScenarioError with the file, line and path of this node."""
         return self.document.error(self.path, problem)
 
     def names(self) -> list[str]:
-        """The names of its fields."""
+        """Return the field names of a mapping."""
         return list(self._of_type(dict, "a mapping", {}))
 
     def check_names(self, known: Collection[str]) -> None:
-        """Raise ScenarioError for a field that is not among *known*."""
+        """Raise ScenarioError if the mapping has a field that is not in *known*."""
         for name in self.names():
             if name not in known:
                 raise self[name].error(f"unknown field; {unknown_name(name, known)}")
 
     def entries(self) -> list["Part"]:
-        """The items of a list."""
+        """Return the elements of a list as nodes."""
         values = self._of_type(list, "a list", [])
         return [Part(self.document, value, (*self.path, index), self.has_secrets) for index, value in enumerate(values)]
 
     def text(self, default: str = "") -> str:
-        """Any scalar as it is written, as Go reads one into a string."""
+        """Return a scalar exactly as it is written, as Go does when it decodes one into a string."""
         if isinstance(self.value, bool | int | float):
             return self.document.text_at(self.path) or str(self.value).lower()
         return str(self._of_type(str, "text", default))
 
     def required_text(self, what: str) -> str:
-        """The same, which must not be empty; *what* says what it is."""
+        """Return a scalar as text. If it is empty, raise an error that says that *what* was expected."""
         if not (text := self.text()):
             raise self.error(f"expected {what}")
         return text
 
     def choice(self, known: Collection[str], default: str = "") -> str:
-        """One of the *known* words, whose letters are in lower case here and in any case in the document."""
+        """Return the value in lower case. It must be one of the lower-case words in *known*."""
         if (word := self.text(default).lower()) not in known:
             raise self.error(f"unknown value {self.text()!r}; {unknown_name(word, known)}")
         return word
 
     def texts(self) -> tuple[str, ...]:
-        """A list of texts."""
+        """Return a list of scalars as strings."""
         return tuple(entry.text() for entry in self.entries())
 
     def labels(self) -> dict[str, str]:
-        """A mapping of texts."""
+        """Return a mapping of scalars as strings."""
         return {name: self[name].text() for name in self.names()}
 
     def parsed(self, parse: Callable[..., T], *arguments: Any) -> T:
-        """``parse(*arguments, text)``, whose ValueError gets its place."""
+        """Return ``parse(*arguments, text)``, converting a ValueError to a ScenarioError at this node."""
         text = self.text()
         try:
             return parse(*arguments, text)
@@ -102,15 +103,15 @@ class Part:
             raise self.error(str(error)) from None
 
     def flag(self, *, default: bool = False) -> bool:
-        """A truth value."""
+        """Return a boolean, or *default* if the field is absent."""
         return bool(self._of_type(bool, "true or false", default))
 
     def whole(self, default: int = 0) -> int:
-        """A whole number."""
+        """Return an integer, or *default* if the field is absent."""
         return int(self._of_type(int, "a whole number", default))
 
     def duration_s(self, default_s: float = 0.0) -> float:
-        """A duration of Prometheus in seconds."""
+        """Return a Prometheus duration in seconds, or *default_s* if the field is absent or empty."""
         if self.value in (None, ""):
             return default_s
         text = self.text()
@@ -122,6 +123,10 @@ class Part:
             raise self.error(f"expected at most 292 years, got {text!r}") from None
 
     def _of_type(self, kind: type, expected: str, default: Any) -> Any:
+        """Return the value if its type is *kind*, or *default* if it is absent.
+
+        *expected* describes the type in errors.
+        """
         if self.value is None:
             return default
         if type(self.value) is not kind:

@@ -1,4 +1,4 @@
-"""A prometheus.yml, as in https://prometheus.io/docs/prometheus/latest/configuration/configuration/."""
+"""Parse prometheus.yml (https://prometheus.io/docs/prometheus/latest/configuration/configuration/)."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -6,13 +6,12 @@ from dataclasses import dataclass, field
 from gxsim.loader.files.monitoring_files import OF_PROMETHEUS
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.prometheus.prometheus import Discovery, Relabeling, ScrapeConfig
-from gxsim.monitoring.config.discovery_selectors import is_followed, selecting
 from gxsim.monitoring.config.parts import Part
-from gxsim.monitoring.config.relabelings import relabelings_of
+from gxsim.monitoring.config.relabelings import is_followed, relabelings_of, selecting
 from gxsim.util.units import human_duration
 
 ROLES = ("node", "pod", "service", "endpoints", "endpointslice", "ingress")
-API_VERSIONS = ("v1", "v2")  # of Alertmanager
+API_VERSIONS = ("v1", "v2")  # Of the Alertmanager API.
 NO_TARGETS = "the targets that it finds are unknown, and are not scraped"
 NO_LIMIT = "no scrape fails for this limit"
 SOME_SAMPLES = "only simulated samples count for this limit; a real target has more"
@@ -33,7 +32,7 @@ _OF_JOB = f"""{_OF_BOTH} job_name honor_labels honor_timestamps track_timestamps
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScrapeDefaults:
-    """What holds for jobs that do not say otherwise; *namespace* is that of their Prometheus."""
+    """The global defaults of scrape jobs. *namespace* is that of their Prometheus."""
 
     interval_s: float = 60.0
     timeout_s: float = 10.0
@@ -41,7 +40,7 @@ class ScrapeDefaults:
     sample_limit: int = 0
 
     def times_s(self, interval: Part, timeout: Part) -> tuple[float, float]:
-        """Interval and timeout of a job with these fields; raises ScenarioError where the timeout is longer."""
+        """Resolve the *interval* and *timeout* of a job in seconds. Raise ScenarioError if the timeout is longer."""
         interval_s = interval.duration_s() or self.interval_s
         timeout_s = timeout.duration_s() or min(self.timeout_s, interval_s)
         if timeout_s > interval_s:
@@ -51,7 +50,7 @@ class ScrapeDefaults:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configuration:
-    """What a prometheus.yml says; *notes* are on those of its fields that gxsim does not follow."""
+    """The contents of a prometheus.yml. *notes* lists the fields that gxsim does not simulate."""
 
     defaults: ScrapeDefaults = ScrapeDefaults()
     evaluation_interval_s: float = 60.0
@@ -66,23 +65,29 @@ class Configuration:
 
 
 def configuration_of(part: Part, namespace: str = "default") -> Configuration:
-    """The configuration in *part* of a Prometheus in *namespace*; raises ScenarioError."""
+    """Parse the prometheus.yml in *part* for a Prometheus in *namespace*. Raise ScenarioError if it is invalid."""
     part.check_names(OF_PROMETHEUS)
-    common, alerting = part["global"], part["alerting"]
-    common.check_names(_OF_GLOBAL)
+    global_section, alerting = part["global"], part["alerting"]
+    global_section.check_names(_OF_GLOBAL)
     alerting.check_names(("alertmanagers", "alert_relabel_configs"))
-    interval_s, timeout_s = ScrapeDefaults().times_s(common["scrape_interval"], common["scrape_timeout"])
-    defaults = ScrapeDefaults(
-        interval_s=interval_s, timeout_s=timeout_s, namespace=namespace, sample_limit=common["sample_limit"].whole(0)
+    interval_s, timeout_s = ScrapeDefaults().times_s(
+        global_section["scrape_interval"], global_section["scrape_timeout"]
     )
-    notes = [*notes_on_jobs(part["scrape_configs"]), *_notes_on_fields(common, "global")]
+    defaults = ScrapeDefaults(
+        interval_s=interval_s,
+        timeout_s=timeout_s,
+        namespace=namespace,
+        sample_limit=global_section["sample_limit"].whole(0),
+    )
+    notes = [*notes_on_jobs(part["scrape_configs"]), *_notes_on_fields(global_section, "global")]
     if part["scrape_config_files"].entries():
         notes.append(not_followed(part["scrape_config_files"], "scrape_config_files", NO_TARGETS))
     return Configuration(
         defaults=defaults,
-        evaluation_interval_s=common["evaluation_interval"].duration_s() or Configuration().evaluation_interval_s,
-        query_offset_s=common["rule_query_offset"].duration_s(),
-        external_labels=common["external_labels"].labels(),
+        evaluation_interval_s=global_section["evaluation_interval"].duration_s()
+        or Configuration().evaluation_interval_s,
+        query_offset_s=global_section["rule_query_offset"].duration_s(),
+        external_labels=global_section["external_labels"].labels(),
         rule_files=part["rule_files"].texts(),
         jobs=jobs_of(part["scrape_configs"], defaults),
         alertmanagers=alertmanagers_of(alerting["alertmanagers"], namespace),
@@ -93,7 +98,7 @@ def configuration_of(part: Part, namespace: str = "default") -> Configuration:
 
 
 def jobs_of(part: Part, defaults: ScrapeDefaults) -> tuple[ScrapeConfig, ...]:
-    """The jobs in a list such as ``scrape_configs``; raises ScenarioError."""
+    """Parse a list of jobs such as ``scrape_configs``. Raise ScenarioError if it is invalid."""
     jobs: dict[str, ScrapeConfig] = {}
     for entry in part.entries():
         job = _job(entry, defaults)
@@ -103,7 +108,7 @@ def jobs_of(part: Part, defaults: ScrapeDefaults) -> tuple[ScrapeConfig, ...]:
 
 
 def alertmanagers_of(part: Part, namespace: str) -> tuple[ScrapeConfig, ...]:
-    """How a Prometheus in *namespace* finds each of the Alertmanagers in a list; raises ScenarioError."""
+    """Parse ``alerting.alertmanagers`` for a Prometheus in *namespace*. Raise ScenarioError if it is invalid."""
     return tuple(
         ScrapeConfig(
             job_name="alertmanager",
@@ -120,12 +125,12 @@ def alertmanagers_of(part: Part, namespace: str) -> tuple[ScrapeConfig, ...]:
 
 
 def params_of(part: Part) -> dict[str, str]:
-    """The first value of each parameter of a URL, which is the one that labels show."""
+    """Return the first value of each URL parameter, which is the one that appears in labels."""
     return {name: values[0] for name in part.names() if (values := part[name].texts())}
 
 
 def static_targets(part: Part) -> Discovery:
-    """The ``targets`` and ``labels`` in *part*."""
+    """Parse one ``static_configs`` entry."""
     return Discovery(role="static", targets=part["targets"].texts(), labels=part["labels"].labels())
 
 
@@ -152,39 +157,40 @@ def _job(part: Part, defaults: ScrapeDefaults) -> ScrapeConfig:
 
 
 def _discoveries(part: Part, namespace: str) -> Iterator[Discovery]:
+    """Yield the static and Kubernetes discoveries of the job in *part*, for a Prometheus in *namespace*."""
     for entry in part["static_configs"].entries():
         entry.check_names(("targets", "labels"))
         yield static_targets(entry)
     for entry in part[_KUBERNETES].entries():
-        own = (namespace,) if entry["namespaces"]["own_namespace"].flag() else ()
+        own_namespace = (namespace,) if entry["namespaces"]["own_namespace"].flag() else ()
         yield Discovery(
             role=entry["role"].choice(ROLES),
-            namespaces=(*entry["namespaces"]["names"].texts(), *own),
+            namespaces=(*entry["namespaces"]["names"].texts(), *own_namespace),
             with_node=entry["attach_metadata"]["node"].flag(),
             selectors=selecting(entry),
         )
 
 
 def not_followed(part: Part, subject: str, reason: str) -> Note:
-    """The note on a field that gxsim does not follow."""
+    """Build the note on a field that gxsim does not simulate."""
     return Note(category=NOT_MODELLED, subject=subject, reason=reason, source=part.source)
 
 
 def notes_on_jobs(part: Part) -> Iterator[Note]:
-    """What is not followed of the jobs in a list."""
+    """Yield notes on the unsupported fields in a list of jobs."""
     for entry in part.entries():
         yield from _notes_on_fields(entry, f"job {entry['job_name'].text()}")
 
 
 def notes_on_alertmanagers(part: Part) -> Iterator[Note]:
-    """What is not followed of the Alertmanagers in a list."""
+    """Yield notes on the unsupported discovery fields in a list of Alertmanagers."""
     for entry in part.entries():
         for discovery in entry[_KUBERNETES].entries():
             yield from notes_on_discovery(discovery, "alertmanagers")
 
 
 def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
-    """What is not followed of one of ``kubernetes_sd_configs``, or of ``kubernetesSDConfigs`` of the operator."""
+    """Yield notes on the unsupported fields of a ``kubernetes_sd_configs`` or ``kubernetesSDConfigs`` entry."""
     for selector in part["selectors"].entries():
         if not is_followed(selector, part["role"].text()):
             yield not_followed(selector, f"selectors of {subject}", "one on another role or field selects all")
@@ -197,12 +203,14 @@ def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
 
 
 def _notes_on_fields(part: Part, subject: str) -> Iterator[Note]:
+    """Yield notes on the unsupported discovery settings and limits of a job or of ``global``."""
     yield from _notes_on_targets(part, subject)
     for name in (name for name in _LIMITS.split() if part[name].value):
         yield not_followed(part[name], f"{name} of {subject}", SOME_SAMPLES if name == "sample_limit" else NO_LIMIT)
 
 
 def _notes_on_targets(part: Part, subject: str) -> Iterator[Note]:
+    """Yield notes on the discovery settings in *part* that gxsim does not simulate."""
     for name in part.names():
         if name.endswith(_DISCOVERY) and name != _KUBERNETES:
             yield not_followed(part[name], f"{name} of {subject}", NO_TARGETS)

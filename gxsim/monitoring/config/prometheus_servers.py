@@ -1,4 +1,4 @@
-"""A Prometheus that a prometheus.yml configures: in a ConfigMap or Secret that its pods see, or in a plain file."""
+"""Read a Prometheus that is configured by a prometheus.yml in a ConfigMap, a Secret or a plain file."""
 
 import glob
 import posixpath
@@ -13,14 +13,13 @@ from gxsim.loader.files.monitoring_files import PROMETHEUS, RULES, files_beside
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.prometheus.alert_rules import RuleGroup
 from gxsim.model.prometheus.prometheus import Prometheus, ScrapeConfig
-from gxsim.monitoring.config.configuration_files import configuration_file
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
-from gxsim.monitoring.config.monitoring_programs import Program
+from gxsim.monitoring.config.monitoring_programs import Program, configuration_file
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.prometheus_configuration import Configuration, ScrapeDefaults, configuration_of
 from gxsim.monitoring.config.rule_files import read_rule_file, rule_groups
 
-# In the command of its image, which works in /prometheus.
+# The defaults of the image.
 _CONFIGURATION_PATH, _WORKING_FOLDER = "/etc/prometheus/prometheus.yml", "/prometheus"
 OPTIONS = {
     "query.lookback-delta": "lookback_s",
@@ -32,10 +31,10 @@ _VERSION = re.compile(r"v?([123])(\.\d|$)")
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class PrometheusServer:
-    """A Prometheus as far as the input describes it, still without its Alertmanagers.
+    """A Prometheus as the input describes it, before its Alertmanagers are resolved.
 
-    ``alerting`` is how it finds those, None where its configuration is unknown. ``version`` is None where nothing
-    tells it. ``service_jobs`` are values of the label ``job`` that come from Services.
+    ``alerting`` is how it discovers them, or None if its configuration is unknown. ``version`` is None if unknown.
+    ``service_jobs`` holds the values of the ``job`` label that come from Services.
     """
 
     subject: str
@@ -50,23 +49,23 @@ class PrometheusServer:
 
     @property
     def is_configured(self) -> bool:
-        """Whether the input has its configuration."""
+        """True if the input contains its configuration."""
         return self.alerting is not None
 
     def with_fields(self, **fields: object) -> "PrometheusServer":
-        """The server with these *fields* of its Prometheus."""
+        """Return a copy with *fields* replaced in its ``prometheus``."""
         return replace(self, prometheus=replace(self.prometheus, **fields))  # type: ignore[arg-type]
 
     def with_groups(self, groups: Sequence[RuleGroup]) -> "PrometheusServer":
-        """The server with *groups* after its own."""
+        """Return a copy with the rule *groups* appended."""
         return self.with_fields(groups=(*self.prometheus.groups, *groups))
 
     def with_jobs(self, jobs: Sequence[ScrapeConfig]) -> "PrometheusServer":
-        """The server with *jobs* after its own."""
+        """Return a copy with *jobs* appended."""
         return self.with_fields(jobs=(*self.prometheus.jobs, *jobs))
 
     def configured(self, configuration: Configuration) -> "PrometheusServer":
-        """The server with all that *configuration* says but its rules."""
+        """Return a copy with everything from *configuration* applied, except the contents of its rule files."""
         server = self.with_fields(
             evaluation_interval_s=configuration.evaluation_interval_s,
             external_labels=configuration.external_labels,
@@ -83,18 +82,18 @@ class PrometheusServer:
 
 
 def major_version(*texts: str) -> int | None:
-    """2 or 3 by the first of *texts* that is a version of Prometheus, or an image with one as its tag."""
+    """Return 2 or 3 from the first of *texts* that is a Prometheus version or an image tagged with one, else None."""
     tags = (text.partition("@")[0].rpartition(":")[2] for text in texts)
     return next((max(int(match[1]), 2) for tag in tags if (match := _VERSION.match(tag))), None)
 
 
 def durations_of(options: Mapping[str, Part]) -> dict[str, float]:
-    """The fields of a Prometheus that its *options* set; raises ScenarioError."""
+    """Convert the duration flags in *options* to Prometheus fields in seconds. Raise ScenarioError if invalid."""
     return {field: options[name].duration_s() for name, field in OPTIONS.items() if options.get(name)}
 
 
 def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServer:
-    """The Prometheus of *program* as far as its image, its options and its volumes tell."""
+    """Describe the Prometheus *program* from its image, flags and volumes alone."""
     _, namespace, name = program.workload
     data = posixpath.join(_WORKING_FOLDER, program.options.get("storage.tsdb.path", ""), "data")
     server = PrometheusServer(
@@ -116,7 +115,7 @@ def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServ
 
 
 def of_program(objects: MonitoringObjects, program: Program) -> PrometheusServer:
-    """The Prometheus of *program* with the configuration and the rules in the ConfigMaps and Secrets of its pods."""
+    """Read the Prometheus *program* with the configuration and rules in the ConfigMaps and Secrets that it mounts."""
     path = posixpath.join(_WORKING_FOLDER, program.options.get("config.file") or _CONFIGURATION_PATH)
     file = configuration_file(objects, program, path, PROMETHEUS)
     return of_stored_file(objects, unconfigured(objects, program), file, posixpath.dirname(path))
@@ -125,9 +124,9 @@ def of_program(objects: MonitoringObjects, program: Program) -> PrometheusServer
 def of_stored_file(
     objects: MonitoringObjects, server: PrometheusServer, file: StoredFile | None, folder: str = "/"
 ) -> PrometheusServer:
-    """*server* with the configuration in *file*, which it sees in *folder*, and with the rules that this names.
+    """Configure *server* from *file*, which it sees in *folder*, and load the rule files that it names.
 
-    Without a configuration it has all rule files that its pods mount.
+    Without a valid configuration, all rule files that its pods mount are loaded.
     """
     if file:
         objects.used.add(file)
@@ -135,16 +134,18 @@ def of_stored_file(
             configuration = configuration_of(Part.of(file.document), server.defaults.namespace)
             objects.notes += configuration.notes
             patterns = [posixpath.normpath(posixpath.join(folder, name)) for name in configuration.rule_files]
-            files = dict.fromkeys(one for pattern in patterns for one in _rule_files(objects, server, file, pattern))
+            files = dict.fromkeys(
+                match for pattern in patterns for match in _rule_files(objects, server, file, pattern)
+            )
             groups = stored_groups(objects, list(files), configuration.query_offset_s)
             return server.configured(configuration).with_groups(groups)
     return server.with_groups(_mounted_groups(objects, server.program) if server.program else ())
 
 
 def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document: Document) -> PrometheusServer:
-    """*server* with the prometheus.yml in *document*; raises ScenarioError.
+    """Configure *server* from the prometheus.yml in *document*. Raise ScenarioError if it is invalid.
 
-    Its rules are those of the files beside it that it names, and those that the pods of *server* mount.
+    The rules come from the neighbouring files that it names and from the files that the pods of *server* mount.
     """
     configuration = configuration_of(Part.of(document), server.defaults.namespace)
     objects.notes += configuration.notes
@@ -159,7 +160,7 @@ def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document
 
 
 def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offset_s: float = 0.0) -> list[RuleGroup]:
-    """The groups of those rule *files* that Prometheus accepts; all count as used."""
+    """Return the groups of the rule *files* that Prometheus accepts, and mark all *files* as used."""
     objects.used.update(files)
     groups = list[RuleGroup]()
     for file in files:
@@ -169,6 +170,7 @@ def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offse
 
 
 def _mounted_groups(objects: MonitoringObjects, program: Program) -> list[RuleGroup]:
+    """Return the groups of all rule files that *program* mounts. Note rule ConfigMaps that the input lacks."""
     for key in program.holders:
         if "rule" in key[2] and not objects.files(key) and not objects.of_kind("PrometheusRule"):
             objects.note_lacking(key, "rules")
@@ -178,16 +180,19 @@ def _mounted_groups(objects: MonitoringObjects, program: Program) -> list[RuleGr
 def _rule_files(
     objects: MonitoringObjects, server: PrometheusServer, configuration: StoredFile, pattern: str
 ) -> Iterator[StoredFile]:
-    """The files that a *pattern* of ``rule_files`` names; where no mount tells, those with such a name nearby."""
+    """Yield the files that a ``rule_files`` *pattern* matches.
+
+    If no mount covers the pattern, files with a matching name in the same namespace are assumed.
+    """
     program, (folder, name) = server.program, posixpath.split(pattern)
     mounted = program.mounted_files(objects) if program else {}
     matches = [path for path in sorted(mounted) if path.count("/") == pattern.count("/") and fnmatchcase(path, pattern)]
     holders = program.holders_at(pattern) if program else []
-    lacking = [key for key in holders if not objects.files(key)]
+    missing = [key for key in holders if not objects.files(key)]
     if matches or holders:
-        for key in lacking if not matches or glob.has_magic(name) else ():
+        for key in missing if not matches or glob.has_magic(name) else ():
             objects.note_lacking(key, "rules")
-        if not matches and not lacking:
+        if not matches and not missing:
             reason = f"no file that {server.subject} mounts matches"
             objects.note(NO_EFFECT, f"rule_files {pattern}", reason, configuration.source)
         yield from (mounted[path] for path in matches)

@@ -1,7 +1,7 @@
-"""The fields without which the Prometheus operator or Alertmanager refuses a receiver.
+"""Check receivers for the fields that the Prometheus operator and Alertmanager require.
 
-Each text of a table names fields of which one must be set; ``url`` also stands for ``url_file``. Names are compared
-without case and underscores, so that ``apiURL`` of an AlertmanagerConfig is ``api_url`` of alertmanager.yml.
+Each string in the tables lists alternatives, one of which must be set; ``url`` also accepts ``url_file``. Names are
+compared ignoring case and underscores, so ``apiURL`` in an AlertmanagerConfig matches ``api_url`` in alertmanager.yml.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -31,7 +31,8 @@ _OF_OPERATOR = {
     "victorops": ("routingKey",),
     "webhook": ("url urlSecret",),
 }
-# With the fields of ``global`` that stand in for them: Config.UnmarshalYAML in Alertmanager 0.34, config/config.go.
+# Required fields that can default to a field of ``global``: Config.UnmarshalYAML in Alertmanager 0.34,
+# config/config.go.
 _INHERITED = {
     "email": {"smarthost": "smtp_smarthost", "from": "smtp_from"},
     "jira": {"api_url": "jira_api_url"},
@@ -46,36 +47,39 @@ _INHERITED = {
 
 
 def check_configuration(configuration: Part) -> None:
-    """Raise ScenarioError where a receiver of an alertmanager.yml lacks a field."""
+    """Raise ScenarioError if a receiver in an alertmanager.yml lacks a required field."""
     _check_own(configuration["receivers"], _OF_ALERTMANAGER)
     if error := lacking_default(configuration["receivers"], names_set(configuration["global"])):
         raise error
 
 
 def check_alertmanager_config(spec: Part) -> None:
-    """Raise ScenarioError where the operator rejects the AlertmanagerConfig with *spec* for a lacking field."""
+    """Raise ScenarioError if the operator rejects the AlertmanagerConfig *spec* for a missing field."""
     _check_own(spec["receivers"], _OF_OPERATOR)
 
 
 def lacking_default(receivers: Part, defaults: Collection[str]) -> ScenarioError | None:
-    """The error for the first field that neither one of *receivers* has nor ``global``, whose names are *defaults*."""
+    """Return an error for the first required field that is missing from both a receiver and ``global``, or None.
+
+    *defaults* holds the normalized names of the fields set in ``global``.
+    """
     for kind, settings in integrations_in(receivers):
-        for own, inherited in _INHERITED.get(kind, {}).items():
-            if not (_has(names_set(settings), own) or _has(defaults, inherited)):
-                field, default = own.split()[0], inherited.split()[0]
+        for required, inherited in _INHERITED.get(kind, {}).items():
+            if not (_has(names_set(settings), required) or _has(defaults, inherited)):
+                field, default = required.split()[0], inherited.split()[0]
                 return settings.error(f"it has no {field}, and global has no {default}")
     return None
 
 
 def names_set(part: Part) -> set[str]:
-    """The plain names of the fields that are set in *part*; ``smtp: {from: a}`` also gives that of ``smtp_from``."""
+    """Return the normalized names of the fields set in *part*. ``smtp: {from: a}`` also counts as ``smtp_from``."""
     fields = {str(name): part[name].value for name in part.names() if part[name].value}
-    inner = (f"{name}{own}" for name, value in fields.items() if isinstance(value, dict) for own in value if value[own])
+    inner = (f"{name}{key}" for name, value in fields.items() if isinstance(value, dict) for key in value if value[key])
     return set(map(_plain, (*fields, *inner)))
 
 
 def integrations_in(receivers: Part) -> Iterator[tuple[str, Part]]:
-    """Kind and settings of each integration of *receivers*."""
+    """Yield the kind and settings of each integration in *receivers*."""
     for receiver in receivers.entries():
         for name in receiver.names():
             if (plain := _plain(name)).endswith("configs"):
@@ -83,6 +87,7 @@ def integrations_in(receivers: Part) -> Iterator[tuple[str, Part]]:
 
 
 def _check_own(receivers: Part, required: Mapping[str, tuple[str, ...]]) -> None:
+    """Raise ScenarioError if an integration lacks one of the fields *required* for its kind."""
     for kind, settings in integrations_in(receivers):
         for fields in required.get(kind, ()):
             if not _has(names_set(settings), fields):
@@ -90,6 +95,7 @@ def _check_own(receivers: Part, required: Mapping[str, tuple[str, ...]]) -> None
 
 
 def _has(names: Collection[str], fields: str) -> bool:
+    """Return True if *names* contains one of the space-separated *fields* or its ``_file`` variant."""
     return any(_plain(field) + end in names for field in fields.split() for end in ("", "file"))
 
 

@@ -1,9 +1,13 @@
-"""Relabelings as prometheus.yml and the objects of the operator write them, and those that gxsim adds."""
+"""Parse relabeling rules, and build those that gxsim adds to jobs.
+
+The ``selectors`` of a Kubernetes discovery are also expressed as relabelings. Their syntax is described in
+kubernetes.io/docs/concepts/overview/working-with-objects/labels/ and field-selectors/.
+"""
 
 import re
 from collections.abc import Mapping
 
-from gxsim.model.k8s.selectors import LabelSelector
+from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.model.prometheus.prometheus import Relabeling
 from gxsim.monitoring.config.parts import Part
@@ -15,21 +19,22 @@ _ACTIONS = (*_WITH_TARGET, "keep", "drop", "labelmap", "labeldrop", "labelkeep")
 
 
 def relabelings_of(part: Part, *, of_operator: bool = False) -> tuple[Relabeling, ...]:
-    """The list of relabelings in *part*; raises ScenarioError."""
+    """Parse a list of relabelings, with camelCase fields if *is_operator*. Raise ScenarioError if invalid."""
     sources, target = ("sourceLabels", "targetLabel") if of_operator else ("source_labels", "target_label")
     return tuple(_relabeling(entry, sources, target) for entry in part.entries())
 
 
 def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
+    """Parse one relabeling. *sources* and *target* are the field names of its source and target labels."""
     part.check_names((sources, target, "separator", "regex", "modulus", "replacement", "action"))
-    usual = Relabeling()
+    defaults = Relabeling()
     relabeling = Relabeling(
-        action=part["action"].choice(_ACTIONS, usual.action),
+        action=part["action"].choice(_ACTIONS, defaults.action),
         source_labels=part[sources].texts(),
-        separator=part["separator"].text(usual.separator),
+        separator=part["separator"].text(defaults.separator),
         regex=regex_of(part["regex"]),
         target_label=part[target].text(),
-        replacement=part["replacement"].text(usual.replacement),
+        replacement=part["replacement"].text(defaults.replacement),
         modulus=part["modulus"].whole(),
     )
     if relabeling.action in _WITH_TARGET and not relabeling.target_label:
@@ -40,7 +45,10 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
 
 
 def regex_of(part: Part, required: str = "") -> str:
-    """The regular expression in *part*, which must be there if *required* says what it is; raises ScenarioError."""
+    """Return the regular expression in *part*. Raise ScenarioError if it is invalid.
+
+    If *required* is set, the field must be present, and *required* describes it in the error.
+    """
     regex = part.required_text(required) if required else part.text(Relabeling().regex)
     try:
         pattern_of(regex)
@@ -50,34 +58,34 @@ def regex_of(part: Part, required: str = "") -> str:
 
 
 def label_name(key: str) -> str:
-    """The *key* of a label of Kubernetes as Prometheus names it (SanitizeLabelName in its util/strutil)."""
+    """Convert a Kubernetes label *key* to a Prometheus label name (SanitizeLabelName in util/strutil)."""
     return re.sub(r"[^a-zA-Z0-9_]", "_", key)
 
 
 def meta_labels(role: str, labels: Mapping[str, str]) -> dict[str, str]:
-    """The *labels* of a pod or service, as *role* says, as discovery shows them."""
+    """Convert the *labels* of a pod or service (*role*) to the meta labels that discovery exposes."""
     names = {label_name(key): value for key, value in labels.items()}
     present = {f"{META}{role}_labelpresent_{name}": "true" for name in names}
     return {f"{META}{role}_label_{name}": value for name, value in names.items()} | present
 
 
 def keep(source: str, regex: str) -> Relabeling:
-    """The relabeling that keeps the targets whose label *source* matches."""
+    """Return a relabeling that keeps the targets whose label *source* matches *regex*."""
     return Relabeling(action="keep", source_labels=(source,), regex=regex)
 
 
 def copy_label(source: str, target: str) -> Relabeling:
-    """The relabeling that gives the label *target* the value of *source*, where that has one."""
+    """Return a relabeling that copies the label *source* to *target* unless it is empty."""
     return Relabeling(source_labels=(source,), regex="(.+)", target_label=target)
 
 
 def set_label(target: str, value: str) -> Relabeling:
-    """The relabeling that gives the label *target* this *value*."""
+    """Return a relabeling that sets the label *target* to *value*."""
     return Relabeling(target_label=target, replacement=value)
 
 
 def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
-    """The relabelings that keep the targets whose pod or service, as *role* says, *selector* matches."""
+    """Return relabelings that keep the targets whose pod or service (*role*) matches *selector*."""
     relabelings = []
     for requirement in selector.requirements:
         name = label_name(requirement.key)
@@ -86,3 +94,45 @@ def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
         sources = f"{META}{role}_label_{name}", f"{META}{role}_labelpresent_{name}"
         relabelings.append(Relabeling(action=action, source_labels=sources, regex=f"({values});true"))
     return relabelings
+
+
+_TERM = re.compile(r"\s*(!?)\s*([\w./-]+)(?:\s*(==?|!=)\s*([\w.:/-]*)|\s+(in|notin)\s*\(([^()]*)\))?\s*(?:,|$)")
+_OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn", "": "Exists", "!": "DoesNotExist"}
+_FIELDS_OF_POD = {"spec.nodeName": "pod_node_name", "status.phase": "pod_phase", "status.podIP": "pod_ip"}
+
+
+def selecting(discovery: Part) -> tuple[Relabeling, ...]:
+    """Translate the supported ``selectors`` of *discovery* into relabelings that keep the selected targets."""
+    role = discovery["role"].text().lower()
+    relabelings = list[Relabeling]()
+    for entry in (entry for entry in discovery["selectors"].entries() if is_followed(entry, role)):
+        relabelings += keep_selected(role, LabelSelector(_requirements(entry["label"])))
+        for field in _requirements(entry["field"]):
+            action, source = "keep" if field.operator == "In" else "drop", f"{META}{_fields(role)[field.key]}"
+            regex = "|".join(map(re.escape, field.values))
+            relabelings.append(Relabeling(action=action, source_labels=(source,), regex=regex))
+    return tuple(relabelings)
+
+
+def is_followed(selector: Part, role: str) -> bool:
+    """Return True if *selector* applies to the objects of *role* itself and uses only fields that targets expose."""
+    is_same_role = selector["role"].text().lower() == role.lower()
+    return is_same_role and all(field.key in _fields(role.lower()) for field in _requirements(selector["field"]))
+
+
+def _fields(role: str) -> dict[str, str]:
+    """Map the field selector keys that are supported for *role* to their meta label suffixes."""
+    fields = {"metadata.name": f"{role}_name", "metadata.namespace": "namespace"}
+    return fields | _FIELDS_OF_POD if role == "pod" else fields
+
+
+def _requirements(part: Part) -> tuple[Requirement, ...]:
+    """Parse a selector such as ``app=web,tier in (a,b)``. Raise ScenarioError if it is invalid."""
+    text = part.text().strip()
+    terms = list(_TERM.finditer(text))
+    if "".join(term[0] for term in terms) != text:
+        raise part.error(f"expected a selector such as app=web or tier in (a,b), got {text!r}")
+    return tuple(
+        Requirement(key, _OPERATORS[sign or word or negation], tuple(map(str.strip, (value or values).split(","))))
+        for negation, key, sign, value, word, values in (term.groups("") for term in terms)
+    )

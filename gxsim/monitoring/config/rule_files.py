@@ -1,6 +1,6 @@
-"""Rule files and PrometheusRule objects into groups of rules.
+"""Parse rule files and PrometheusRule objects into rule groups.
 
-What is refused is what ``promtool check rules`` of Prometheus 3 refuses (prometheus model/rulefmt/rulefmt.go).
+Validation follows ``promtool check rules`` of Prometheus 3 (prometheus model/rulefmt/rulefmt.go).
 """
 
 import re
@@ -14,22 +14,22 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import NAME
 from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.promql.series import NotSupported, QueryError
 from gxsim.monitoring.promql.syntax import parse
 from gxsim.monitoring.promql.templates import template_problem
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
 
 PROMETHEUS_RULE = "PrometheusRule"
 _OF_GROUP = ("name", "interval", "query_offset", "limit", "labels", "rules")
-_OF_THANOS = "partial_response_strategy"  # of a group; the operator removes it for Prometheus
+_OF_THANOS = "partial_response_strategy"  # A group field that the operator removes for Prometheus.
 _OF_ALERT = ("for", "keep_firing_for", "annotations")
 _OF_RULE = ("alert", "record", "expr", "labels", *_OF_ALERT)
-# An object of Helm, its function include, or braces that a chart escapes.
+# Matches a Helm built-in object, the include function, or braces that a chart escapes.
 _OF_HELM = re.compile(r"\{\{[^{}]*\.(Values|Release|Chart)\.|\{\{-? *(include |`\{\{)")
 _RENDER = "it looks like a Helm template; render it first with helm template"
 
 
 def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
-    """The groups of a rule file, or of the PrometheusRule objects in a file; raises ScenarioError."""
+    """Read the groups of a rule file or of the PrometheusRules in a file. Raise ScenarioError if invalid."""
     documents = carried("rules", Path(path), lambda: [] if _is_empty(Path(path)) else read_with_unique_keys(path))
     with_rules = [document for document in documents if document.kind in ("", PROMETHEUS_RULE)]
     if documents and not with_rules:
@@ -42,7 +42,7 @@ def _is_empty(file: Path) -> bool:
 
 
 def read_with_unique_keys(path: str | Path) -> list[Document]:
-    """The documents of a file; raises ScenarioError also for a key that is given twice, as promtool does."""
+    """Read the documents of a file. Like promtool, raise ScenarioError for a duplicate key."""
     notes = list[Note]()
     documents = read([path], notes=notes)
     for note in notes:
@@ -52,9 +52,9 @@ def read_with_unique_keys(path: str | Path) -> list[Document]:
 
 
 def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
-    """The groups of a rule file or PrometheusRule; *query_offset_s* is that of those which name none.
+    """Parse the groups of a rule file or PrometheusRule. Raise ScenarioError if it is invalid.
 
-    Raises ScenarioError.
+    *query_offset_s* applies to the groups that do not set their own.
     """
     is_object = document.kind == PROMETHEUS_RULE
     content = Part.of(document)["spec"] if is_object else Part.of(document)
@@ -79,21 +79,21 @@ def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGr
 
 
 def notes_on_unrendered(groups: Iterable[RuleGroup]) -> Iterator[Note]:
-    """A note for each group with a rule that Prometheus accepts although Helm has yet to fill it in."""
+    """Yield a note for each group with a rule that is valid but looks like an unrendered Helm template."""
     for group in groups:
         texts = ((rule, (rule.expr, *rule.labels.values(), *rule.annotations.values())) for rule in group.rules)
-        if rule := next((rule for rule, own in texts if any(map(_OF_HELM.search, own))), None):
+        if rule := next((rule for rule, rule_texts in texts if any(map(_OF_HELM.search, rule_texts))), None):
             reason = f"used as written, but {_RENDER}"
             yield Note(category=ASSUMED, subject=f"rule {rule.name}", reason=reason, source=rule.source, first=True)
 
 
 def expression_of(part: Part) -> str:
-    """The PromQL in *part*; raises ScenarioError for what Prometheus refuses, not for what only gxsim lacks."""
+    """Return the PromQL in *part*. Raise ScenarioError if Prometheus rejects it, but not if only gxsim does."""
     text = part.required_text("a PromQL expression")
     try:
         parse(text)
     except NotSupported:
-        pass  # said where it is evaluated
+        pass  # Reported when the rule is evaluated.
     except QueryError as error:
         raise part.error(f"not PromQL: {error}{_hint(text)}") from None
     return text
@@ -104,7 +104,7 @@ def _hint(text: str) -> str:
 
 
 def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
-    """The rule in *part*; its own labels come before *group_labels*."""
+    """Parse the rule in *part*. Its own labels override *group_labels*."""
     part.check_names(_OF_RULE)
     alert, record = part["alert"].text(), part["record"].text()
     if bool(alert) == bool(record):

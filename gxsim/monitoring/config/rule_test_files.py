@@ -1,4 +1,4 @@
-"""The files of ``promtool test rules``, in which a test may name a scenario in place of its series.
+"""Parse the files of ``promtool test rules``. As an extension, a test may name a scenario instead of input series.
 
 Sources: https://prometheus.io/docs/prometheus/latest/configuration/unit_testing_rules/ and cmd/promtool/unittest.go.
 """
@@ -20,24 +20,23 @@ from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.rule_files import read_rule_file, read_with_unique_keys
 from gxsim.monitoring.promql.notation import labels_in, series_of
-from gxsim.monitoring.promql.series import Series
-from gxsim.monitoring.promql.vectors import QueryError
+from gxsim.monitoring.promql.series import QueryError, Series
 
-EVALUATION_INTERVAL_MS = 60_000  # of a file that names none
-LATEST_START_S = 2**63 / 1e9  # Go counts nanoseconds in 64 bits
+EVALUATION_INTERVAL_MS = 60_000  # The default for a file that sets none.
+LATEST_START_S = 2**63 / 1e9  # Go counts nanoseconds in 64 bits.
 _OF_FILE = ("rule_files", "evaluation_interval", "group_eval_order", "fuzzy_compare", "scenario", "tests")
 _OF_TYPED_SERIES = ("input_series", "interval", "start_timestamp")
 _OF_TEST = (
     *("name", *_OF_TYPED_SERIES, "scenario", "external_labels", "external_url"),
     *("alert_rule_test", "promql_expr_test"),
 )
-Alert = tuple[Labels, Labels]  # its labels, without ``alertname``, and its annotations
+Alert = tuple[Labels, Labels]  # Labels without ``alertname``, and annotations.
 Sample = tuple[Labels, float]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class AlertCheck:
-    """The alerts with the name *subject* that are *expected* to fire *time_ms* after the start."""
+    """An ``alert_rule_test``: the alerts named *subject* that are *expected* to fire *time_ms* after the start."""
 
     subject: str
     time_ms: int
@@ -47,7 +46,7 @@ class AlertCheck:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class ExpressionCheck:
-    """The samples that the expression *subject* is *expected* to give *time_ms* after the start."""
+    """A ``promql_expr_test``: the samples *expected* from the expression *subject* *time_ms* after the start."""
 
     subject: str
     time_ms: int
@@ -57,10 +56,11 @@ class ExpressionCheck:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class RuleTest:
-    """One of ``tests``, with what its file says for all of them.
+    """One entry of ``tests``, together with the settings of its file.
 
-    *groups* are in the order of their evaluation; None: those of the *scenario*. With a scenario there are no *series*.
-    *interval_ms* is that of evaluations, None where the file names none. One that *is_fuzzy* forgives the last bit.
+    *groups* is in evaluation order, or None to use the rules of the *scenario*. A test with a scenario has no *series*.
+    *interval_ms* is the evaluation interval, or None if the file sets none. *is_fuzzy* tolerates a difference in the
+    last bit of a value.
     """
 
     name: str
@@ -77,7 +77,7 @@ class RuleTest:
 
 
 def read_rule_tests(path: str | Path, notes: list[Note]) -> list[RuleTest]:
-    """The tests in the file at *path*; *notes* receives what has no effect. Raises ScenarioError."""
+    """Read the tests in the file at *path*, adding ineffective settings to *notes*. Raise ScenarioError if invalid."""
     if Path(path).is_dir():
         raise ScenarioError(str(path), f"expected a file, got a folder; write {Path(path, '*.yaml')}")
     tests = []
@@ -95,7 +95,7 @@ def read_rule_tests(path: str | Path, notes: list[Note]) -> list[RuleTest]:
 
 
 def _groups(file: Part, notes: list[Note]) -> tuple[RuleGroup, ...]:
-    """The groups of ``rule_files``; one that ``group_eval_order`` lacks ranks with its first."""
+    """Load the groups of ``rule_files`` in evaluation order. A group missing from ``group_eval_order`` ranks first."""
     groups = [group for path in dict.fromkeys(_rule_files(file, notes)) for group in read_rule_file(path)]
     ranks: dict[str, int] = {}
     for rank, entry in enumerate(file["group_eval_order"].entries()):
@@ -108,6 +108,7 @@ def _groups(file: Part, notes: list[Note]) -> tuple[RuleGroup, ...]:
 
 
 def _rule_files(file: Part, notes: list[Note]) -> Iterator[Path]:
+    """Yield the files that the globs in ``rule_files`` match, adding a note for each glob without a match."""
     folder = Path(file.document.file).parent
     for entry in file["rule_files"].entries():
         pattern = entry.required_text("the path of a rule file")
@@ -119,6 +120,7 @@ def _rule_files(file: Part, notes: list[Note]) -> Iterator[Path]:
 
 
 def _test(part: Part, file: Part, groups: tuple[RuleGroup, ...] | None, number: int) -> RuleTest:
+    """Parse the test in *part*, which is entry *number* of *file*, counting from 1."""
     part.check_names(_OF_TEST)
     scenario = _scenario(part["scenario"] if part["scenario"] or part["input_series"] else file["scenario"])
     for name in _OF_TYPED_SERIES if scenario else ():
@@ -136,7 +138,7 @@ def _test(part: Part, file: Part, groups: tuple[RuleGroup, ...] | None, number: 
             *map(_expression_check, part["promql_expr_test"].entries()),
         ),
         groups=groups,
-        series=tuple({one.labels: one for one in series}.values()),  # of equal labels the last one counts
+        series=tuple({entry.labels: entry for entry in series}.values()),  # The last series with the same labels wins.
         scenario=scenario,
         start_ms=start_ms,
         interval_ms=interval_ms,
@@ -148,7 +150,7 @@ def _test(part: Part, file: Part, groups: tuple[RuleGroup, ...] | None, number: 
 
 
 def _scenario(part: Part) -> str:
-    """The path of the scenario in *part*, which is relative to its file or a bundled name; empty without one."""
+    """Resolve the scenario in *part* to a path relative to the test file or a bundled name. Return "" if unset."""
     if not part:
         return ""
     name = part.required_text("the path of a scenario")
@@ -168,6 +170,7 @@ def _ms(duration: Part) -> int:
 
 
 def _start_ms(part: Part) -> int:
+    """Parse ``start_timestamp``, in Unix seconds or RFC 3339, into Unix milliseconds."""
     text = part.text("0")
     try:
         moment = datetime.fromisoformat(text) if "T" in text else None
@@ -207,9 +210,9 @@ def _alert_check(part: Part) -> AlertCheck:
 
 
 def _alert(part: Part) -> Alert:
-    """An expected alert; a label with an empty value stays, so that no alert equals it, as in promtool."""
+    """Parse an expected alert. As in promtool, an empty label value is kept, so that no alert can match it."""
     part.check_names(("exp_labels", "exp_annotations"))
-    labels = sorted(item for item in part["exp_labels"].labels().items() if item[0] != "alertname")
+    labels = sorted(label for label in part["exp_labels"].labels().items() if label[0] != "alertname")
     return tuple(labels), tuple(sorted(part["exp_annotations"].labels().items()))
 
 

@@ -1,6 +1,6 @@
-"""The jobs of kube-prometheus, for a Prometheus whose own are unknown or lack them.
+"""The scrape jobs of kube-prometheus, assumed for a Prometheus whose own jobs are unknown or incomplete.
 
-Names and labels are those that its ServiceMonitors give (manifests/*serviceMonitor*.yaml of that project).
+Names and labels follow the ServiceMonitors of that project (manifests/*serviceMonitor*.yaml).
 """
 
 import re
@@ -26,12 +26,12 @@ from gxsim.model.prometheus.prometheus import (
 )
 from gxsim.monitoring.config.monitoring_programs import ALERTMANAGER_SIGNS, Program, Signs, programs_of
 from gxsim.monitoring.config.relabelings import META, copy_label, keep, set_label
+from gxsim.monitoring.promql.series import NotSupported
 from gxsim.monitoring.promql.syntax import parse, selectors
-from gxsim.monitoring.promql.vectors import NotSupported
 
 INTERVAL_S = 30.0
-ANNOTATED = "kubernetes-pods"  # the job of pods with prometheus.io/scrape in the chart prometheus-community/prometheus
-# The job of each process that no pod of the input has to run.
+ANNOTATED = "kubernetes-pods"  # The job for prometheus.io/scrape pods in the chart prometheus-community/prometheus.
+# The job name of each process that can run without a pod in the input.
 JOB_OF = {KUBELET: KUBELET, API_SERVER: "apiserver"} | {
     process: process for process in (SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY, ETCD)
 }
@@ -40,16 +40,17 @@ NODE_NAME = f"{META}node_name"
 _OPERATOR = "prometheus-operator"
 _KUBELET_PATHS = ("/metrics", "/metrics/cadvisor", "/metrics/probes")
 _OF_POD = (copy_label(f"{META}namespace", "namespace"), copy_label(f"{META}pod_name", "pod"))
-_NAME_OF_POD = {"StatefulSet": r"-\d+", "Deployment": r"-[^-]+-[^-]+", "Pod": ""}  # after that of its workload
+# The suffix of pod names, by workload kind.
+_NAME_OF_POD = {"StatefulSet": r"-\d+", "Deployment": r"-[^-]+-[^-]+", "Pod": ""}
 
 
 def namespace_of_process(process: str) -> str:
-    """The namespace of the Service by which a process of JOB_OF is found."""
+    """Return the namespace of the Service through which a process in JOB_BY_PROCESS is discovered."""
     return "default" if process == API_SERVER else "kube-system"
 
 
 def why_hidden(process: str, distribution: str) -> str:
-    """A clause that says why no Service can select *process* in this *distribution*; empty where one may.
+    """Return a clause that explains why no Service can select *process* in *distribution*, or "" if one can.
 
     Sources: docs.k3s.io/reference/metrics; docs.aws.amazon.com/eks/latest/userguide/view-raw-metrics.html.
     """
@@ -61,22 +62,24 @@ def why_hidden(process: str, distribution: str) -> str:
 
 
 def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfig]:
-    """The jobs of kube-prometheus in *cluster*, for the Prometheus that runs in the pods of *prometheus*, or in none.
+    """Return the kube-prometheus jobs for *cluster*. *prometheus* is the program that scrapes, if it has pods.
 
-    A program that has pods in the input is scraped there, so that it fails with them.
+    A program with pods in the input is scraped at those pods, so that it fails with them.
     """
     exporters = programs_of(cluster, Signs(rf"(.*-)?{NODE_EXPORTER}"))
-    of_objects = programs_of(cluster, Signs(rf"(.*-)?{KUBE_STATE_METRICS}"))[:1]
-    nodes = _of_pods(NODE_EXPORTER, exporters[:1], 9100) or [_of_process(NODE_EXPORTER, NODE_EXPORTER, "monitoring")]
-    objects = _of_pods(KUBE_STATE_METRICS, of_objects, 8080) or [
+    state_exporters = programs_of(cluster, Signs(rf"(.*-)?{KUBE_STATE_METRICS}"))[:1]
+    node_jobs = _of_pods(NODE_EXPORTER, exporters[:1], 9100) or [
+        _of_process(NODE_EXPORTER, NODE_EXPORTER, "monitoring")
+    ]
+    state_jobs = _of_pods(KUBE_STATE_METRICS, state_exporters, 8080) or [
         _of_process(KUBE_STATE_METRICS, KUBE_STATE_METRICS, "")
     ]
     by_node = copy_label(f"{META}pod_node_name" if exporters else NODE_NAME, "instance")
-    own_labels = Relabeling(action="labeldrop", regex="pod|namespace|container|service")
+    drop_target_labels = Relabeling(action="labeldrop", regex="pod|namespace|container|service")
     itself = Discovery(role="static", targets=("localhost:9090",), labels={"namespace": "monitoring"})
     return [
-        *(_with(job, by_node) for job in nodes),
-        *(replace(_with(job, own_labels), honor_labels=True) for job in objects),
+        *(_with(job, by_node) for job in node_jobs),
+        *(replace(_with(job, drop_target_labels), honor_labels=True) for job in state_jobs),
         *map(_of_kubelet, _KUBELET_PATHS),
         *(_of_process(job, name, namespace_of_process(name)) for name, job in JOB_OF.items() if name != KUBELET),
         *_of_pods("coredns", programs_of(cluster, Signs(r"(.*-)?coredns"))[:1], 9153),
@@ -87,7 +90,7 @@ def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfi
 
 
 def annotated_pods() -> ScrapeConfig:
-    """The job of the pods whose annotations ask for scrapes."""
+    """Return the job that scrapes pods with the annotation ``prometheus.io/scrape``."""
     annotation = f"{META}pod_annotation_prometheus_io_"
     address = Relabeling(
         source_labels=(f"{META}pod_ip", f"{annotation}port"),
@@ -110,16 +113,18 @@ def annotated_pods() -> ScrapeConfig:
 
 
 def job_labels(jobs: Iterable[ScrapeConfig]) -> set[str]:
-    """The values of the label ``job`` that *jobs* give whatever their targets are."""
+    """Return the values of the ``job`` label that *jobs* set regardless of their targets."""
     labels = set()
     for job in jobs:
         labels |= {job.job_name, *(discovery.labels.get("job", "") for discovery in job.discoveries)}
-        labels |= {one.replacement for one in job.relabelings if one.target_label == "job" and not one.source_labels}
+        labels |= {
+            rule.replacement for rule in job.relabelings if rule.target_label == "job" and not rule.source_labels
+        }
     return labels
 
 
 def jobs_named_in(groups: Iterable[RuleGroup]) -> Iterator[str]:
-    """The jobs that the selectors of rules ask for by name."""
+    """Yield the job names that the selectors in the rules of *groups* match with ``job=``."""
     for rule in (rule for group in groups for rule in group.rules):
         with suppress(NotSupported):
             matchers = (matcher for selector in selectors(parse(rule.expr)) for matcher in selector.matchers)
@@ -135,6 +140,7 @@ def _with(job: ScrapeConfig, *relabelings: Relabeling) -> ScrapeConfig:
 
 
 def _of_process(name: str, process: str, namespace: str) -> ScrapeConfig:
+    """Return the job *name*, which scrapes every instance of *process* and labels it with *namespace*, if set."""
     return _job(name, Discovery(role="process", process=process, labels={"namespace": namespace} if namespace else {}))
 
 
@@ -145,7 +151,7 @@ def _of_kubelet(path: str) -> ScrapeConfig:
 
 
 def _of_pods(name: str, programs: Sequence[Program], port: int) -> list[ScrapeConfig]:
-    """A job for the pods of each of *programs*, which a ServiceMonitor has scraped at *port*."""
+    """Return a job called *name* for the pods of each of *programs*, scraped at *port* as by a ServiceMonitor."""
     address = Relabeling(
         source_labels=(f"{META}pod_ip",), regex="(.+)", target_label="__address__", replacement=f"$1:{port}"
     )

@@ -1,1 +1,1 @@
-"""Match alerts to failures and explain why a rule does not fire. Start with ``watch``."""
+"""Attribute alerts to failures, and explain why a rule fires late or not at all. Start with ``observation``."""

@@ -1,12 +1,13 @@
-"""The tables of ``gxsim alerts``: alerts, failures, silent rules, and a verdict on each rule."""
+"""Build the tables of ``gxsim alerts``: alerts, failures, silent rules, a verdict per rule, and receivers."""
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.model.prometheus.alert_verdicts import (
     ALWAYS,
     API_AWAY,
@@ -22,14 +23,49 @@ from gxsim.model.prometheus.alert_verdicts import (
 )
 from gxsim.model.prometheus.labels import labels_text
 from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS
-from gxsim.monitoring.alertmanager.delivery import Delivery
+from gxsim.monitoring.alertmanager.notifications import Delivery
 from gxsim.monitoring.diagnosis.causes import RECOVERY_S
-from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors
+from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors, targets_of
 from gxsim.monitoring.diagnosis.not_firing import Silence, number
 from gxsim.monitoring.diagnosis.outcomes import MOST_EXPLAINED, Calm, Outcome
-from gxsim.monitoring.diagnosis.subjects import subject_of
-from gxsim.monitoring.diagnosis.watch import Firing
+from gxsim.monitoring.diagnosis.watch import Firing, Replica
+from gxsim.monitoring.exporters.kube_state.server import OBJECTS
 from gxsim.util.units import human_duration, listed
+
+EXPORTED = "exported_"  # The prefix of a series label that conflicts with a target label.
+# The first of these labels that an alert has names its subject, unless its metrics decide that.
+SUBJECT_LABELS = (
+    *("deployment", "statefulset", "daemonset", "cronjob", "job_name", "horizontalpodautoscaler"),
+    *("poddisruptionbudget", "resourcequota", "persistentvolumeclaim", "persistentvolume", "exported_pod"),
+)
+WITHOUT_NAMESPACE = ("", "node", "instance", "job", "persistentvolume", "namespace")
+
+
+def subject_of(replicas: Sequence[Replica], rule: Rule, labels: Mapping[str, str]) -> str:
+    """Return the object that an alert of *rule* with *labels* is about, such as ``shop/cart``, or "".
+
+    The target labels of kube-state-metrics describe its own pod and are ignored.
+    """
+    read = [(replica, selector) for replica in replicas[:1] for selector in scraped_selectors(replica, rule)]
+    if not read or any(selector.name not in OBJECTS.metrics for _, selector in read):
+        return _named_by(labels)
+    targets = (target for replica, selector in read for target in targets_of(replica, selector))
+    target_labels = {name for target in targets if not target.job.honor_labels for name, _ in target.labels}
+    object_labels = {name.removeprefix(EXPORTED): value for name, value in labels.items() if name not in target_labels}
+    kinds = (selector.name.split("_")[1] for _, selector in read)
+    return _named_by(object_labels, first=["job_name" if kind == "job" else kind for kind in kinds])
+
+
+def _named_by(labels: Mapping[str, str], first: Sequence[str] = ()) -> str:
+    """Return the object that *labels* identify, trying the label names in *first* before the usual ones."""
+    is_about_node = "node" in labels and ("container" not in labels or "condition" in labels or "key" in labels)
+    node_label = ["node"] if is_about_node else []
+    names = (*first, *SUBJECT_LABELS, *node_label, "pod", "kubernetes_pod_name", "service")
+    name = next((name for name in (*names, "instance", "job") if name in labels), "")
+    namespace = labels.get("exported_namespace") or labels.get("namespace")
+    is_namespaced = namespace and name not in WITHOUT_NAMESPACE
+    return f"{namespace}/{labels[name]}" if is_namespaced else labels.get(name, namespace or "")
+
 
 Row = dict[str, Any]
 GIVEN_BY = ("gxsim alerts",)
@@ -133,25 +169,28 @@ RECEIVERS = TableSchema(
 )
 
 
-def alert_tables(calm: Calm, outcomes: Sequence[Outcome], *, is_matrix: bool = False) -> list[Table]:
-    """The tables; in a matrix, the run without faults also says why a rule never fires."""
+def alert_tables(baseline: Calm, outcomes: Sequence[Outcome], *, is_matrix: bool = False) -> list[Table]:
+    """Build all result tables. With *is_matrix*, the baseline also helps to explain why a rule never fires."""
     fired = ((outcome, firing) for outcome in outcomes for firing in outcome.firings)
-    possible = _possible_alerts(calm, outcomes)
+    possible = _possible_alerts(baseline, outcomes)
     return [
         ALERTS.table(
             row
-            for outcome, firing in (*fired, *((None, firing) for firing in calm.firings))
-            for row in _alert_rows(calm, outcome, firing)
+            for outcome, firing in (*fired, *((None, firing) for firing in baseline.firings))
+            for row in _alert_rows(baseline, outcome, firing)
         ),
-        FAILURES.table(_failure_row(calm, outcome, possible[outcome.failure.from_s]) for outcome in outcomes),
-        SILENT.table(row for outcome in outcomes for row in _silent_rows(calm, outcome)),
-        RULES.table(_rule_row(calm, at, outcomes, is_matrix=is_matrix) for at in range(len(calm.watch.rules))),
-        RECEIVERS.table(_receiver_rows(calm, outcomes)),
+        FAILURES.table(_failure_row(baseline, outcome, possible[outcome.failure.from_s]) for outcome in outcomes),
+        SILENT.table(row for outcome in outcomes for row in _silent_rows(baseline, outcome)),
+        RULES.table(
+            _rule_row(baseline, rule_index, outcomes, is_matrix=is_matrix)
+            for rule_index in range(len(baseline.watch.rules))
+        ),
+        RECEIVERS.table(_receiver_rows(baseline, outcomes)),
     ]
 
 
 def notes_on_causes(alerts: Table) -> Iterator[Note]:
-    """What the causes in the table *alerts* rest on that no replay shows."""
+    """Yield a note if the table *alerts* attributes an alert to a failure without a replay to confirm it."""
     guessed = [row for row in alerts.rows() if row["failure"] and not row["is_cause_shown"]]
     if names := list(dict.fromkeys(row["alert"] for row in guessed)):
         reason = (
@@ -162,34 +201,36 @@ def notes_on_causes(alerts: Table) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=f"cause of {listed(names, 3)}", reason=reason)
 
 
-def _subject(calm: Calm, firing: Firing) -> str:
-    rule = calm.watch.rules[firing.rule]
-    return subject_of(calm.watch.replicas_of(rule), rule, dict(firing.labels))
+def _subject(baseline: Calm, firing: Firing) -> str:
+    rule = baseline.watch.rules[firing.rule]
+    return subject_of(baseline.watch.replicas_of(rule), rule, dict(firing.labels))
 
 
-def _after_s(calm: Calm, unix_ms: int | None, from_s: float) -> float | None:
-    return None if unix_ms is None else max(0.0, calm.watch.run.time_s(unix_ms) - from_s)
+def _after_s(baseline: Calm, unix_ms: int | None, from_s: float) -> float | None:
+    """Return the seconds from *from_s* until the Unix time *unix_ms*, at least 0, or None if that is None."""
+    return None if unix_ms is None else max(0.0, baseline.watch.run.time_s(unix_ms) - from_s)
 
 
-def _alert_rows(calm: Calm, outcome: Outcome | None, firing: Firing) -> Iterator[Row]:
-    from_s, lasts = outcome.failure.from_s if outcome else 0.0, math.isinf(firing.ended_s)
-    guess, subject = outcome.guesses.get(firing) if outcome else None, _subject(calm, firing)
+def _alert_rows(baseline: Calm, outcome: Outcome | None, firing: Firing) -> Iterator[Row]:
+    """Yield a row of the ``alerts`` table per receiver of *firing*. *outcome* is None for the baseline."""
+    from_s, is_ongoing = outcome.failure.from_s if outcome else 0.0, math.isinf(firing.ended_s)
+    guess, subject = outcome.guesses.get(firing) if outcome else None, _subject(baseline, firing)
     others = guess.others if guess else ()
     for delivery in firing.deliveries or (Delivery(receiver="", notified_ms=None),):
         yield {
             "failure": outcome.failure.name if outcome else "",
             "from_s": from_s,
-            "alert": calm.watch.rules[firing.rule].name,
+            "alert": baseline.watch.rules[firing.rule].name,
             "subject": subject,
             "labels": labels_text(firing.labels),
             "value": firing.value,
             "fires_after_s": max(0.0, firing.firing_s - from_s),
             "why_late": outcome.late.get(firing.rule, "") if outcome else "",
-            "ends_after_s": None if lasts else firing.ended_s - from_s,
-            "outlasts": lasts and outcome is not None and math.isfinite(outcome.failure.to_s),
+            "ends_after_s": None if is_ongoing else firing.ended_s - from_s,
+            "outlasts": is_ongoing and outcome is not None and math.isfinite(outcome.failure.to_s),
             "receiver": delivery.receiver,
-            "notified_after_s": _after_s(calm, delivery.notified_ms, from_s),
-            "resolved_after_s": _after_s(calm, delivery.resolved_ms, from_s),
+            "notified_after_s": _after_s(baseline, delivery.notified_ms, from_s),
+            "resolved_after_s": _after_s(baseline, delivery.resolved_ms, from_s),
             "notifications": None if delivery.is_unknown else delivery.notifications,
             "why_not": delivery.why_not,
             "why_ends": outcome.dropped.get(firing, "") if outcome else "",
@@ -199,22 +240,29 @@ def _alert_rows(calm: Calm, outcome: Outcome | None, firing: Firing) -> Iterator
         }
 
 
-def _possible_alerts(calm: Calm, outcomes: Sequence[Outcome]) -> defaultdict[float, list[str]]:
-    """By the beginning of a failure, the alerts of other failures that may be due to it."""
+def _possible_alerts(baseline: Calm, outcomes: Sequence[Outcome]) -> defaultdict[float, list[str]]:
+    """Map the start time of each failure to the alerts that it may have caused but that went to another."""
     names = defaultdict[float, list[str]](list)
     for firing, guess in (pair for outcome in outcomes for pair in outcome.guesses.items()):
         for other in guess.others:
-            names[other.from_s].append(calm.watch.rules[firing.rule].name)
+            names[other.from_s].append(baseline.watch.rules[firing.rule].name)
     return names
 
 
-def _failure_row(calm: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
-    failure, rules = outcome.failure, calm.watch.rules
+def _failure_row(baseline: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
+    """Build the ``alert_failures`` row of *outcome*. *possible* names further alerts that it may have caused."""
+    failure, rules = outcome.failure, baseline.watch.rules
     sent = [delivery for firing in outcome.firings for delivery in firing.deliveries]
     first = min(
-        (one for one in sent if one.notified_ms is not None), key=lambda one: one.notified_ms or 0, default=None
+        (delivery for delivery in sent if delivery.notified_ms is not None),
+        key=lambda delivery: delivery.notified_ms or 0,
+        default=None,
     )
-    why_not = next((one.why_not for one in sent if one.why_not), "") if outcome.firings else _why_unseen(calm, outcome)
+    why_not = (
+        next((delivery.why_not for delivery in sent if delivery.why_not), "")
+        if outcome.firings
+        else _why_unseen(baseline, outcome)
+    )
     return {
         "failure": failure.name,
         "from_s": failure.from_s,
@@ -223,8 +271,8 @@ def _failure_row(calm: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
         "alerts": tuple(dict.fromkeys(rules[firing.rule].name for firing in outcome.firings)),
         "fires_after_s": outcome.firings[0].firing_s - failure.from_s if outcome.firings else None,
         "receiver": first.receiver if first else "",
-        "notified_after_s": first and _after_s(calm, first.notified_ms, failure.from_s),
-        "is_unknown": first is None and any(one.is_unknown for one in sent),
+        "notified_after_s": first and _after_s(baseline, first.notified_ms, failure.from_s),
+        "is_unknown": first is None and any(delivery.is_unknown for delivery in sent),
         "why_not": "" if first else why_not,
         "prometheus_doubt": outcome.doubts.get(PROMETHEUS, ""),
         "alertmanager_doubt": outcome.doubts.get(ALERTMANAGER, ""),
@@ -232,59 +280,89 @@ def _failure_row(calm: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
     }
 
 
-def _why_unseen(calm: Calm, outcome: Outcome) -> str:
+def _why_unseen(baseline: Calm, outcome: Outcome) -> str:
+    """Explain why no alert fires for the failure of *outcome*."""
     if outcome.away:
-        watchdogs = (calm.watch.rules[one.rule].name for one in calm.firings if _is_watchdog(calm, one.rule))
+        watchdogs = (
+            baseline.watch.rules[firing.rule].name for firing in baseline.firings if _is_watchdog(baseline, firing.rule)
+        )
         silent = next(watchdogs, "")
-        return outcome.away + f"; {silent} falls silent, which only a dead man's switch notices" * bool(silent)
-    if nearest := next(_silent_rows(calm, outcome), None):
+        if silent:
+            return f"{outcome.away}; {silent} falls silent, which only a dead man's switch notices"
+        return outcome.away
+    if nearest := next(_silent_rows(baseline, outcome), None):
         return f"{nearest['alert']}: {nearest['why']}"
     if not outcome.is_explained:
         return f"reasons are given only for the first {MOST_EXPLAINED} failures"
     return "no rule reads a series that this failure changes"
 
 
-def _is_watchdog(calm: Calm, at: int) -> bool:
-    rule = calm.watch.rules[at]
-    return not scraped_selectors(calm.watch.replicas_of(rule)[0], rule)
+def _is_watchdog(baseline: Calm, rule_index: int) -> bool:
+    """Return True if the rule at *rule_index* reads no series."""
+    rule = baseline.watch.rules[rule_index]
+    return not scraped_selectors(baseline.watch.replicas_of(rule)[0], rule)
 
 
-def _silent_rows(calm: Calm, outcome: Outcome) -> Iterator[Row]:
+def _silent_rows(baseline: Calm, outcome: Outcome) -> Iterator[Row]:
+    """Yield the ``silent_rules`` rows of *outcome*: first the rules that a correction fixes, then by cause."""
     failure, corrected_s = outcome.failure, outcome.corrected_s
-    for at, silence in sorted(outcome.silences.items(), key=lambda one: (one[0] not in corrected_s, one[1].rank[0])):
+    for rule_index, silence in sorted(
+        outcome.silences.items(), key=lambda entry: (entry[0] not in corrected_s, entry[1].rank[0])
+    ):
         yield {
             "failure": failure.name,
             "from_s": failure.from_s,
-            "alert": calm.watch.rules[at].name,
+            "alert": baseline.watch.rules[rule_index].name,
             "cause": silence.cause,
             "why": silence.why,
-            "corrected_after_s": corrected_s[at] - failure.from_s if at in corrected_s else None,
+            "corrected_after_s": corrected_s[rule_index] - failure.from_s if rule_index in corrected_s else None,
         }
 
 
-def _receiver_rows(calm: Calm, outcomes: Sequence[Outcome]) -> Iterator[Row]:
-    routings = (one.routing for each in calm.watch.setup.prometheuses for one in each.alertmanagers if one.routing)
-    sent = [[one for firing in outcome.firings for one in firing.deliveries] for outcome in outcomes]
-    notified = Counter(name for own in sent for name in {one.receiver for one in own if one.notified_ms is not None})
-    for name, integrations in {name: own for one in routings for name, own in one.receivers.items()}.items():
-        yield {"receiver": name, "integrations": tuple(one.kind for one in integrations), "failures": notified[name]}
+def _receiver_rows(baseline: Calm, outcomes: Sequence[Outcome]) -> Iterator[Row]:
+    """Yield a row per receiver with the number of failures of which it is notified."""
+    routings = (
+        alertmanager.routing
+        for prometheus in baseline.watch.setup.prometheuses
+        for alertmanager in prometheus.alertmanagers
+        if alertmanager.routing
+    )
+    notified = Counter[str]()
+    for outcome in outcomes:
+        sent = (delivery for firing in outcome.firings for delivery in firing.deliveries)
+        notified.update({delivery.receiver for delivery in sent if delivery.notified_ms is not None})
+    receivers = {name: integrations for routing in routings for name, integrations in routing.receivers.items()}
+    for name, integrations in receivers.items():
+        kinds = tuple(integration.kind for integration in integrations)
+        yield {"receiver": name, "integrations": kinds, "failures": notified[name]}
 
 
-def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> Row:
-    rule = calm.watch.rules[at]
-    correction = calm.corrections[at] if at in calm.corrections and _is_worth_a_word(calm, at, outcomes) else None
-    firsts = ((next((one for one in outcome.firings if one.rule == at), None), outcome) for outcome in outcomes)
+def _rule_row(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> Row:
+    """Build the ``alert_rules`` row, with verdict and correction, for the rule at *rule_index*."""
+    rule = baseline.watch.rules[rule_index]
+    correction = (
+        baseline.corrections[rule_index]
+        if rule_index in baseline.corrections and _is_worth_a_word(baseline, rule_index, outcomes)
+        else None
+    )
+    firsts = (
+        (next((fired for fired in outcome.firings if fired.rule == rule_index), None), outcome) for outcome in outcomes
+    )
     after_s = [firing.firing_s - outcome.failure.from_s for firing, outcome in firsts if firing]
-    if needless := [firing for firing in calm.firings if firing.rule == at]:
-        verdict, why = _needless(calm, at, needless)
+    if in_baseline := [firing for firing in baseline.firings if firing.rule == rule_index]:
+        verdict, why = _needless(baseline, rule_index, in_baseline)
     elif after_s:
-        verdict, why = FIRES, _why_dropped(at, outcomes) or _ends_early(at, outcomes)
-        if any(one.rule == at and guess.others for outcome in outcomes for one, guess in outcome.guesses.items()):
+        verdict, why = FIRES, _why_dropped(rule_index, outcomes) or _ends_early(rule_index, outcomes)
+        if any(
+            fired.rule == rule_index and guess.others
+            for outcome in outcomes
+            for fired, guess in outcome.guesses.items()
+        ):
             why = "; ".join(filter(None, ("the failure that causes it is uncertain", why)))
-    elif at in calm.unknown:
-        verdict, why = UNKNOWN, calm.unknown[at]
+    elif rule_index in baseline.unknown:
+        verdict, why = UNKNOWN, baseline.unknown[rule_index]
     else:
-        verdict, why = NEVER, _why_never(calm, at, outcomes, is_matrix=is_matrix)
+        verdict, why = NEVER, _why_never(baseline, rule_index, outcomes, is_matrix=is_matrix)
     return {
         "alert": rule.name,
         "expr": rule.expr.strip(),
@@ -296,56 +374,78 @@ def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bo
         "why": why,
         "problem": correction.problem if correction else "",
         "corrected": correction.change if correction else "",
-        "corrected_failures": correction and sum(at in outcome.corrected_s for outcome in outcomes),
-        "corrected_without_need": correction and any(firing.rule == at for firing in calm.corrected_firings),
+        "corrected_failures": correction and sum(rule_index in outcome.corrected_s for outcome in outcomes),
+        "corrected_without_need": correction
+        and any(firing.rule == rule_index for firing in baseline.corrected_firings),
     }
 
 
-def _why_dropped(at: int, outcomes: Sequence[Outcome]) -> str:
-    whys = (why for outcome in outcomes for firing, why in outcome.dropped.items() if firing.rule == at)
-    return next((f"it ends when {why}" for why in whys), "")
-
-
-def _ends_early(at: int, outcomes: Sequence[Outcome]) -> str:
-    """That the alerts of a rule mostly end while their failure has more than half of its time to go."""
-    lasted_s, fired = list[float](), 0
-    for outcome in outcomes:
-        if own := [firing for firing in outcome.firings if firing.rule == at and not firing.is_cut_off]:
-            fired, ended_s, failure = fired + 1, max(firing.ended_s for firing in own), outcome.failure
-            is_early = math.isfinite(failure.to_s) and ended_s < (failure.from_s + failure.to_s) / 2
-            lasted_s += [ended_s - own[0].firing_s] * is_early
-    return (
-        f"it ends within {human_duration(max(lasted_s))} while the failure lasts" if len(lasted_s) > fired / 2 else ""
+def _why_dropped(rule_index: int, outcomes: Sequence[Outcome]) -> str:
+    """Explain that the group's ``limit`` ends an alert of the rule, or return "" if it never does."""
+    reasons = (
+        reason for outcome in outcomes for firing, reason in outcome.dropped.items() if firing.rule == rule_index
     )
+    return next((f"it ends when {reason}" for reason in reasons), "")
 
 
-def _is_worth_a_word(calm: Calm, at: int, outcomes: Sequence[Outcome]) -> bool:
-    """Whether the correction of a rule is plain, or fires where the rule is silent, or only where there is need."""
-    is_needless, stays_so = (any(one.rule == at for one in own) for own in (calm.firings, calm.corrected_firings))
-    fires_instead = any(at in outcome.corrected_s and at in outcome.silences for outcome in outcomes)
-    return calm.corrections[at].is_plain or fires_instead or (is_needless and not stays_so)
+def _ends_early(rule_index: int, outcomes: Sequence[Outcome]) -> str:
+    """Explain that the rule's alerts usually end in the first half of their failure, or return ""."""
+    durations_s, fired = list[float](), 0
+    for outcome in outcomes:
+        firings = [firing for firing in outcome.firings if firing.rule == rule_index and not firing.is_cut_off]
+        if not firings:
+            continue
+        fired += 1
+        ended_s, failure = max(firing.ended_s for firing in firings), outcome.failure
+        if math.isfinite(failure.to_s) and ended_s < (failure.from_s + failure.to_s) / 2:
+            durations_s.append(ended_s - firings[0].firing_s)
+    if len(durations_s) > fired / 2:
+        return f"it ends within {human_duration(max(durations_s))} while the failure lasts"
+    return ""
 
 
-def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]:
-    """The verdict on a rule that fires while nothing fails, and its reason."""
-    if _is_watchdog(calm, at):
+def _is_worth_a_word(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome]) -> bool:
+    """Return True if the rule's correction should be reported.
+
+    It is if the rule is clearly wrong, if the correction fires where the rule is silent, or if it stops a baseline
+    alert.
+    """
+    fires_in_baseline, still_fires = (
+        any(firing.rule == rule_index for firing in firings)
+        for firings in (baseline.firings, baseline.corrected_firings)
+    )
+    fires_instead = any(rule_index in outcome.corrected_s and rule_index in outcome.silences for outcome in outcomes)
+    return baseline.corrections[rule_index].is_plain or fires_instead or (fires_in_baseline and not still_fires)
+
+
+def _needless(baseline: Calm, rule_index: int, firings: Sequence[Firing]) -> tuple[str, str]:
+    """Return the verdict and its reason for a rule with *firings* in the baseline."""
+    if _is_watchdog(baseline, rule_index):
         return ALWAYS, "watchdog; it reads no series"
-    subjects = list(filter(None, dict.fromkeys(_subject(calm, firing) for firing in firings)))
-    when = "continuously" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "intermittently"
-    of = f" for {listed(subjects, 2)}" if subjects else ""
-    if unscraped := calm.unscraped(at):
+    subjects = list(filter(None, dict.fromkeys(_subject(baseline, firing) for firing in firings)))
+    when = (
+        "continuously"
+        if any(firing.firing_s <= 0 and math.isinf(firing.ended_s) for firing in firings)
+        else "intermittently"
+    )
+    for_subjects = f" for {listed(subjects, 2)}" if subjects else ""
+    if unscraped := baseline.unscraped(rule_index):
         return WITHOUT_NEED, f"it fires {when} in the baseline: {unscraped}"
-    return WITHOUT_NEED, f"it fires {when}{of} in the baseline (value {number(firings[0].value)})"
+    return WITHOUT_NEED, f"it fires {when}{for_subjects} in the baseline (value {number(firings[0].value)})"
 
 
-def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> str:
-    silences: list[Silence] = [outcome.silences[at] for outcome in outcomes if at in outcome.silences]
-    is_explained = any(at in outcome.corrected_s for outcome in outcomes)
-    is_by_loss = all(one.cause in (SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY) for one in silences)
-    if (not silences or (is_matrix and is_by_loss and not is_explained)) and (without := calm.silence(at)):
-        if without.cause == VALUE and any(one.cause == SERIES_ENDS for one in silences):
-            return f"{without.why}; in some failures its series ends"
-        silences = [without]
-    if any(one.cause == NO_MATCH for one in silences):  # then the value is reached in some failure, and does not help
-        silences = [one for one in silences if one.cause != VALUE]
-    return min(silences, key=lambda one: one.rank).why if silences else "its Prometheus has no running pod"
+def _why_never(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> str:
+    """Explain why the rule at *rule_index* fires for none of the failures."""
+    silences: list[Silence] = [outcome.silences[rule_index] for outcome in outcomes if rule_index in outcome.silences]
+    is_explained = any(rule_index in outcome.corrected_s for outcome in outcomes)
+    is_by_outage = all(silence.cause in (SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY) for silence in silences)
+    if (not silences or (is_matrix and is_by_outage and not is_explained)) and (
+        in_baseline := baseline.silence(rule_index)
+    ):
+        if in_baseline.cause == VALUE and any(silence.cause == SERIES_ENDS for silence in silences):
+            return f"{in_baseline.why}; in some failures its series ends"
+        silences = [in_baseline]
+    # Some failure reaches the threshold, so the value is not the obstacle.
+    if any(silence.cause == NO_MATCH for silence in silences):
+        silences = [silence for silence in silences if silence.cause != VALUE]
+    return min(silences, key=lambda silence: silence.rank).why if silences else "its Prometheus has no running pod"

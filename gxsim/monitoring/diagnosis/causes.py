@@ -1,4 +1,9 @@
-"""Which failure of a run an alert is due to."""
+"""Attribute each alert to the failure that is its root cause.
+
+The last fault before an alert is often not its cause, and an expectation could pass by that mistake. An alert therefore
+belongs to the failure without which it does not fire, as shown by replaying the run without the later faults. Where no
+replay is available, the cause is guessed from the alert's labels and timing.
+"""
 
 from bisect import bisect_right
 from collections import defaultdict
@@ -14,15 +19,15 @@ from gxsim.monitoring.diagnosis.late_alerts import first_pending_s
 from gxsim.monitoring.diagnosis.watch import Firing, Watch
 from gxsim.monitoring.rules.order import reach_ms
 
-# Labels that a pod's successor has with other values: of its target, of cAdvisor and of kube-state-metrics
+# Labels that differ for a replacement pod, from its target, cAdvisor and kube-state-metrics.
 OF_ONE_POD = frozenset({"instance", "uid", "id", "name", "node", "container_id", "pod_ip", "host_ip"})
 POD_LABELS = ("pod", "exported_pod", "kubernetes_pod_name")
-SAME_TIME_S = 120.0  # chosen: by so much the phases of scrapes and evaluations move an alert
-RECOVERY_S = 900.0  # chosen: the eviction from a lost node, the longest back-off and the lookback, 5m each
+SAME_TIME_S = 120.0  # Assumed. The phases of scrapes and evaluations can shift an alert by this much.
+RECOVERY_S = 900.0  # Assumed: 5m each for eviction from a failed node, the longest back-off and the lookback.
 
 
 class Fired:
-    """The *firings* of another run than the one that is looked into, such as that without faults."""
+    """An index of the *firings* of a reference run, such as the baseline or a replay."""
 
     def __init__(self, run: Run, firings: Iterable[Firing]):
         self._firings = defaultdict[tuple[int, Labels], list[Firing]](list)
@@ -30,38 +35,41 @@ class Fired:
             self._firings[firing.rule, _lasting_labels(run, firing.labels)].append(firing)
 
     def has(self, run: Run, firing: Firing, *, later_s: float = 0.0, is_exact: bool = False) -> bool:
-        """Whether the alert of *firing* in *run* fires then here, too, or up to *later_s* after that.
+        """Return True if the alert *firing* of *run* also fires here at that time, or up to *later_s* after it.
 
-        Unless it *is_exact*, that of another pod of its workload counts.
+        Unless *is_exact* is set, the same alert for another pod of the workload counts too.
         """
-        own = self._firings.get((firing.rule, _lasting_labels(run, firing.labels)), ())
-        same = (one for one in own if not is_exact or one.labels == firing.labels)
-        return any(one.firing_s - later_s <= firing.firing_s < one.ended_s for one in same)
+        candidates = self._firings.get((firing.rule, _lasting_labels(run, firing.labels)), ())
+        same = (other for other in candidates if not is_exact or other.labels == firing.labels)
+        return any(other.firing_s - later_s <= firing.firing_s < other.ended_s for other in same)
 
 
 class Replay(NamedTuple):
-    """What is kept of a run with fewer faults: the names of its *failures* by their beginning, and what *fired*."""
+    """The result of a run with fewer faults: the names of its *failures* by start time, and what *fired*."""
 
     failures: Mapping[float, str]
     fired: Fired
 
 
 class Guess(NamedTuple):
-    """That no replay shows the cause of an alert; it may be one of the *others* as well.
+    """Marks an attribution that no replay confirms. *others* are the other failures that may be the cause.
 
-    Without any, all others were over for RECOVERY_S when the time began that its rule reads.
+    It is empty if all others ended RECOVERY_S before the earliest time that the rule reads.
     """
 
     others: tuple[Failure, ...]
 
 
 def by_cause(
-    watch: Watch, firings: Iterable[Firing], failures: Sequence[Failure], before: Callable[[float], Replay | None]
+    watch: Watch,
+    firings: Iterable[Firing],
+    failures: Sequence[Failure],
+    replay_before: Callable[[float], Replay | None],
 ) -> list[dict[Firing, Guess | None]]:
-    """The *firings* of *watch* that are due to each of its *failures*, with a Guess where that is not shown.
+    """Assign *firings* to *failures*. Return one dict per failure, with None as the value if the cause is confirmed.
 
-    *before* gives the replay with only the faults that begin before a time, None where there is none. An alert is not
-    due to a failure without which it fires as well.
+    *replay_before* returns the replay with only the faults that start before a given time, or None if there is none. A
+    failure is not the cause of an alert that also fires without it.
     """
     caused: list[dict[Firing, Guess | None]] = [{} for _ in failures]
     positions = {failure.from_s: position for position, failure in enumerate(failures)}
@@ -70,60 +78,64 @@ def by_cause(
         replicas = watch.replicas_of(rule)
         pending_s = first_pending_s(replicas, rule, firing)
         possible = failures[: _begun(failures, max(pending_s, 0.0)) or _begun(failures, firing.firing_s)]
-        while fewer := next(_narrowed(watch.run, firing, possible, before), None):
+        while fewer := next(_narrowed(watch.run, firing, possible, replay_before), None):
             possible = fewer
         if len(possible) > 1:
             reads_from_s = pending_s - sum(map(reach_ms, expressions_of(replicas[0], rule))) / 1000
             recent = [failure for failure in possible if failure.over_s + RECOVERY_S > reads_from_s] or possible
             cause = _likeliest(firing, recent)
-            caused[positions[cause.from_s]][firing] = Guess(tuple(one for one in recent if one is not cause))
+            caused[positions[cause.from_s]][firing] = Guess(
+                tuple(failure for failure in recent if failure is not cause)
+            )
         elif possible:
             caused[positions[possible[0].from_s]][firing] = None
     return caused
 
 
 def _narrowed(
-    run: Run, firing: Firing, possible: Sequence[Failure], before: Callable[[float], Replay | None]
+    run: Run, firing: Firing, possible: Sequence[Failure], replay_before: Callable[[float], Replay | None]
 ) -> Iterator[list[Failure]]:
-    """Those of the *possible* causes of *firing* that a replay leaves, for each replay that rules some out.
+    """Yield the *possible* causes of *firing* that remain after each replay that rules some out.
 
-    The replays next to the likeliest cause come first. One that its labels name is not ruled out because the alert
-    needs a later fault, too: that may only change its time or its labels.
+    Replays around the most likely cause come first. A failure that the alert's labels name is not ruled out merely
+    because the alert also needs a later fault, which may change only its time or labels.
     """
     if len(possible) < 2:
         return
     likeliest = _likeliest(firing, possible)
-    at = possible.index(likeliest)
-    for cut in (*possible[max(at, 1) :], *reversed(possible[1:at])):
-        if (replay := before(cut.from_s)) is None:
+    index = possible.index(likeliest)
+    for cut in (*possible[max(index, 1) :], *reversed(possible[1:index])):
+        if (replay := replay_before(cut.from_s)) is None:
             continue
         if replay.fired.has(run, firing, later_s=SAME_TIME_S, is_exact=_names(firing, cut)):
-            left = [one for one in possible if one.from_s in replay.failures]
+            remaining = [failure for failure in possible if failure.from_s in replay.failures]
         else:
-            left = [one for one in possible if replay.failures.get(one.from_s) != one.name]
-            if likeliest not in left and _names(firing, likeliest):
+            remaining = [failure for failure in possible if replay.failures.get(failure.from_s) != failure.name]
+            if likeliest not in remaining and _names(firing, likeliest):
                 continue
-        if 0 < len(left) < len(possible):
-            yield left
+        if 0 < len(remaining) < len(possible):
+            yield remaining
 
 
 def _begun(failures: Sequence[Failure], time_s: float) -> int:
+    """Count the *failures* that have started by *time_s*."""
     return bisect_right(failures, time_s, key=lambda failure: failure.from_s)
 
 
 def _likeliest(firing: Firing, failures: Sequence[Failure]) -> Failure:
-    """The last of the *failures* that lasts and that the labels of *firing* name, else the last."""
-    lasting = (one for one in reversed(failures) if one.to_s > failures[-1].from_s)
-    return next((one for one in lasting if _names(firing, one)), failures[-1])
+    """Return the last ongoing failure that the labels of *firing* name, or else the last of *failures*."""
+    ongoing = (failure for failure in reversed(failures) if failure.to_s > failures[-1].from_s)
+    return next((failure for failure in ongoing if _names(firing, failure)), failures[-1])
 
 
 def _names(firing: Firing, failure: Failure) -> bool:
+    """Return True if a label of *firing* names an object that *failure* affects."""
     values = (value for name, value in firing.labels if name not in ("alertname", "namespace", "severity"))
     return not failure.subjects.isdisjoint(values)
 
 
 def _lasting_labels(run: Run, labels: Labels) -> Labels:
-    """*labels* with the workload in place of a pod, and without what only that pod has."""
+    """Replace the pod name in *labels* with its workload and drop the pod-specific labels."""
     workloads = run.once(_workloads_by_pod)
     if not any(name in POD_LABELS and value in workloads for name, value in labels):
         return labels
@@ -132,7 +144,7 @@ def _lasting_labels(run: Run, labels: Labels) -> Labels:
 
 
 def _workloads_by_pod(run: Run) -> dict[str, str]:
-    """The workloads of the pods whose successors have other names."""
+    """Map each pod name to its workload. StatefulSet pods map to themselves, as replacements keep the name."""
     state = run.state
     pods = (pod for pod in range(len(state.pod_names)) if kind_of(state, pod) != "StatefulSet")
     return {name: name for name in state.pod_names} | {state.pod_names[pod]: workload_of(state, pod) for pod in pods}

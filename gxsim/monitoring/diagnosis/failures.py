@@ -1,4 +1,4 @@
-"""The failures of a run: its faults by the time at which they begin, and what they strike."""
+"""Group the faults of a run into failures by start time, and find what each affects."""
 
 import math
 from bisect import bisect_right
@@ -19,16 +19,16 @@ from gxsim.simulation.dependencies.states import FAILS
 from gxsim.util.units import listed
 
 MOST_NAMED = 2
-PAUSE_S = 900.0  # chosen: a fault that comes again within so long after its end is still the same failure
-NOUNS = {"scale": "scaling"}  # of the actions that do not read as one
+PAUSE_S = 900.0  # Assumed. A fault that recurs within this time after its end belongs to the same failure.
+NOUNS = {"scale": "scaling"}  # For actions whose name is not a noun.
 
 
 class Failure(NamedTuple):
-    """The faults that begin at one time, with their repeats; *to_s* is infinite where one lasts or has no end.
+    """The faults that start at the same time, with their repeats. *to_s* is infinite if one never ends.
 
-    *services* begin to fail before the next failure. *subjects* are the names, without namespaces, of these and of the
-    nodes, pods and workloads that it strikes. From *over_s* on none of its faults acts; one that deletes pods is over
-    at once.
+    *services* are the Services that go down before the next failure. *subjects* holds the names, without namespace, of
+    those and of the affected nodes, pods and workloads. From *over_s* on none of its faults is active; a fault that
+    deletes pods is over at once.
     """
 
     name: str
@@ -40,52 +40,62 @@ class Failure(NamedTuple):
 
 
 def failures_of(run: Run) -> list[Failure]:
-    """The failures of *run* in their order."""
+    """Return the failures of *run* in chronological order."""
     events = run.timeline.fault_events
     ends_s = defaultdict[tuple[str, str], list[float]](list)
     for event in (event for event in events if not event.begins):
         for target in event.targets or ("",):
             ends_s[event.fault, target].append(event.time_s)
 
-    lost = [one for one in run.state.records.take(LostDisks).volumes.values() if one.claim and not one.starts_empty]
+    lost_volumes = [
+        volume
+        for volume in run.state.records.take(LostDisks).volumes.values()
+        if volume.claim and not volume.starts_empty
+    ]
 
     def end_s(event: FaultEvent) -> float:
-        """A fault that erases volumes acts until their claims are made anew."""
-        own = (ends_s[event.fault, target] for target in event.targets or ("",))
-        over_s = max(min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in own)
-        erased = (one for one in lost if one.lost_s == event.time_s and run.state.nodes[one.node].name in event.targets)
-        return max([over_s, *(one.replaced_s for one in erased)])
+        """Return when the fault *event* ends. One that erases volumes lasts until their PVCs are recreated."""
+        target_ends_s = (ends_s[event.fault, target] for target in event.targets or ("",))
+        over_s = max(
+            min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in target_ends_s
+        )
+        erased = (
+            volume
+            for volume in lost_volumes
+            if volume.lost_s == event.time_s and run.state.nodes[volume.node].name in event.targets
+        )
+        return max([over_s, *(volume.replaced_s for volume in erased)])
 
-    at_once = _with_repeats((one for one in events if one.begins), end_s)
-    begins_s = [own[0].time_s for own in at_once]
+    groups = _with_repeats((event for event in events if event.begins), end_s)
+    begins_s = [group[0].time_s for group in groups]
     failing, pods = _failing_services(run, begins_s), _pods_by_key(run)
     return [
         Failure(
-            name=_name(run, own, pods),
-            from_s=own[0].time_s,
-            to_s=max(end_s(event) for event in own if event.time_s == own[-1].time_s),
+            name=_name(run, group, pods),
+            from_s=group[0].time_s,
+            to_s=max(end_s(event) for event in group if event.time_s == group[-1].time_s),
             services=tuple(sorted(failing[position])),
-            subjects=frozenset(name.rpartition("/")[2] for name in (*_struck(run, own, pods), *failing[position])),
-            over_s=max(event.time_s if event.effect is Effect.DELETES_PODS else end_s(event) for event in own),
+            subjects=frozenset(name.rpartition("/")[2] for name in (*_struck(run, group, pods), *failing[position])),
+            over_s=max(event.time_s if event.effect is Effect.DELETES_PODS else end_s(event) for event in group),
         )
-        for position, own in enumerate(at_once)
+        for position, group in enumerate(groups)
     ]
 
 
 def _with_repeats(beginnings: Iterable[FaultEvent], end_s: Callable[[FaultEvent], float]) -> list[list[FaultEvent]]:
-    """The *beginnings* of each failure: those of one time, and those of the same faults that follow soon."""
+    """Group fault *beginnings* into failures: simultaneous ones, and repeats of the same faults soon after."""
     failures, last = list[list[FaultEvent]](), dict[frozenset[str], list[FaultEvent]]()
-    for time_s, at_once in groupby(beginnings, lambda event: event.time_s):
-        own = list(at_once)
-        earlier = last.get(faults := frozenset(event.fault for event in own))
-        if (
-            earlier
-            and time_s - (ended_s if math.isfinite(ended_s := end_s(earlier[-1])) else earlier[-1].time_s) <= PAUSE_S
-        ):
-            earlier += own
-        else:
-            failures.append(own)
-            last[faults] = own
+    for time_s, simultaneous in groupby(beginnings, lambda event: event.time_s):
+        events = list(simultaneous)
+        faults = frozenset(event.fault for event in events)
+        if earlier := last.get(faults):
+            ended_s = end_s(earlier[-1])
+            gap_s = time_s - (ended_s if math.isfinite(ended_s) else earlier[-1].time_s)
+            if gap_s <= PAUSE_S:
+                earlier += events
+                continue
+        failures.append(events)
+        last[faults] = events
     return failures
 
 
@@ -94,7 +104,7 @@ def _pods_by_key(run: Run) -> dict[str, int]:
 
 
 def _failing_services(run: Run, begins_s: Sequence[float]) -> defaultdict[int, set[str]]:
-    """The Services that begin to fail, by the position of the last of *begins_s* before that."""
+    """Map the index of each start time in *begins_s* to the Services that go down before the next one."""
     failing = defaultdict[int, set[str]](set)
     for vertex in run.health.graph.of_kind(SERVICE) if begins_s else ():
         for interval in run.health.intervals(vertex, begins_s[0]):
@@ -104,7 +114,7 @@ def _failing_services(run: Run, begins_s: Sequence[float]) -> defaultdict[int, s
 
 
 def _name(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> str:
-    """``node-stop of worker-2``; pods go by the name of their workload."""
+    """Describe a failure, such as ``node-stop of worker-2``. Pods are named by their workload."""
     by_action = defaultdict[str, dict[str, None]](dict)
     for event in events:
         names = (workload_of(run.state, pods[name]) if name in pods else name for name in event.targets)
@@ -118,7 +128,7 @@ def _name(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> str:
 
 
 def _struck(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> Iterator[str]:
-    """The targets of *events*, the pods on those that are nodes, and the workloads of all these pods."""
+    """Yield the targets of *events*, the pods on targeted nodes, and the workloads of all those pods."""
     state, targets = run.state, [name for event in events for name in event.targets]
     rows = [pods[name] for name in targets if name in pods]
     if nodes := [state.node_index[name] for name in targets if name in state.node_index]:

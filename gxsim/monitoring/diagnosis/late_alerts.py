@@ -1,4 +1,4 @@
-"""Why an alert fires later than its rule suggests: its wait begins anew, or its series come late."""
+"""Explain why an alert fires later than its rule implies: its ``for`` timer restarts, or its series arrive late."""
 
 from collections.abc import Iterable, Sequence
 
@@ -6,21 +6,21 @@ from gxsim.model.prometheus.alert_rules import Rule
 from gxsim.monitoring.base.signals import Signal, any_of, within
 from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors, targets_of
 from gxsim.monitoring.diagnosis.watch import Firing, Replica
-from gxsim.monitoring.rules.activation import Activation
+from gxsim.monitoring.rules.alert_states import Activation
 from gxsim.util.units import human_duration, listed
 
-SHORTEST_GAP_S = 60.0  # chosen: a shorter one is within what the phases of scrapes and evaluations change
-LONGEST_HANDOVER_S = 600.0  # chosen: the eviction from a lost node and the start of a new pod
+SHORTEST_GAP_S = 60.0  # Assumed. Shorter gaps are within the jitter of scrape and evaluation phases.
+LONGEST_HANDOVER_S = 600.0  # Assumed: eviction from a failed node plus the start of a replacement pod.
 
 
 def why_late(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: float) -> str:
-    """What holds up the first *firing* of *rule* for a failure that begins at *from_s*; empty if nothing does."""
+    """Explain what delays the first *firing* of *rule* for a failure that starts at *from_s*, or return ""."""
     span_s = from_s, firing.pending_s
-    if (gap_s := _without_s((within(one.scraped.lives_s) for one in replicas), *span_s)) >= SHORTEST_GAP_S:
+    if (gap_s := _without_s((within(replica.scraped.lives_s) for replica in replicas), *span_s)) >= SHORTEST_GAP_S:
         return f"Prometheus is down for {human_duration(gap_s)}"
     if broken := _broken_wait(replicas, rule, firing, from_s):
         return f"{broken}, which restarts for: {human_duration(rule.for_s)}"
-    for selector in (one for one in scraped_selectors(replicas[0], rule) if one.name != "up"):
+    for selector in (selector for selector in scraped_selectors(replicas[0], rule) if selector.name != "up"):
         targets = [target for replica in replicas for target in targets_of(replica, selector)]
         is_back = any(target.up.at(firing.pending_s) > 0 for target in targets)
         if is_back and (gap_s := _without_s((target.up for target in targets), *span_s)) >= SHORTEST_GAP_S:
@@ -29,23 +29,23 @@ def why_late(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: fl
 
 
 def _without_s(conditions: Iterable[Signal], from_s: float, to_s: float) -> float:
-    """For how long none of the *conditions* holds between these times."""
+    """Return the seconds between *from_s* and *to_s* during which none of *conditions* holds."""
     intervals = any_of(*conditions).intervals()
     return to_s - from_s - sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in intervals)
 
 
 def first_pending_s(replicas: Sequence[Replica], rule: Rule, firing: Firing) -> float:
-    """When the alert of *firing* became pending, before a restart of Prometheus or a new target began it anew."""
+    """Return when the alert first became pending, before any Prometheus restart or new target reset it."""
     pending_s = firing.pending_s
-    for one in _earlier(replicas, rule, firing):
-        ended_s = replicas[0].run.time_s(one.ended_ms or 0)
-        if (one.is_cut_off or one.labels != firing.labels) and ended_s >= pending_s - LONGEST_HANDOVER_S:
-            pending_s = replicas[0].run.time_s(one.pending_ms)
+    for activation in _earlier(replicas, rule, firing):
+        ended_s = replicas[0].run.time_s(activation.ended_ms or 0)
+        if (activation.is_cut_off or activation.labels != firing.labels) and ended_s >= pending_s - LONGEST_HANDOVER_S:
+            pending_s = replicas[0].run.time_s(activation.pending_ms)
     return pending_s
 
 
 def _broken_wait(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: float) -> str:
-    """What ended the last wait of the alert of *firing* after *from_s*; empty where it waited only once."""
+    """Explain what last reset the ``for`` timer of *firing* after *from_s*, or return "" if nothing did."""
     last = next(iter(_earlier(replicas, rule, firing)), None)
     if not last or last.firing_ms is not None or last.pending_ms < replicas[0].run.unix_ms(from_s):
         return ""
@@ -55,23 +55,32 @@ def _broken_wait(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s
 
 
 def _earlier(replicas: Sequence[Replica], rule: Rule, firing: Firing) -> list[Activation]:
-    """The activations that *firing* succeeds, the latest first: of the same alert, or of it from an older target."""
+    """Return the activations that preceded *firing*, latest first: of the same alert, or from an older target."""
     pending_ms, firing_ms = map(replicas[0].run.unix_ms, (firing.pending_s, firing.firing_s))
-    own = (one for replica in replicas for one in replica.activations.get(rule, ()) if one.pending_ms < pending_ms)
-    if not (ended := [one for one in own if one.ended_ms is not None and one.ended_ms <= firing_ms]):
+    earlier = (
+        activation
+        for replica in replicas
+        for activation in replica.activations.get(rule, ())
+        if activation.pending_ms < pending_ms
+    )
+    if not (
+        ended := [
+            activation for activation in earlier if activation.ended_ms is not None and activation.ended_ms <= firing_ms
+        ]
+    ):
         return []
     instance = ("instance", dict(firing.labels).get("instance"))
     targets = [target for replica in replicas for target in replica.scraped.targets if instance in target.labels]
     listed_s = min((target.listed.intervals()[0][0] for target in targets if not target.listed.is_never), default=0.0)
-    of_target = {name for target in targets for name, _ in target.labels} - {"job"}
+    target_labels = {name for target in targets for name, _ in target.labels} - {"job"}
 
-    def is_same(one: Activation) -> bool:
-        is_older = one.pending_ms < replicas[0].run.unix_ms(listed_s)
-        return one.labels == firing.labels or (is_older and _changed(one, firing) <= of_target)
+    def is_same(activation: Activation) -> bool:
+        is_older = activation.pending_ms < replicas[0].run.unix_ms(listed_s)
+        return activation.labels == firing.labels or (is_older and _changed(activation, firing) <= target_labels)
 
-    return sorted(filter(is_same, ended), key=lambda one: -one.pending_ms)
+    return sorted(filter(is_same, ended), key=lambda activation: -activation.pending_ms)
 
 
 def _changed(activation: Activation, firing: Firing) -> set[str]:
-    """The names of the labels in which the two differ."""
+    """Return the names of the labels in which *activation* and *firing* differ."""
     return {name for name, _ in set(activation.labels) ^ set(firing.labels)}

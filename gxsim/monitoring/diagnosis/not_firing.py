@@ -1,4 +1,8 @@
-"""Why an alerting rule does not fire: the part of its expression that gives nothing, or what ends its wait."""
+"""Explain why an alerting rule does not fire.
+
+The cause may be an error, the ``limit`` of its group, a subexpression that returns nothing, or a reset of its ``for``
+timer.
+"""
 
 import math
 import re
@@ -25,11 +29,16 @@ from gxsim.model.prometheus.alert_verdicts import (
 from gxsim.model.prometheus.labels import NAME, Labels
 from gxsim.monitoring.base.exporter import NONE
 from gxsim.monitoring.base.signals import any_of
-from gxsim.monitoring.diagnosis.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
-from gxsim.monitoring.diagnosis.limits import why_over_limit
-from gxsim.monitoring.diagnosis.watch import Replica
+from gxsim.monitoring.diagnosis.known_metrics import (
+    exporters_of,
+    is_exposed,
+    rules_behind,
+    scraped_selectors,
+    targets_of,
+)
+from gxsim.monitoring.diagnosis.watch import Firing, Replica
 from gxsim.monitoring.exporters.kube_state.server import OBJECTS
-from gxsim.monitoring.promql.series import Bools, Ints
+from gxsim.monitoring.promql.series import Bools, Ints, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import (
     COMPARISONS,
     Binary,
@@ -43,20 +52,59 @@ from gxsim.monitoring.promql.syntax import (
     selectors,
 )
 from gxsim.monitoring.promql.templates import uses_value
-from gxsim.monitoring.promql.vectors import QueryError, Vectors
-from gxsim.monitoring.rules.activation import Activation
+from gxsim.monitoring.rules.alert_states import Activation
 from gxsim.monitoring.scrape.policy_blocks import why_blocked
 from gxsim.monitoring.scrape.reachability import reaches_api_server
 from gxsim.util.units import human_duration, listed
 
-DENSE = 120  # evaluations from the beginning of a failure that are looked at, and as many over the rest of it
-LONGEST_PART = 60  # characters of an expression within a sentence
+
+def why_over_limit(replicas: Sequence[Replica], rule: Rule, from_s: float, to_s: float) -> str:
+    """Explain that *rule* or a recording rule behind it exceeds its ``limit`` between two times, or return ""."""
+    for replica, limited_rule, times_ms in _over_limit(replicas, rule):
+        first, stop = np.searchsorted(times_ms, [replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)], side="right")
+        if first < stop:
+            duration = human_duration(min(to_s - from_s, int(stop - first) * replica.interval_s(limited_rule)))
+            return f"for {duration} {_exceeds(replica, limited_rule)}"
+    return ""
+
+
+def why_dropped(replicas: Sequence[Replica], rule: Rule, firing: Firing) -> str:
+    """Explain that *firing* ended because *rule* exceeded its ``limit``, or return ""."""
+    for replica, limited_rule, times_ms in _over_limit(replicas, rule) if firing.is_cut_off else ():
+        if limited_rule == rule and replica.run.unix_ms(firing.ended_s) in times_ms:
+            return _exceeds(replica, rule)
+    return ""
+
+
+def _over_limit(replicas: Sequence[Replica], rule: Rule) -> Iterator[tuple[Replica, Rule, np.ndarray]]:
+    """Yield each replica and rule, among *rule* and its dependencies, with its times over the limit in Unix ms."""
+    for replica in replicas:
+        over_limit_ms = replica.evaluated.crowded_ms
+        dependencies = rules_behind(replica, rule) if over_limit_ms else ()
+        yield from (
+            (replica, dependency, over_limit_ms[dependency])
+            for dependency in dependencies
+            if dependency in over_limit_ms
+        )
+
+
+def _exceeds(replica: Replica, rule: Rule) -> str:
+    group = replica.groups[rule]
+    what = "it has more alerts" if rule.is_alert else f"{rule.name} has more series"
+    return f"{what} than limit: {group.limit} of the group {group.name} allows, so Prometheus drops all of them"
+
+
+DENSE = 120  # Evaluations examined at the start of a failure, and again over the rest of it.
+LONGEST_PART = 60  # Characters of an expression quoted in a message.
 MATCHERS = re.compile(r'(?<=\w)\{(?:"(?:\\.|[^"\\])*"|[^}"])*\}')
 MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 
 class Silence(NamedTuple):
-    """One of ``CAUSES``, and the clause that says *why*; of two with one cause the smaller *distance* is nearer."""
+    """Why a rule does not fire: one of ``CAUSES`` and a clause that explains it.
+
+    Among reasons with the same cause, a smaller *distance* is closer to firing.
+    """
 
     cause: str
     why: str
@@ -64,65 +112,69 @@ class Silence(NamedTuple):
 
     @property
     def rank(self) -> tuple[int, float]:
+        """A sort key that puts the most relevant cause first."""
         return CAUSES.index(self.cause), self.distance
 
 
 def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Silence:
-    """Why *rule* does not fire on *replica* between these times of its run."""
-    if crowded := why_over_limit([replica], rule, from_s, to_s):
-        return Silence(ERROR, crowded)
+    """Explain why *rule* does not fire on *replica* from *from_s* to *to_s*, in seconds of its run."""
+    if over_limit := why_over_limit([replica], rule, from_s, to_s):
+        return Silence(ERROR, over_limit)
     if rule in replica.evaluated.errors and rule not in replica.evaluated.crowded_ms:
         return Silence(ERROR, f"Prometheus cannot evaluate it: {replica.evaluated.errors[rule]}")
     times_s = _times_s(replica, rule, from_s, to_s)
-    runs = _runs(replica, times_s)
-    if runs.mean() < 0.5:
+    is_running = _runs(replica, times_s)
+    if is_running.mean() < 0.5:
         return _away(replica, from_s, to_s)
-    times_ms = np.array([*map(replica.run.unix_ms, times_s[runs].tolist())])
+    times_ms = np.array([*map(replica.run.unix_ms, times_s[is_running].tolist())])
     try:
-        look = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
+        inspector = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
         if pending := _only_pending(replica, rule, from_s, to_s):
-            silence: Silence | None = _why_not_long_enough(look, rule, pending)
+            silence: Silence | None = _why_not_long_enough(inspector, rule, pending)
         elif reads_stale_objects(replica, rule, from_s, to_s):
             return Silence(API_AWAY, "kube-state-metrics reports stale values while the API server is down")
         else:
-            silence = look.why_empty(look.whole)
+            silence = inspector.why_empty(inspector.whole)
     except QueryError as error:
         return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
     if silence is None:
         return Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
-    refused = _refused_scrape(replica, rule, (from_s + to_s) / 2) if silence.cause == SERIES_ENDS else ""
-    return silence._replace(why=refused or silence.why)
+    denied = _refused_scrape(replica, rule, (from_s + to_s) / 2) if silence.cause == SERIES_ENDS else ""
+    return silence._replace(why=denied or silence.why)
 
 
 def _refused_scrape(replica: Replica, rule: Rule, time_s: float) -> str:
-    """That a network policy refuses a scrape at *time_s* whose series *rule* reads; empty where none does."""
-    for selector in (one for one in scraped_selectors(replica, rule) if one.name != "up"):
+    """Explain that a NetworkPolicy denies a scrape that *rule* depends on at *time_s*, or return ""."""
+    for selector in (selector for selector in scraped_selectors(replica, rule) if selector.name != "up"):
         down = (target for target in targets_of(replica, selector) if target.blocks and not target.up.at(time_s))
-        if why := why_blocked(replica.run, (block for target in down for block in target.blocks), time_s):
-            return f"{selector.name} is not scraped, as Prometheus {why}"
+        if denial := why_blocked(replica.run, (block for target in down for block in target.blocks), time_s):
+            return f"{selector.name} is not scraped, as Prometheus {denial}"
     return ""
 
 
 def reads_stale_objects(replica: Replica, rule: Rule, from_s: float, to_s: float) -> bool:
-    """Whether *rule* reads what kube-state-metrics says, and no API server answers for most of that time."""
+    """Return True if *rule* reads kube-state-metrics and the API server is down for most of the period."""
     if reaches_api_server(replica.run, NONE).at(_times_s(replica, rule, from_s, to_s)).mean() >= 0.5:
         return False
-    names = (one.name for one in scraped_selectors(replica, rule))
+    names = (selector.name for selector in scraped_selectors(replica, rule))
     return any(name in OBJECTS.metrics and replica.scraped.store.named(name) for name in names)
 
 
 def why_unscraped(replica: Replica, rule: Rule) -> str:
-    """That *rule* holds because it misses targets which no job has; empty where it does not."""
+    """Explain that *rule* holds because no job scrapes the targets that it expects, or return ""."""
     with suppress(QueryError):
         for missed in missed_parts(parse(rule.expr)):
-            own = [*selectors(missed)]
-            if own and all(one.name == "up" and not replica.scraped.store.select(one.matchers) for one in own):
-                return f"no job scrapes a target of {own[0]}"
+            missed_selectors = [*selectors(missed)]
+            if missed_selectors and all(
+                selector.name == "up" and not replica.scraped.store.select(selector.matchers)
+                for selector in missed_selectors
+            ):
+                return f"no job scrapes a target of {missed_selectors[0]}"
     return ""
 
 
 def missed_parts(part: Expression) -> Iterator[Expression]:
-    """The parts of *part* whose absence makes it hold."""
+    """Yield the subexpressions of *part* whose absence makes it hold."""
     if isinstance(part, Call) and part.function.startswith("absent"):
         yield part.arguments[0]
     elif isinstance(part, Binary) and part.operator == "unless":
@@ -133,42 +185,55 @@ def missed_parts(part: Expression) -> Iterator[Expression]:
 
 
 def waits_for_0(operator: str, bound: float) -> bool:
-    """Whether a comparison of something that is 1 or more while all is well holds once it is 0."""
+    """Return True if the comparison holds once a value that is normally at least 1 drops to 0."""
     return (operator, bound) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
 
 
 def _only_pending(replica: Replica, rule: Rule, from_s: float, to_s: float) -> list[Activation]:
-    """The activations of *rule* that begin between these times and never fire."""
+    """Return the activations of *rule* that start between *from_s* and *to_s* and never fire."""
     from_ms, to_ms = replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)
-    own = replica.activations.get(rule, ())
-    return [one for one in own if one.firing_ms is None and from_ms <= one.pending_ms <= to_ms]
+    activations = replica.activations.get(rule, ())
+    return [
+        activation
+        for activation in activations
+        if activation.firing_ms is None and from_ms <= activation.pending_ms <= to_ms
+    ]
 
 
 def _times_s(replica: Replica, rule: Rule, from_s: float, to_s: float) -> np.ndarray:
+    """Choose the times at which to examine *rule*: each evaluation at first, then evenly over the rest."""
     dense_s = min(to_s, from_s + DENSE * replica.interval_s(rule))
-    return np.union1d(np.linspace(from_s, dense_s, DENSE + 1)[1:], np.linspace(dense_s, to_s, DENSE * (dense_s < to_s)))
+    sparse_count = DENSE if dense_s < to_s else 0
+    return np.union1d(np.linspace(from_s, dense_s, DENSE + 1)[1:], np.linspace(dense_s, to_s, sparse_count))
 
 
 def _runs(replica: Replica, times_s: np.ndarray) -> Bools:
-    """(times,) whether the Prometheus of *replica* runs."""
-    lives_s = np.array(replica.scraped.lives_s, float).reshape(-1, 2)
-    return np.asarray(((lives_s[:, :1] <= times_s) & (times_s < lives_s[:, 1:])).any(axis=0))
+    """Return whether the Prometheus of *replica* is running at each of *times_s*."""
+    lifetimes_s = np.array(replica.scraped.lives_s, float).reshape(-1, 2)
+    return np.asarray(((lifetimes_s[:, :1] <= times_s) & (times_s < lifetimes_s[:, 1:])).any(axis=0))
 
 
 def _away(replica: Replica, from_s: float, to_s: float) -> Silence:
+    """Explain for how long the Prometheus of *replica* is down in the period, and whether it was preempted."""
     running_s = sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in replica.scraped.lives_s)
     keys = {replica.run.state.pod_key(pod) for pod in replica.scraped.pods}
-    events = (one for one in replica.run.timeline.events if one.reason == "Preempted" and from_s <= one.time_s < to_s)
-    how = "is preempted and " * any(event.name in keys for event in events)
-    away = human_duration(to_s - from_s - running_s)
-    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}is down for {away}")
+    events = (
+        event for event in replica.run.timeline.events if event.reason == "Preempted" and from_s <= event.time_s < to_s
+    )
+    how = "is preempted and " if any(event.name in keys for event in events) else ""
+    downtime = human_duration(to_s - from_s - running_s)
+    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}is down for {downtime}")
 
 
-def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
-    end_ms = look.replica.run.unix_ms(look.replica.run.timeline.horizon_s)
+def _why_not_long_enough(inspector: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
+    """Explain why none of the *pending* activations of *rule* lasts for its ``for`` duration."""
+    end_ms = inspector.replica.run.unix_ms(inspector.replica.run.timeline.horizon_s)
 
-    def held_s(one: Activation) -> float:
-        return ((end_ms if one.ended_ms is None else one.ended_ms - one.interval_ms) - one.pending_ms) / 1000
+    def held_s(activation: Activation) -> float:
+        return (
+            (end_ms if activation.ended_ms is None else activation.ended_ms - activation.interval_ms)
+            - activation.pending_ms
+        ) / 1000
 
     longest = max(pending, key=held_s)
     wait, distance = f"for: {human_duration(rule.for_s)}", 1 - held_s(longest) / rule.for_s if rule.for_s else 0.0
@@ -177,28 +242,32 @@ def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation
     if longest.ended_ms is None:
         return Silence(PENDING, f"it is still pending when the run ends, and has {wait}", distance)
     if longest.is_cut_off:
-        return Silence(PROMETHEUS_AWAY, f"Prometheus {look.replica.scraped.name} stops before {wait} has passed")
-    targets = (one for selector in scraped_selectors(look.replica, rule) for one in targets_of(look.replica, selector))
-    lookback_s = look.replica.scraped.prometheus.lookback_s
-    if (interval_s := max((one.job.interval_s for one in targets), default=0.0)) > lookback_s:
-        every, counts = human_duration(interval_s), human_duration(lookback_s)
-        why = f"it is scraped every {every} and a sample counts for {counts}, so every gap restarts {wait}"
-        return Silence(FOR_TOO_LONG, f"{why}; last_over_time() bridges that", distance)
-    if ended := look.ended_series(rule, longest.series):
+        return Silence(PROMETHEUS_AWAY, f"Prometheus {inspector.replica.scraped.name} stops before {wait} has passed")
+    targets = (
+        target
+        for selector in scraped_selectors(inspector.replica, rule)
+        for target in targets_of(inspector.replica, selector)
+    )
+    lookback_s = inspector.replica.scraped.prometheus.lookback_s
+    if (interval_s := max((target.job.interval_s for target in targets), default=0.0)) > lookback_s:
+        every, lookback = human_duration(interval_s), human_duration(lookback_s)
+        reason = f"it is scraped every {every} and a sample counts for {lookback}, so every gap restarts {wait}"
+        return Silence(FOR_TOO_LONG, f"{reason}; last_over_time() bridges that", distance)
+    if ended := inspector.ended_series(rule, longest.series):
         return ended
     held = f"for {human_duration(held_s(longest))} at most" if held_s(longest) > 0 else "at single evaluations"
     return Silence(FOR_TOO_LONG, f"it holds {held}, and has {wait}", distance)
 
 
 class _Look:
-    """The parts of the *whole* expression of a rule at *times_ms*, which follow a failure that begins at *from_ms*."""
+    """Evaluates parts of the *whole* expression of a rule at *times_ms*, after a failure that starts at *from_ms*."""
 
     def __init__(self, replica: Replica, whole: Expression, times_ms: Ints, from_ms: int):
         self.replica, self.whole, self._times_ms, self._from_ms = replica, whole, times_ms, from_ms
         self._entered = set[Rule]()
 
     def why_empty(self, part: Expression) -> Silence | None:
-        """Why *part* gives nothing at any of the times; None where it gives something."""
+        """Explain why *part* is empty at all examined times, or return None if it has a result."""
         if isinstance(part, Range | Subquery):
             return None if self._has_any(Call("count_over_time", (part,))) else self.why_empty(children(part)[0])
         if self._has_any(part):
@@ -213,34 +282,40 @@ class _Look:
         return self._why_no_result(part) if isinstance(part, Binary) else _too_few_samples(part)
 
     def ended_series(self, rule: Rule, labels: Labels) -> Silence | None:
-        """That the series ends from which *rule* made the alert with *labels*; None where it goes on."""
-        own = dict(labels)
+        """Explain that the series behind the alert of *rule* with *labels* ends, or return None if it continues."""
+        alert_labels = dict(labels)
         for selector in scraped_selectors(self.replica, rule):
             vectors = self._evaluate(selector, with_beginning=True)
-            rows = [row for row, each in enumerate(vectors.labels) if _agree(each, own) and vectors.present[row, 0]]
+            rows = [
+                row
+                for row, series_labels in enumerate(vectors.labels)
+                if _agree(series_labels, alert_labels) and vectors.present[row, 0]
+            ]
             if rows and vectors.present[rows].any(axis=0).mean() < 0.5:
                 return _ends(selector)
         return None
 
     def _evaluate(self, part: Expression, *, with_beginning: bool = False) -> Vectors:
+        """Evaluate *part* at the examined times, preceded by the start of the failure if *with_beginning* is set."""
         times_ms = np.append(self._from_ms, self._times_ms) if with_beginning else self._times_ms
         return self.replica.engine.evaluate(part, times_ms)
 
     def _name(self, part: Expression) -> str:
-        """*part* within a sentence about its rule."""
+        """Describe *part* for a sentence about its rule."""
         return "its value" if isinstance(self.whole, Binary) and part == self.whole.left else _short(part)
 
     def _has_any(self, part: Expression) -> bool:
         return not _is_vector(part) or bool(self._evaluate(part).present.any())
 
     def _why_no_series(self, selector: Selector) -> Silence:
+        """Explain why *selector* matches no series at the examined times."""
         name, store = selector.name, self.replica.scraped.store
         if self._evaluate(selector, with_beginning=True).present.any():
             return _ends(selector)
         if name != "up" and self._is_unanswered(selector):
             return Silence(SERIES_ENDS, f"no target with {name} answers")
         if series := store.named(name):
-            return _why_not_selected(selector, [dict(one.labels) for one in series])
+            return _why_not_selected(selector, [dict(entry.labels) for entry in series])
         for rule in (rule for rule in self.replica.recording_rules.get(name, ()) if rule not in self._entered):
             self._entered.add(rule)
             if cause := self.why_empty(parse(rule.expr)):
@@ -250,12 +325,13 @@ class _Look:
         return Silence(NO_SERIES, f"no series of {_short(selector)}")
 
     def _is_unanswered(self, selector: Selector) -> bool:
-        """Whether the targets that have the series of *selector* answer at some time, and mostly not at these."""
+        """Return True if the targets behind *selector* are up at some time, but down at most examined times."""
         up = any_of(*(target.up for target in targets_of(self.replica, selector)))
         times_s = [*map(self.replica.run.time_s, self._times_ms.tolist())]
         return not up.is_never and bool(up.at(times_s).mean() < 0.5)
 
     def _why_no_result(self, part: Binary) -> Silence:
+        """Explain why the binary operation *part* is empty although its operands are not."""
         if part.operator == "unless":
             return Silence(NO_MATCH, f"unless {_short(part.right)} removes all that it finds")
         is_filter = part.operator in (*COMPARISONS, "and")
@@ -279,7 +355,10 @@ class _Look:
         return Silence(NO_MATCH, f"no series of {_short(part.left)} matches one of {_short(part.right)}")
 
     def _series_that_end(self, comparison: Binary, bound: Vectors) -> Silence | None:
-        """That series end where *comparison* waits for 0, or that all of them do; None where they go on."""
+        """Explain that series end instead of satisfying *comparison*, or return None if they continue.
+
+        For a test for 0, it is enough that some end. Otherwise all must.
+        """
         vectors = self._evaluate(comparison.left, with_beginning=True)
         counts = vectors.present.sum(axis=0)
         is_less = counts < counts[0] if waits_for_0(comparison.operator, bound.values[0, 0]) else counts == 0
@@ -287,11 +366,12 @@ class _Look:
 
 
 def _is_vector(part: Expression) -> bool:
-    """Whether *part* can be empty; a number or a text cannot."""
+    """Return True if *part* can be empty, which a number or string cannot."""
     return isinstance(part, Selector | Call) or bool(children(part))
 
 
 def _agree(labels: Labels, others: dict[str, str]) -> bool:
+    """Return True if no label in *labels*, except the metric name, has a different value in *others*."""
     return all(others.get(name, value) == value for name, value in labels if name != NAME)
 
 
@@ -302,13 +382,14 @@ def _ends(part: Expression) -> Silence:
 
 
 def _too_few_samples(part: Expression) -> Silence:
+    """Explain why the function or aggregation *part* is empty although its arguments are not."""
     if any(isinstance(child, Range | Subquery) for child in children(part)):
         return Silence(NO_SERIES, f"the window of {_short(part)} has fewer than two samples")
     return Silence(NO_MATCH, f"{_short(part)} returns no series")
 
 
 def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> Silence:
-    """The first matcher of *selector* that none of the *series* of its metric passes."""
+    """Explain which matcher of *selector* is the first to exclude all *series* of its metric."""
     for matcher in selector.matchers:
         if not (passed := [labels for labels in series if matcher.matches(labels.get(matcher.name, ""))]):
             values = sorted({labels[matcher.name] for labels in series if matcher.name in labels})
@@ -319,7 +400,7 @@ def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> S
 
 
 def _nearest_value(name: str, operator: str, vectors: Vectors, bound: Vectors) -> Silence:
-    """How near *vectors*, which are called *name*, come to the *bound* on the right of the *operator*."""
+    """Describe how close *vectors*, called *name*, come to satisfying ``operator bound``."""
     threshold, values = float(bound.values[0, -1]), vectors.values[vectors.present]
     wanted = f"never {operator} {number(threshold)}"
     if not len(values := values[~np.isnan(values)]):
@@ -336,12 +417,12 @@ def _nearest_value(name: str, operator: str, vectors: Vectors, bound: Vectors) -
 
 
 def number(value: float) -> str:
-    """A value of a series in three figures, or all of them before the point."""
+    """Format a sample value with three significant digits, or in full from 1,000 on."""
     return f"{value:,.0f}" if 1000 <= abs(value) < 1e15 else f"{value:.3g}".replace("inf", "Inf")
 
 
 def _short(part: Expression) -> str:
-    """*part* as PromQL, without its matchers or its end where it is long."""
+    """Format *part* as PromQL. If that is too long, drop its matchers and then truncate it."""
     text = str(part)
     text = text if len(text) <= LONGEST_PART else MATCHERS.sub("", text)
     return text if len(text) <= LONGEST_PART else f"{text[:LONGEST_PART]}…"

@@ -1,6 +1,6 @@
-"""The dashboards of a run: each panel with its title, its unit and its query.
+"""The dashboards of a run, with the title, unit and query of each panel.
 
-Every query aggregates, so that the labels that are left name its lines. ``$__rate_interval`` is Grafana's variable.
+Every query aggregates, so the remaining labels name its lines. ``$__rate_interval`` is Grafana's variable.
 """
 
 from collections.abc import Mapping
@@ -12,11 +12,23 @@ Unit = Literal["count", "height", "share", "per second", "seconds", "bytes", "by
 
 
 class Panel(NamedTuple):
-    """*rest* makes one line of those that are not shown. In a panel that *is_harm*, higher is worse.
+    """A dashboard panel.
 
-    One that *needs_usage* says nothing where the input gives no usage of CPU and memory. One with *if_zero* says
-    nothing if all its values are 0, for that reason. *needs* says what gives it series. With a Focus, a panel that is
-    *about* nodes or Services has only some of them, and one about pods needs all that are not steady.
+    Attributes
+    ----------
+    rest
+        How the lines that are not shown are combined into one.
+    is_harm
+        Whether higher values are worse.
+    needs_usage
+        Whether the panel is meaningless if the input has no CPU and memory usage.
+    if_zero
+        If set, the reason why the panel is left out when all its values are 0.
+    needs
+        What the input must have for the panel to get series.
+    about
+        With a SeriesFocus, a panel about nodes or Services covers only some of them, and one about pods needs all
+        unsteady pods.
     """
 
     title: str
@@ -28,11 +40,11 @@ class Panel(NamedTuple):
     if_zero: str = ""
     needs: str = ""
     about: Literal["", "nodes", "pods", "Services"] = ""
-    most_lines: int = 4  # the one for the rest included
+    most_lines: int = 4  # Includes the line for the rest.
 
 
 class Dashboard(NamedTuple):
-    """*not_simulated* has the titles of further panels, each with what gxsim lacks for it."""
+    """A group of panels. *not_simulated* maps the titles of omitted panels to what gxsim lacks for them."""
 
     title: str
     panels: tuple[Panel, ...]
@@ -44,7 +56,7 @@ def _rate(selector: str) -> str:
 
 
 def _requested(resource: str) -> str:
-    """The share of *resource* that the pods on each node request."""
+    """Build the query for the fraction of each node's allocatable *resource* that its pods request."""
     return (
         f'sum by (node) (kube_pod_container_resource_requests{{resource="{resource}"}} and on (namespace, pod) '
         f'kube_pod_status_phase{{phase=~"Pending|Running"}} == 1) '
@@ -259,7 +271,7 @@ BLOCK_TIME = Panel(
     "Average block time", "seconds", f"1 / (max by (channel) ({_rate('fabric_ledger_height')}) > 0)", "highest"
 )
 
-WITH_A_FOCUS = {PHASES: NOT_RUNNING}  # what takes the place of a panel that needs every pod
+WITH_A_FOCUS = {PHASES: NOT_RUNNING}  # Substitutes for the panels that need every pod.
 OF_ANY_CLUSTER = (
     Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
     Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS, P95)),

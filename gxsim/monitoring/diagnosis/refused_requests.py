@@ -1,4 +1,4 @@
-"""The scrapes and notifications of a monitoring that network policies refuse in a run."""
+"""Find the scrapes and notifications that NetworkPolicies deny during a run."""
 
 from collections.abc import Iterable, Iterator
 
@@ -15,13 +15,18 @@ from gxsim.simulation.dependencies.pod_links import Refused, while_placed
 
 
 def refused_scrapes(run: Run, setup: MonitoringSetup) -> Iterator[Refused]:
-    """Of each Prometheus to its targets and to what finds them, and of the exporters among these to what they read."""
-    return _by_workloads(run, (block for one in setup.prometheuses for block in _of_scrapes(run, one)))
+    """Yield the denied connections from each Prometheus to its targets and the API server.
+
+    Connections from its exporters to what they read are included.
+    """
+    return _by_workloads(run, (block for prometheus in setup.prometheuses for block in _of_scrapes(run, prometheus)))
 
 
 def refused_notifications(run: Run, setup: MonitoringSetup) -> Iterator[Refused]:
-    """Of each Prometheus to its Alertmanagers, and of these to their receivers."""
-    return _by_workloads(run, (block for one in setup.prometheuses for block in _of_notifications(run, one)))
+    """Yield the denied connections from each Prometheus to its Alertmanagers, and from those to receivers."""
+    return _by_workloads(
+        run, (block for prometheus in setup.prometheuses for block in _of_notifications(run, prometheus))
+    )
 
 
 def _of_scrapes(run: Run, prometheus: Prometheus) -> Iterator[Block]:
@@ -42,12 +47,18 @@ def _of_notifications(run: Run, prometheus: Prometheus) -> Iterator[Block]:
             yield from blocks_of_posts(run, alertmanager, sender)
         receivers = alertmanager.routing.receivers.values() if alertmanager.routing else ()
         for pod in pods_of(run, alertmanager.workload):
-            own = (need for receiver in receivers for one in receiver for need in run.once(needs, pod, one))
-            yield from (block for need in own for block in need.blocks)
+            dependencies = (
+                dependency
+                for receiver in receivers
+                for integration in receiver
+                for dependency in run.once(needs, pod, integration)
+            )
+            yield from (block for dependency in dependencies for block in dependency.blocks)
 
 
 def _by_workloads(run: Run, blocks: Iterable[Block]) -> Iterator[Refused]:
+    """Convert distinct *blocks* to denials between workloads, limited to the time when both pods are scheduled."""
     for block in dict.fromkeys(blocks):
         sides = ([pod] for pod in (block.caller, block.endpoint.pod) if pod != NONE)
-        for refusal in while_placed(run.timeline, [block.refusal], *sides):
-            yield Refused(workload_of(run.state, block.caller), block.target(run), block.port, refusal)
+        for denial in while_placed(run.timeline, [block.refusal], *sides):
+            yield Refused(workload_of(run.state, block.caller), block.target(run), block.port, denial)

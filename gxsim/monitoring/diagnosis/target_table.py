@@ -1,4 +1,4 @@
-"""The table ``scrape_targets``: which targets no Prometheus scrapes when a run ends, and why."""
+"""Build the ``scrape_targets`` table: which targets are up at the end of a run, and why the others are not."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ SCRAPE_TARGETS = TableSchema(
 
 
 def scrape_targets(run: Run, setup: MonitoringSetup) -> tuple[Table, list[Note]]:
-    """The table of the targets that discovery lists at the end of *run*, and notes on what it rests on."""
+    """Return the table of the targets that discovery lists at the end of *run*, and notes on its assumptions."""
     end_s = run.timeline.horizon_s
     replicas = [replica for prometheus in setup.prometheuses for replica in scraped(run, prometheus)]
     seen = defaultdict[tuple[str, Labels], list[tuple[Scraped, Target]]](list)
@@ -41,12 +41,12 @@ def scrape_targets(run: Run, setup: MonitoringSetup) -> tuple[Table, list[Note]]
 
 
 def _why_down(run: Run, views: Sequence[tuple[Scraped, Target]]) -> str:
-    """Why none of the replicas in *views* scrapes its target at the end; empty if one does."""
+    """Explain why no replica in *views* scrapes the target at the end of the run, or return "" if one does."""
     end_s = run.timeline.horizon_s
     running = [target for replica, target in views if any(from_s <= end_s < to_s for from_s, to_s in replica.lives_s)]
     if not running:
         return "Prometheus does not run"
     if any(target.up.at(end_s) for target in running):
         return ""
-    refusal = why_blocked(run, running[0].blocks, end_s)
-    return f"Prometheus {refusal}" if refusal else "its scrapes fail"
+    denial = why_blocked(run, running[0].blocks, end_s)
+    return f"Prometheus {denial}" if denial else "its scrapes fail"

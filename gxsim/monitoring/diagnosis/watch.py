@@ -1,4 +1,4 @@
-"""What the monitoring makes of a run: the series of each Prometheus, the alerts that fire, who is notified."""
+"""Run the whole monitoring stack over a run: scrape it, evaluate the rules and deliver the alerts."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -10,21 +10,21 @@ from typing import NamedTuple
 from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus
-from gxsim.monitoring.alertmanager.delivery import Delivery
 from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
-from gxsim.monitoring.alertmanager.notifications import deliveries, sent_labels
+from gxsim.monitoring.alertmanager.notifications import Delivery, deliveries, sent_labels
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.rules.activation import Activation, Evaluated
+from gxsim.monitoring.rules.alert_states import Activation, Evaluated
 from gxsim.monitoring.rules.manager import evaluate_run
 from gxsim.monitoring.scrape.scraped import Scraped
 from gxsim.monitoring.scraper import scraped
 
 
 class Firing(NamedTuple):
-    """An alert that fires on some replica, in seconds of the run; one that lasts to the end ends at infinity.
+    """An alert that fires on at least one replica. Times are seconds of the run.
 
-    *rule* is a position in ``alerting_rules``. One that *is_cut_off* ends as its Prometheus stops.
+    *rule* is an index into ``alerting_rules``. *ended_s* is infinite if it still fires at the end. *is_cut_off* means
+    that it was forgotten, as when its Prometheus stops, instead of being resolved.
     """
 
     rule: int
@@ -38,13 +38,13 @@ class Firing(NamedTuple):
 
 
 def alerting_rules(setup: MonitoringSetup) -> list[Rule]:
-    """The alerting rules of *setup* in their order, each once."""
+    """Return the distinct alerting rules of *setup*, in order."""
     groups = (group for prometheus in setup.prometheuses for group in prometheus.groups)
     return list(dict.fromkeys(rule for group in groups for rule in group.rules if rule.is_alert))
 
 
 class Replica:
-    """One replica of a Prometheus in *run*: its *series*, and what its rules make of them."""
+    """One Prometheus replica in *run*, with its scraped *series* and its evaluated rules."""
 
     def __init__(self, run: Run, series: Scraped):
         self.run, self.scraped, prometheus = run, series, series.prometheus
@@ -59,9 +59,9 @@ class Replica:
 
     @cached_property
     def recording_rules(self) -> Mapping[str, Sequence[Rule]]:
-        """The recording rules by the name of their series."""
+        """The recording rules, by the name of the metric that they write."""
         rules = sorted((rule for rule in self.groups if not rule.is_alert), key=lambda rule: rule.name)
-        return {name: list(own) for name, own in groupby(rules, lambda rule: rule.name)}
+        return {name: list(writers) for name, writers in groupby(rules, lambda rule: rule.name)}
 
     @cached_property
     def activations(self) -> Mapping[Rule, Sequence[Activation]]:
@@ -72,81 +72,96 @@ class Replica:
         return by_rule
 
     def interval_s(self, rule: Rule) -> float:
-        """How often *rule* is evaluated."""
+        """Return the evaluation interval of *rule*."""
         return self.groups[rule].interval_s or self.scraped.prometheus.evaluation_interval_s
 
-    def tried(self, others: Mapping[Rule, Rule]) -> Evaluated:
-        """What the *others* would do on the same series, each in place of a rule."""
-        own = ((self.groups[rule], other) for rule, other in others.items() if rule in self.groups)
-        groups: tuple[RuleGroup, ...] = tuple(replace(group, rules=(other,)) for group, other in own)
+    def tried(self, substitutes: Mapping[Rule, Rule]) -> Evaluated:
+        """Evaluate the values of *substitutes* on the same series, each in the group of the rule that is its key."""
+        in_groups = ((self.groups[rule], substitute) for rule, substitute in substitutes.items() if rule in self.groups)
+        groups: tuple[RuleGroup, ...] = tuple(replace(group, rules=(substitute,)) for group, substitute in in_groups)
         return evaluate_run(self.run, replace(self.scraped, prometheus=replace(self.scraped.prometheus, groups=groups)))
 
 
 class Watch:
-    """The monitoring *setup* in *run*."""
+    """What the monitoring *setup* observes during *run*."""
 
     def __init__(self, run: Run, setup: MonitoringSetup):
         self.run, self.setup, self.rules = run, setup, alerting_rules(setup)
-        self._prometheuses = [[Replica(run, one) for one in scraped(run, each)] for each in setup.prometheuses]
+        self._prometheuses = [
+            [Replica(run, series) for series in scraped(run, prometheus)] for prometheus in setup.prometheuses
+        ]
         self.replicas = [replica for replicas in self._prometheuses for replica in replicas]
 
     @cached_property
     def firings(self) -> list[Firing]:
-        """The alerts that fire at some time from the start of the run on, by their beginning."""
+        """The alerts that fire at any time from t = 0 on, with their deliveries, sorted by firing time."""
         positions = {rule: position for position, rule in enumerate(self.rules)}
-        found = list[Firing]()
+        firings = list[Firing]()
         for replicas in self._prometheuses:
-            sent = deliveries(self.run, [(one.scraped, one.evaluated) for one in replicas])
+            sent = deliveries(self.run, [(replica.scraped, replica.evaluated) for replica in replicas])
             for replica in replicas:
-                own = self._firings(replica.evaluated, positions, sent)
-                found += (_with_missed_receivers(replica.scraped.prometheus, firing) for firing in own)
-        return _merged(found)
+                replica_firings = self._firings(replica.evaluated, positions, sent)
+                firings += (_with_missed_receivers(replica.scraped.prometheus, firing) for firing in replica_firings)
+        return _merged(firings)
 
-    def tried(self, others: Mapping[Rule, Rule]) -> list[Firing]:
-        """The firings of the *others*, each under the position of the rule that it stands for."""
-        positions = {others[rule]: position for position, rule in enumerate(self.rules) if rule in others}
-        replicas = self.replicas if others else ()
-        return _merged(one for replica in replicas for one in self._firings(replica.tried(others), positions, {}))
+    def tried(self, substitutes: Mapping[Rule, Rule]) -> list[Firing]:
+        """Return the firings of the values of *substitutes*, each under the index of the rule that it replaces."""
+        positions = {substitutes[rule]: position for position, rule in enumerate(self.rules) if rule in substitutes}
+        replicas = self.replicas if substitutes else ()
+        return _merged(
+            firing for replica in replicas for firing in self._firings(replica.tried(substitutes), positions, {})
+        )
 
     def replicas_of(self, rule: Rule) -> list[Replica]:
-        """The replicas that evaluate *rule*."""
+        """Return the replicas that evaluate *rule*."""
         return [replica for replica in self.replicas if rule in replica.groups]
 
     def _firings(
         self, evaluated: Evaluated, positions: Mapping[Rule, int], sent: Mapping[Activation, tuple[Delivery, ...]]
     ) -> Iterator[Firing]:
+        """Convert the activations in *evaluated* that fire during the run. *positions* gives the index of each rule."""
         time_s = self.run.time_s
-        for one in evaluated.activations:
-            ended_s = math.inf if one.ended_ms is None else time_s(one.ended_ms)
-            if one.firing_ms is not None and ended_s > 0:
-                times_s = time_s(one.pending_ms), time_s(one.firing_ms), ended_s
-                yield Firing(positions[one.rule], one.labels, one.value, *times_s, one.is_cut_off, sent.get(one, ()))
+        for activation in evaluated.activations:
+            ended_s = math.inf if activation.ended_ms is None else time_s(activation.ended_ms)
+            if activation.firing_ms is not None and ended_s > 0:
+                times_s = time_s(activation.pending_ms), time_s(activation.firing_ms), ended_s
+                yield Firing(
+                    positions[activation.rule],
+                    activation.labels,
+                    activation.value,
+                    *times_s,
+                    activation.is_cut_off,
+                    sent.get(activation, ()),
+                )
 
 
 def _with_missed_receivers(prometheus: Prometheus, firing: Firing) -> Firing:
-    """*firing* with the receivers that it seems meant for, and that its routes pass by."""
-    sent = ((one.routing, dict(sent_labels(prometheus, firing.labels, one))) for one in prometheus.alertmanagers)
-    missed = (pair for routes, labels in sent if routes and labels for pair in missed_receivers(routes, labels).items())
-    more = (Delivery(receiver=receiver, notified_ms=None, why_not=why) for receiver, why in missed)
-    return firing._replace(deliveries=(*firing.deliveries, *more))
+    """Add an undelivered entry to *firing* for each receiver that its routes narrowly miss."""
+    missed = []
+    for alertmanager in prometheus.alertmanagers:
+        labels = dict(sent_labels(prometheus, firing.labels, alertmanager))
+        if alertmanager.routing and labels:
+            for receiver, reason in missed_receivers(alertmanager.routing, labels).items():
+                missed.append(Delivery(receiver=receiver, notified_ms=None, why_not=reason))
+    return firing._replace(deliveries=(*firing.deliveries, *missed))
 
 
 def _merged(firings: Iterable[Firing]) -> list[Firing]:
-    """*firings* with those of several replicas as one, where they overlap."""
+    """Merge the overlapping *firings* of the same alert on different replicas, and sort by firing time."""
     merged = list[Firing]()
-    for one in sorted(firings, key=lambda one: (one.rule, one.labels, one.firing_s)):
-        if not merged or merged[-1][:2] != one[:2] or merged[-1].ended_s <= one.firing_s:
-            merged.append(one)
+    for firing in sorted(firings, key=lambda firing: (firing.rule, firing.labels, firing.firing_s)):
+        if not merged or merged[-1][:2] != firing[:2] or merged[-1].ended_s <= firing.firing_s:
+            merged.append(firing)
             continue
-        first, last = merged[-1], max(merged[-1], one, key=lambda each: each.ended_s)
-        both = _soonest((*first.deliveries, *one.deliveries))
-        merged[-1] = first._replace(ended_s=last.ended_s, is_cut_off=last.is_cut_off, deliveries=both)
-    return sorted(merged, key=lambda one: (one.firing_s, one.rule, one.labels))
+        first, last = merged[-1], max(merged[-1], firing, key=lambda candidate: candidate.ended_s)
+        combined = _soonest((*first.deliveries, *firing.deliveries))
+        merged[-1] = first._replace(ended_s=last.ended_s, is_cut_off=last.is_cut_off, deliveries=combined)
+    return sorted(merged, key=lambda firing: (firing.firing_s, firing.rule, firing.labels))
 
 
 def _soonest(sent: Sequence[Delivery]) -> tuple[Delivery, ...]:
-    """One of *sent* for each receiver; that a replica reaches no Alertmanager does not count if another does."""
-    soonest = dict[str, Delivery]()
-    for one in sorted(sent, key=lambda one: (one.notified_ms is None, one.notified_ms or 0)):
-        soonest.setdefault(one.receiver, one)
-    return tuple(one for one in soonest.values() if one.receiver or len(soonest) == 1)
+    """Keep the earliest delivery per receiver. Drop "reached no Alertmanager" if another replica reached one."""
+    earliest = dict[str, Delivery]()
+    for delivery in sorted(sent, key=lambda delivery: (delivery.notified_ms is None, delivery.notified_ms or 0)):
+        earliest.setdefault(delivery.receiver, delivery)
+    return tuple(delivery for delivery in earliest.values() if delivery.receiver or len(earliest) == 1)

@@ -1,22 +1,26 @@
-"""What Alertmanager says of itself; the names are those that the rules of its mixin read."""
+"""Alertmanager's own metrics, as far as the rules of its mixin read them."""
 
 from gxsim.kube.state import PHASE_RUNNING
 from gxsim.model.prometheus.prometheus import ALERTMANAGER
 from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, total
-from gxsim.monitoring.exporters.monitoring_metrics import fixed, process_start_time
+from gxsim.monitoring.exporters.hosts import fixed
+from gxsim.monitoring.exporters.prometheus import process_start_time
 from gxsim.monitoring.scrape.reachability import reaches
 
-CLUSTER_PORT = 9094  # the default of --cluster.listen-address
+CLUSTER_PORT = 9094  # The default of --cluster.listen-address.
 
 
 def _peers(run: Run, endpoint: Endpoint) -> dict[int, Signal]:
-    """For each other pod of its StatefulSet, 1 while it is reached; pods of other workloads form no cluster."""
-    own = run.health.own
-    if endpoint.pod == NONE or own.pod_workloads[endpoint.pod].kind != "StatefulSet":
+    """Map each other pod of the StatefulSet to a signal that is 1 while it is reachable.
+
+    Pods of other workload kinds do not form a cluster.
+    """
+    local_health = run.health.own
+    if endpoint.pod == NONE or local_health.pod_workloads[endpoint.pod].kind != "StatefulSet":
         return {}
-    others = (pod for pod in own.pods(own.pod_workloads[endpoint.pod]) if pod != endpoint.pod)
+    others = (pod for pod in local_health.pods(local_health.pod_workloads[endpoint.pod]) if pod != endpoint.pod)
     return {pod: reaches(run, endpoint.pod, Endpoint(pod=pod, port=CLUSTER_PORT)) for pod in others}
 
 
@@ -25,6 +29,7 @@ def _members(run: Run, endpoint: Endpoint) -> list[Exposed]:
 
 
 def _failed_peers(run: Run, endpoint: Endpoint) -> list[Exposed]:
+    """Count the peers that are Running but unreachable."""
     failed = (
         all_of(run.column("pod_exists", pod), run.column_in("pod_phase", pod, PHASE_RUNNING), reached.scaled(-1.0, 1.0))
         for pod, reached in _peers(run, endpoint).items()

@@ -1,7 +1,7 @@
-"""kube-apiserver: its requests, what etcd makes of them, and the aggregated APIs.
+"""Metrics of kube-apiserver: requests, the effect of etcd failures on them, and aggregated APIs.
 
-Names and labels are those of pkg/endpoints/metrics/metrics.go in kubernetes/apiserver, and of
-pkg/controllers/status/metrics in kubernetes/kube-aggregator.
+Names and labels follow pkg/endpoints/metrics/metrics.go in kubernetes/apiserver and pkg/controllers/status/metrics in
+kubernetes/kube-aggregator.
 """
 
 from collections.abc import Iterator, Mapping
@@ -24,8 +24,8 @@ from gxsim.monitoring.exporters.hosts import node_of, occurrences, rises_s
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.states import FAILS
 
-BOUNDS_S = (0.05, 0.1, 0.4, 1, 2, 5, 10, 30, 60)  # of the real buckets, those that objectives are written for
-USUAL_S = 0.01  # chosen: what a request takes while nothing is wrong
+BOUNDS_S = (0.05, 0.1, 0.4, 1, 2, 5, 10, 30, 60)  # The subset of the real buckets that SLOs use.
+USUAL_S = 0.01  # Assumed request latency without faults.
 METRICS_API = "v1beta1.metrics.k8s.io"
 ASSUMED_REQUESTS = (
     "each API server gets 10 reads and 10 writes a second, which all need etcd and take 10 ms and what a slow commit "
@@ -34,7 +34,7 @@ ASSUMED_REQUESTS = (
 
 
 class Requests(NamedTuple):
-    """Requests of one kind, and how many of them an API server gets a second."""
+    """A kind of API request and its *rate* per second at each API server."""
 
     verb: str
     group: str
@@ -44,11 +44,11 @@ class Requests(NamedTuple):
 
     @property
     def labels(self) -> dict[str, str]:
-        own = {"verb": self.verb, "group": self.group, "resource": self.resource, "scope": self.scope}
-        return own | {"version": "v1", "component": "apiserver"}
+        request_labels = {"verb": self.verb, "group": self.group, "resource": self.resource, "scope": self.scope}
+        return request_labels | {"version": "v1", "component": "apiserver"}
 
 
-REQUESTS = (  # chosen: one for each objective of kubernetes-mixin
+REQUESTS = (  # Assumed: one kind for each SLO of kubernetes-mixin.
     Requests("GET", "coordination.k8s.io", "leases", "resource", 8.0),
     Requests("LIST", "", "pods", "namespace", 1.0),
     Requests("LIST", "", "nodes", "cluster", 1.0),
@@ -57,6 +57,7 @@ REQUESTS = (  # chosen: one for each objective of kubernetes-mixin
 
 
 def _shares_by_code(run: Run, endpoint: Endpoint, requests: Requests) -> Mapping[str, Signal]:
+    """Return the fraction of *requests* that gets each HTTP status code."""
     time_out, refuses_writes = run.once(etcd_failures, node_of(run, endpoint))
     if requests.verb != "PUT":
         return {"200": time_out.scaled(-1.0, 1.0), "504": time_out}
@@ -79,6 +80,7 @@ def _terminations(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _durations(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    """Yield the rate and latency of each kind of request. Writes include the etcd commit time."""
     time_out = run.once(etcd_failures, node_of(run, endpoint)).time_out
     timeout_s = run.case.model.control_plane.request_timeout_s
     for requests in REQUESTS:
@@ -88,7 +90,10 @@ def _durations(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
 
 
 def _aggregated_apis(run: Run) -> Mapping[str, Signal]:
-    """1 while the Service behind each APIService fails, by its name; metrics-server has one, in the input or not."""
+    """Map each APIService name to a signal that is 1 while its Service is down.
+
+    metrics-server has an APIService even if the input lacks it.
+    """
     server = metrics_server(run.state)
     services = {METRICS_API: server.key} if server else {}
     for document in run.case.objects:
@@ -103,6 +108,7 @@ def _unavailable(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _times_unavailable(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """Count how often each APIService has become unavailable."""
     for name, fails in run.once(_aggregated_apis).items():
         count = occurrences(rises_s(fails), restarts_s(run, endpoint))
         yield Exposed({"name": name, "reason": "MissingEndpoints"}, count)

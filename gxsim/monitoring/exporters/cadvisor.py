@@ -1,6 +1,6 @@
-"""cAdvisor in the kubelet: CPU and memory of each container, of each pod's cgroup, and of the root cgroup.
+"""Metrics of the kubelet's cAdvisor: CPU and memory of containers, pod cgroups and the root cgroup.
 
-Names and labels are those of prometheus.go and prometheus_machine.go in lib/metrics of google/cadvisor, and of
+Names and labels follow prometheus.go and prometheus_machine.go in lib/metrics of google/cadvisor, and
 containerPrometheusLabelsFunc in pkg/kubelet/server/server.go of kubernetes.
 """
 
@@ -31,16 +31,17 @@ from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_byt
 from gxsim.monitoring.promql.series import Floats
 
 PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go
-# Only these have the time of their reading (collectContainersInfo); NewMainKubelet clears that of ``machine_*``.
+# Only these carry their own timestamps (collectContainersInfo). NewMainKubelet clears those of ``machine_*``.
 FROM_STATISTICS = ("container_cpu_*", "container_memory_*", "container_last_seen")
 SHARED = "the containers of a pod share its usage as they do its limits, else its requests"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Cgroup:
-    """A container of *pod* on *node*, the pod as a whole, or with ``NONE`` the node; a limit of 0 is none.
+    """The cgroup of a container, of a whole *pod*, or of the *node* if *pod* is ``NONE``.
 
-    It uses these shares of what its pod does, and begins anew at each of *starts_s*.
+    It accounts for the given shares of its pod's usage, and its counters reset at each of *starts_s*. A limit of 0
+    means unlimited.
     """
 
     labels: Mapping[str, str]
@@ -55,6 +56,7 @@ class Cgroup:
 
 
 def _cgroups(run: Run, node: int) -> list[Cgroup]:
+    """Return the root cgroup of *node* and the cgroups of all pods that ever run on it."""
     boots = boots_s(run, node)
     root = Cgroup(
         labels={"id": "/"}, node=node, exists=constant(1.0), starts_s=boots, limit_bytes=capacity_bytes(run, node)
@@ -63,7 +65,10 @@ def _cgroups(run: Run, node: int) -> list[Cgroup]:
 
 
 def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
-    """The cgroup of *pod*, which outlasts the restarts of its containers, and those of these."""
+    """Yield the cgroup of *pod*, which survives container restarts, and those of its containers.
+
+    *boots* holds the boot times of *node* in seconds.
+    """
     template, running = template_of(run, pod), run.column("pod_running", pod)
     containers = lasting_containers(template)
     uid = run.state.uid_of_input(pod) or f"{int(run.state.pod_draw_key[pod]):016x}"
@@ -82,9 +87,14 @@ def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
     starts_s, shares = run.starts_s(pod), zip(_shares(containers, "cpu"), _shares(containers, "memory"), strict=True)
     for container, (cpu_share, memory_share) in zip(containers, shares, strict=True):
         name = f"{uid}-{container.name}"
-        own = {"id": f"{labels['id']}/{name}", "name": name, "container": container.name, "image": container.image}
+        container_labels = {
+            "id": f"{labels['id']}/{name}",
+            "name": name,
+            "container": container.name,
+            "image": container.image,
+        }
         yield Cgroup(
-            labels=labels | own,
+            labels=labels | container_labels,
             node=node,
             pod=pod,
             exists=running,
@@ -97,25 +107,29 @@ def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
 
 
 def _shares(containers: Sequence[Container], resource: str) -> list[float]:
-    """The share of each of *containers* in what their pod uses of *resource*."""
+    """Split a pod's usage of *resource* among its *containers*: by limits, else by requests, else evenly."""
     limits = [container.limits.get(resource, 0) for container in containers]
     requests = [container.requests.get(resource, 0) for container in containers]
-    weights = limits if all(limits) else requests if any(requests) else [1] * len(containers)
+    if all(limits):
+        weights = limits
+    else:
+        weights = requests if any(requests) else [1] * len(containers)
     return [weight / sum(weights) for weight in weights]
 
 
-def _metric(signal_of: Callable[[Run, Cgroup], Signal | None], **labels: str) -> Metric:
-    """The metric with a series for each cgroup of which *signal_of* gives one, for as long as that exists."""
+def _metric(value: Callable[[Run, Cgroup], Signal | None], **labels: str) -> Metric:
+    """Build a metric with a series per existing cgroup. *value* returns its signal, or None for no series."""
 
     def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         for cgroup in run.once(_cgroups, endpoint.node):
-            if (signal := signal_of(run, cgroup)) is not None:
+            if (signal := value(run, cgroup)) is not None:
                 yield Exposed({**cgroup.labels, **labels}, signal.during(cgroup.exists))
 
     return series
 
 
 def _cores(run: Run, cgroup: Cgroup) -> Signal:
+    """Return the CPU cores that *cgroup* uses."""
     cpu = run.once(node_cpu, cgroup.node)
     if cgroup.pod == NONE:
         return cpu.busy
@@ -125,11 +139,15 @@ def _cores(run: Run, cgroup: Cgroup) -> Signal:
 
 
 def _periods(run: Run, cgroup: Cgroup) -> Signal | None:
+    """Count the CFS periods of *cgroup*. Return None if it has no CPU limit."""
     return counter(constant(1 / PERIOD_S), cgroup.starts_s) if cgroup.limit_cores else None
 
 
 def _throttled_periods(run: Run, cgroup: Cgroup) -> Signal | None:
-    """A cgroup is throttled in each period while it wants more than its limit and its node gives it that much."""
+    """Count the CFS periods in which *cgroup* is throttled. Return None if it has no CPU limit.
+
+    It is throttled in every period while it wants more than its limit and the node grants the full limit.
+    """
     if not cgroup.limit_cores:
         return None
     if cgroup.pod not in run.once(node_cpu, cgroup.node).pods:
@@ -156,6 +174,8 @@ def _start_time(run: Run, cgroup: Cgroup) -> Signal:
 
 
 def _machine(amount: Callable[[Run, int], float]) -> Metric:
+    """Build a metric with the constant *amount* of the node, or without a series if that is unknown."""
+
     def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         if 0 < (value := amount(run, endpoint.node)) < np.inf:
             yield Exposed({}, constant(value))

@@ -1,4 +1,4 @@
-"""What the processes of Kubernetes have in common: when each runs, what it says of itself, and its calls of the API."""
+"""Signals and metrics that all Kubernetes components share: uptime, build info and API client requests."""
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
@@ -15,7 +15,7 @@ from gxsim.monitoring.base.signals import Signal, combined, constant, counter, s
 from gxsim.monitoring.exporters.hosts import host_runs, is_cut_off, kubelet_runs, node_of, rises_s, start_time
 from gxsim.monitoring.promql.series import Floats
 
-CALL_RATE = 1.0  # chosen: reads a second of each process, and as many writes
+CALL_RATE = 1.0  # Assumed reads per second of each process. Writes have the same rate.
 ASSUMED_BY_COMPONENTS = {
     "rest_client_requests_total": f"each process sends {CALL_RATE:g} read and as many writes a second to the API",
     "process_start_time_seconds": "processes started three days before the run",
@@ -23,27 +23,30 @@ ASSUMED_BY_COMPONENTS = {
 
 
 class EtcdFailures(NamedTuple):
-    """1 while the requests of an API server *time_out* for etcd, and while etcd *refuses_writes* over its quota."""
+    """Signals that are 1 while API requests *time_out* on etcd, and while etcd *rejects_writes* over its quota."""
 
     time_out: Signal
     refuses_writes: Signal
 
 
 def etcd_group(run: Run) -> ConsensusGroup | None:
-    """The consensus group that the API servers live on; None where its members are on no nodes."""
+    """Return the consensus group of the control plane, or None if its members do not run on nodes."""
     return next((group for group in run.case.model.consensus_groups if group.control_plane), None)
 
 
 def is_open(run: Run, action: str, component: str) -> Signal:
-    """1 while a fault of ComponentChaos with *action* lasts at *component*."""
+    """Return a signal that is 1 while a ComponentChaos fault with *action* is active on *component*."""
     events = [event for event in run.timeline.fault_events if event.action == action and component in event.targets]
     return steps([event.time_s for event in events], np.cumsum([2 * event.begins - 1 for event in events]) > 0)
 
 
 def process_runs(run: Run, process: str, node: int) -> Signal:
-    """1 while *process* runs on *node*; with K3s each one ends with the kubelet and with the member of etcd."""
-    is_one = run.case.model.control_plane.single_process
-    if node >= 0 and (is_one or process == KUBELET):
+    """Return a signal that is 1 while *process* runs on *node*.
+
+    In K3s, all components exit together with the kubelet and the etcd member.
+    """
+    is_single_process = run.case.model.control_plane.single_process
+    if node >= 0 and (is_single_process or process == KUBELET):
         conditions = [run.once(kubelet_runs, node)]
     else:
         conditions = [run.once(host_runs, node)]
@@ -55,34 +58,34 @@ def process_runs(run: Run, process: str, node: int) -> Signal:
 
 
 def runs(run: Run, endpoint: Endpoint) -> Signal:
-    """1 while the process of *endpoint* runs."""
+    """Return a signal that is 1 while the process of *endpoint* runs."""
     return run.once(process_runs, endpoint.process, node_of(run, endpoint))
 
 
 def restarts_s(run: Run, endpoint: Endpoint) -> Floats:
-    """When the process of *endpoint* started within the run."""
-    own_s = rises_s(runs(run, endpoint))
-    return own_s if endpoint.pod == NONE else np.union1d(own_s, run.starts_s(endpoint.pod))
+    """Return the times at which the process of *endpoint* started during the run."""
+    process_starts_s = rises_s(runs(run, endpoint))
+    return process_starts_s if endpoint.pod == NONE else np.union1d(process_starts_s, run.starts_s(endpoint.pod))
 
 
 def has_api_server(run: Run) -> Signal:
-    """1 while some API server runs, with etcd or without."""
+    """Return a signal that is 1 while any API server runs, with or without etcd."""
     nodes = nodes_of(run, API_SERVER)
     outside = [NONE] if run.case.model.control_plane.servers_outside or not nodes else []
     return combined(np.sign, total(run.once(process_runs, API_SERVER, node) for node in (*nodes, *outside)))
 
 
 def authorizes(run: Run, cached_s: float) -> Signal:
-    """1 while a process can have the token of a scrape reviewed by an API server, or remembers it for *cached_s*.
+    """Return a signal that is 1 while a process can verify a scrape's token, by API review or from its cache.
 
-    A review needs no etcd, as it reads listers (pkg/controller/serviceaccount/tokengetter.go). It is assumed that the
-    last one came just before the API servers stopped: *cached_s* counts from the review, so it is the longest time.
+    A review needs no etcd because it reads listers (pkg/controller/serviceaccount/tokengetter.go). The last review is
+    assumed to happen just before the API servers stop, so the full *cached_s* applies.
     """
     return within((begin_s, end_s + cached_s) for begin_s, end_s in run.once(has_api_server).intervals())
 
 
 def etcd_failures(run: Run, node: int) -> EtcdFailures:
-    """When etcd fails the API server on *node*."""
+    """Return when etcd makes the requests of the API server on *node* fail."""
     is_full = run.once(is_open, "etcd-nospace", ETCD)
     time_out = combined(
         lambda writes, full, cut_off: ((writes == 0) & (full == 0)) | (cut_off > 0),
@@ -94,7 +97,7 @@ def etcd_failures(run: Run, node: int) -> EtcdFailures:
 
 
 def _calls(run: Run, node: int, is_api_server: bool) -> Mapping[tuple[str, str], Signal]:
-    """The calls a second of a process on *node* by method and code; an API server calls itself."""
+    """Return the API request rates of a process on *node* by method and status code. An API server calls itself."""
     failures = run.once(etcd_failures, node if is_api_server else NONE)
     reaches = constant(1.0)
     if not is_api_server:
@@ -112,7 +115,7 @@ def _calls(run: Run, node: int, is_api_server: bool) -> Mapping[tuple[str, str],
 
 
 def _client_requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    """Those of ``_calls`` that the process ever makes."""
+    """Yield ``rest_client_requests_total`` for each method and code that ever occurs."""
     node, is_api_server = node_of(run, endpoint), endpoint.process == API_SERVER
     calls = run.once(_calls, node if is_cut_off(run, node).values.any() else NONE, is_api_server)
     for (method, code), rate in calls.items():
@@ -121,7 +124,7 @@ def _client_requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _build_info(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    """The version in the tag of the image, else that of the kubelet beside the process, else of the first one."""
+    """Yield the version from the image tag, else from the kubelet of the same node, else of the first node."""
     node, nodes = node_of(run, endpoint), run.state.nodes
     tag = endpoint.image.partition("@")[0].rpartition("/")[2].partition(":")[2]
     for version in (tag, nodes[max(node, 0)].kubelet_version):

@@ -1,4 +1,4 @@
-"""kube-scheduler, kube-controller-manager and kube-proxy: whether they run, which one leads, and the pods that wait."""
+"""Metrics of kube-scheduler, kube-controller-manager and kube-proxy: uptime, leader election and Pending pods."""
 
 from collections.abc import Iterator
 
@@ -16,11 +16,12 @@ CACHED_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver p
 
 
 def _answers(run: Run, endpoint: Endpoint) -> Signal:
+    """Return a signal that is 1 while the process runs and can verify the token of a scrape."""
     return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
 
 
 def _leads(run: Run, endpoint: Endpoint) -> Signal:
-    """1 while the process holds its lease; without leader election each one works."""
+    """Return a signal that is 1 while the process holds its Lease. Without leader election it is always 1."""
     node, is_elected = node_of(run, endpoint), run.case.model.control_plane.leader_election
     leader, renews = run.level("control_plane_leader"), run.level("apiserver_up")
     return combined(lambda leaders, is_up: ((leaders == node) & (is_up > 0)) | (not is_elected), leader, renews)
@@ -32,19 +33,19 @@ def _leader_status(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _unbound_pods(run: Run) -> Signal:
-    """How many pods wait for a node."""
+    """Count the pods that exist but have no node."""
     bindings = run.timeline.changes("pod_node")
     created = run.timeline.changes("pod_exists")
     created_s = np.full(len(run.state.pod_names), np.inf)
     np.minimum.at(created_s, created.rows, created.times_s)
-    at_once = bindings.rows[bindings.times_s <= created_s[bindings.rows]]
+    bound_at_creation = bindings.rows[bindings.times_s <= created_s[bindings.rows]]
     return total(
         combined(
             lambda node, exists: (node == PENDING) & (exists > 0),
             run.column("pod_node", pod),
             run.column("pod_exists", pod),
         )
-        for pod in np.setdiff1d(created.rows, at_once).tolist()
+        for pod in np.setdiff1d(created.rows, bound_at_creation).tolist()
     )
 
 

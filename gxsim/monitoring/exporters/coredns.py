@@ -1,4 +1,4 @@
-"""CoreDNS: the queries that each of its pods answers; names and labels are those of its plugin ``metrics``."""
+"""Metrics of CoreDNS: the queries that each pod answers. Names and labels follow its ``metrics`` plugin."""
 
 from collections.abc import Iterator
 
@@ -11,7 +11,7 @@ from gxsim.monitoring.exporters.hosts import fixed, start_time
 
 SERVER = {"server": "dns://:53", "zone": "."}
 BOUNDS_S = tuple(0.00025 * 2**power for power in range(16))  # TimeBuckets in plugin/plugin.go of coredns/coredns
-QUERY_RATE, QUERY_S = 10.0, 0.0002  # chosen
+QUERY_RATE, QUERY_S = 10.0, 0.0002  # Assumed.
 
 
 def _serves(run: Run, endpoint: Endpoint) -> bool:
@@ -23,6 +23,7 @@ def _query_rate(run: Run, endpoint: Endpoint) -> Signal:
 
 
 def _queries(**labels: str) -> Metric:
+    """Build a counter of the queries that a pod answers, with the extra *labels*."""
     return lambda run, endpoint: [
         Exposed(SERVER | labels, counter(_query_rate(run, endpoint), run.starts_s(endpoint.pod)))
     ]

@@ -1,4 +1,4 @@
-"""Exporters of databases: they answer a scrape while their database does not, and say so in a metric."""
+"""Metrics of database exporters, which keep answering scrapes while their database is down and report that."""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
@@ -30,10 +30,13 @@ from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.storage.contents import saved_data
 from gxsim.traffic.results.connections import Pools, connection_pools
 
-OfServer = Callable[[Run, int], Signal | None]  # by the row of its pod; None where the input does not give it
+# Takes the pod row of a database server. Returns None if the input lacks the data.
+OfServer = Callable[[Run, int], Signal | None]
 
 
 def _is_up(database: Database) -> Metric:
+    """Build the ``*_up`` metric of *database*. It has no series if the exporter's server is unknown."""
+
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         if (destination := database_of(run, endpoint, database)) is not None:
             yield Exposed({}, destination.answered)
@@ -46,20 +49,22 @@ def _pools(run: Run) -> list[Pools]:
 
 
 def _of_pools(value: Callable[[Run, Pools], Signal]) -> OfServer:
-    """A value of a server to which the Model's callers keep pools."""
+    """Derive a server's value from the Model's connection pools to it. It is None for a server without pools."""
 
-    def of_server(run: Run, pod: int) -> Signal | None:
-        own = (pools for pools in run.once(_pools) if pod in run.health.own.pods(service_vertex(pools.step)))
-        return next((value(run, pools) for pools in own), None)
+    def server_value(run: Run, pod: int) -> Signal | None:
+        server_pools = (pools for pools in run.once(_pools) if pod in run.health.own.pods(service_vertex(pools.step)))
+        return next((value(run, pools) for pools in server_pools), None)
 
-    return of_server
+    return server_value
 
 
 def _connections(_: Run, pools: Pools) -> Signal:
+    """Return the open connections per server, capped at what the server accepts."""
     return steps(pools.times_s, np.minimum(pools.wanted // pools.servers.clip(min=1), pools.accepted.most))
 
 
 def _most_of_postgresql(run: Run, pools: Pools) -> Signal:
+    """Return ``max_connections``, including the connections reserved for superusers."""
     station, reserved = run.case.model.station_of(pools.step), DEFAULTS["PostgreSQL"]["superuser_reserved_connections"]
     return constant((station and station.max_connections) or pools.accepted.most + reserved)
 
@@ -69,32 +74,42 @@ def _saved_data(run: Run) -> dict[str, tuple[float, float]]:
 
 
 def _data_bytes(run: Run, pod: int) -> Signal | None:
-    """What is on the claims of *pod*; it has grown through the history, and grows while a pod of its name runs."""
+    """Return the bytes on the PVCs of *pod*, or None if the Model has no growth for them.
+
+    The data has grown during the history and keeps growing while any pod with the same PVCs runs.
+    """
     template, data = template_of(run, pod), run.once(_saved_data)
     amounts = [data[key] for claim in template.claims if (key := f"{template.namespace}/{claim}") in data]
     if not amounts:
         return None
     at_start, rate = np.sum(amounts, axis=0).tolist()
     grown_s = min(HISTORY_S, at_start / rate) if rate > 0 else 0.0
-    own = run.health.own
-    alike = (one for one in own.pods(own.pod_workloads[pod]) if template_of(run, one).claims == template.claims)
-    is_written = product(any_of(*(run.column("pod_running", one) for one in alike)), since(-grown_s))
+    local_health = run.health.own
+    same_claims = (
+        other
+        for other in local_health.pods(local_health.pod_workloads[pod])
+        if template_of(run, other).claims == template.claims
+    )
+    is_written = product(any_of(*(run.column("pod_running", other) for other in same_claims)), since(-grown_s))
     return counter(is_written.scaled(rate)).scaled(1, at_start - rate * grown_s)
 
 
 def _calls(share: Callable[[Station | None], float | None]) -> OfServer:
-    """The count of a *share* of the calls of request paths, by the station of each step; None: that is not known."""
+    """Count a fraction of the calls that a server gets from request paths.
 
-    def of_server(run: Run, pod: int) -> Signal | None:
+    *share* returns that fraction for the station of a step, or None if it is unknown.
+    """
+
+    def server_value(run: Run, pod: int) -> Signal | None:
         shares = {step: share(run.case.model.station_of(step)) for step in run.once(steps_of_pods).get(pod, ())}
         rates = [total(calls_at(run, step, pod)).scaled(part) for step, part in shares.items() if part is not None]
         return counter(total(rates), run.starts_s(pod)) if rates else None
 
-    return of_server
+    return server_value
 
 
 class Source(NamedTuple):
-    """What the input *needs* to have for some *metrics* of a server, and the *assumption* that they rest on."""
+    """Server *metrics* with the input that they *require* and the *assumption* that they rest on."""
 
     needs: str
     assumption: str
@@ -132,48 +147,58 @@ SOURCES = (
         "the configured `hitRatio` holds at all times, also in a cache that has just started",
         {
             "redis_keyspace_hits_total": _calls(lambda station: (station and station.hit_ratio) or None),
-            "redis_keyspace_misses_total": _calls(lambda one: 1 - one.hit_ratio if one and one.hit_ratio else None),
+            "redis_keyspace_misses_total": _calls(
+                lambda station: 1 - station.hit_ratio if station and station.hit_ratio else None
+            ),
         },
     ),
 )
 
 
 def of_servers(database: Database, series: Callable[[Run, Endpoint, int], Iterable[Exposed]]) -> Metric:
-    """The metric with the *series* of the pod that answers the exporter, which they get by its row."""
+    """Build a metric from the *series* of whichever *database* pod currently answers the exporter.
+
+    *series* receives the run, the exporter's endpoint and the pod row of the server.
+    """
 
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         parts: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
         for server, answers in (database_of(run, endpoint, database) or Destination()).routes:
             for labels, signal in series(run, endpoint, server.pod) if server.pod != NONE else ():
                 parts.setdefault(tuple(labels.items()), []).append(signal.during(answers))
-        for key, own in parts.items():
-            yield Exposed(dict(key), total(own).during(any_of(*(combined(np.isfinite, part) for part in own))))
+        for key, signals in parts.items():
+            yield Exposed(dict(key), total(signals).during(any_of(*(combined(np.isfinite, part) for part in signals))))
 
     return metric
 
 
 def _of_server(database: Database, value: OfServer) -> Metric:
-    """The metric with the *value* of the pod that answers the exporter."""
-    return of_servers(database, lambda run, _, pod: [] if (one := value(run, pod)) is None else [Exposed({}, one)])
+    """Build an unlabeled metric with the *value* of the pod that answers the exporter."""
+    return of_servers(
+        database, lambda run, _, pod: [] if (signal := value(run, pod)) is None else [Exposed({}, signal)]
+    )
 
 
 def _exporter(database: Database) -> Exporter:
     up = f"{database.prefix}_up"
-    own = {name: one for one in SOURCES for name in one.metrics if name.startswith(f"{database.prefix}_")}
+    groups = {name: group for group in SOURCES for name in group.metrics if name.startswith(f"{database.prefix}_")}
     return Exporter(
         name=database.images[0],
         serves=lambda _, endpoint: database.is_exported_at(endpoint),
-        metrics={up: _is_up(database), **{name: _of_server(database, one.metrics[name]) for name, one in own.items()}},
+        metrics={
+            up: _is_up(database),
+            **{name: _of_server(database, group.metrics[name]) for name, group in groups.items()},
+        },
         not_simulated=database.not_simulated,
         in_part={
             up: "it needs the exporter's address of its database, and has no labels",
-            **{name: f"it needs {one.needs}, and has no labels" for name, one in own.items()},
+            **{name: f"it needs {group.needs}, and has no labels" for name, group in groups.items()},
         },
         assumptions={
             up: "where the input lacks the exporter's address of its database, that is the one in its pod, the one "
             "that the Model says it needs, the one named as its container, or the only one, and of a StatefulSet the "
             "first pod; else there is no series",
-            **{name: f"{one.assumption}, in one series for the whole server" for name, one in own.items()},
+            **{name: f"{group.assumption}, in one series for the whole server" for name, group in groups.items()},
         },
     )
 

@@ -1,4 +1,4 @@
-"""How full the file systems of nodes and of claims are over a run."""
+"""The usage of node file systems and PVCs over a run."""
 
 from typing import NamedTuple
 
@@ -16,7 +16,7 @@ ASSUMED_INODES = "there is one inode for 16 KiB, as with ext4, and only disk-fil
 
 
 class FileSystem(NamedTuple):
-    """Its size, the bytes that are used, and the share of its inodes that is."""
+    """The size of a file system, its used bytes, and the fraction of its inodes in use."""
 
     size_bytes: float
     used_bytes: Signal
@@ -40,7 +40,7 @@ class FileSystem(NamedTuple):
 
 
 def node_file_system(run: Run, node: int) -> FileSystem | None:
-    """The one disk of *node*; None where the node does not say its size."""
+    """Return the single file system of *node*, or None if the node reports no disk size."""
     name, size_bytes = run.state.nodes[node].name, float(run.once(_disk_bytes)[node])
     if not size_bytes:
         return None
@@ -48,12 +48,15 @@ def node_file_system(run: Run, node: int) -> FileSystem | None:
 
 
 def network_file_system(run: Run, claim: str, size_bytes: float) -> FileSystem:
-    """The volume of the *claim*, written ``namespace/name``, that is on no node's disk."""
+    """Return the file system of the network volume behind the PVC *claim* (``namespace/name``)."""
     return FileSystem(size_bytes, _used_bytes(run, claim, size_bytes), constant(0.0))
 
 
 def _used_bytes(run: Run, name: str, size_bytes: float) -> Signal:
-    """What is on a disk; one that grows at 0 has done so through the history, from empty at the least."""
+    """Return the bytes used on the disk or PVC *name*.
+
+    Growth at t = 0 is extended back through the history, but not below empty.
+    """
     levels = disk_levels(run.timeline, name, size_bytes)
     if levels is None:
         return constant(0.0)

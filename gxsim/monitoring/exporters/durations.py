@@ -1,4 +1,4 @@
-"""Classic histograms of durations, from how many of each duration are observed per second."""
+"""Build classic histograms of durations from observation rates."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -13,7 +13,7 @@ from gxsim.monitoring.promql.series import Floats
 
 
 class Observed(NamedTuple):
-    """So many observations a second, the *rate*, each of *duration_s*; the counts begin anew at *resets_s*."""
+    """A stream of *rate* observations per second, each of *duration_s*. The counters reset at *resets_s*."""
 
     labels: Mapping[str, str]
     rate: Signal
@@ -22,29 +22,34 @@ class Observed(NamedTuple):
 
 
 def bucket_label(bound_s: float) -> dict[str, str]:
-    """The label of the bucket that ends at *bound_s*."""
+    """Return the ``le`` label of the bucket with the upper bound *bound_s*."""
     return {"le": f"{bound_s:g}".replace("inf", "+Inf")}
 
 
 def histogram(
     name: str, bounds_s: Sequence[float], observed: Callable[[Run, Endpoint], Iterable[Observed]]
 ) -> dict[str, Metric]:
-    """The metrics ``_bucket``, ``_sum`` and ``_count`` of the histogram *name*; those with equal labels add up."""
+    """Build the ``_bucket``, ``_sum`` and ``_count`` metrics of the histogram *name*.
+
+    *observed* yields the observations at an endpoint. Those with equal labels are added up.
+    """
 
     def counters(run: Run, endpoint: Endpoint, rates: Callable[[Observed], Iterable[Exposed]]) -> Iterator[Exposed]:
-        alike: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
-        for one in observed(run, endpoint):
-            for labels, rate in rates(one):
-                alike.setdefault((*one.labels.items(), *labels.items()), []).append(counter(rate, one.resets_s))
-        return (Exposed(dict(labels), total(own) if own[1:] else own[0]) for labels, own in alike.items())
+        by_labels: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
+        for stream in observed(run, endpoint):
+            for labels, rate in rates(stream):
+                by_labels.setdefault((*stream.labels.items(), *labels.items()), []).append(
+                    counter(rate, stream.resets_s)
+                )
+        return (Exposed(dict(labels), total(parts) if parts[1:] else parts[0]) for labels, parts in by_labels.items())
 
-    def buckets(one: Observed) -> Iterator[Exposed]:
+    def buckets(stream: Observed) -> Iterator[Exposed]:
         for bound_s in (*bounds_s, np.inf):
-            is_within = combined(partial(np.greater_equal, bound_s), one.duration_s)
-            yield Exposed(bucket_label(bound_s), one.rate.during(is_within, 0.0))
+            is_within = combined(partial(np.greater_equal, bound_s), stream.duration_s)
+            yield Exposed(bucket_label(bound_s), stream.rate.during(is_within, 0.0))
 
     return {
         f"{name}_bucket": partial(counters, rates=buckets),
-        f"{name}_sum": partial(counters, rates=lambda one: [Exposed({}, product(one.rate, one.duration_s))]),
-        f"{name}_count": partial(counters, rates=lambda one: [Exposed({}, one.rate)]),
+        f"{name}_sum": partial(counters, rates=lambda stream: [Exposed({}, product(stream.rate, stream.duration_s))]),
+        f"{name}_count": partial(counters, rates=lambda stream: [Exposed({}, stream.rate)]),
     }

@@ -1,7 +1,7 @@
-"""The members of the control plane's etcd: their leader, their disks, and the round trips between them.
+"""Metrics of the control plane's etcd members: leadership, disk latency and peer round trips.
 
-Names, labels and buckets are those of the files metrics.go in server/etcdserver, server/etcdserver/api/rafthttp,
-server/storage/wal and server/storage/backend of etcd-io/etcd.
+Names, labels and buckets follow metrics.go in server/etcdserver, server/etcdserver/api/rafthttp, server/storage/wal and
+server/storage/backend of etcd-io/etcd.
 """
 
 from collections.abc import Iterator
@@ -31,14 +31,14 @@ from gxsim.simulation.raft.profiles import PROFILES
 
 DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
 ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))
-# Assumed. Each of two probers records a peer every 30 s, or 5 s while that fails (rafthttp/probing_status.go).
+# Assumed. Each of two probers records a peer every 30 s, or every 5 s while probes fail (rafthttp/probing_status.go).
 PROBE_RATE = 1 / 5
-WRITE_RATE, LEAST_ROUND_TRIP_S = 10.0, 0.0005  # chosen
-NO_LEADER, ELSEWHERE = -2, -1  # in place of the row of the leader's node
+WRITE_RATE, LEAST_ROUND_TRIP_S = 10.0, 0.0005  # Assumed.
+NO_LEADER, ELSEWHERE = -2, -1  # Sentinels for the row of the leader's node.
 
 
 def _leader(run: Run) -> Signal:
-    """The row of the node whose member leads, by the table ``leaders``."""
+    """Return the row of the leader's node over time, from the ``leaders`` table, or NO_LEADER or ELSEWHERE."""
     group = etcd_group(run)
     if group is None:
         leader = constant(ELSEWHERE)
@@ -51,7 +51,7 @@ def _leader(run: Run) -> Signal:
 
 
 def _known_leader(run: Run, endpoint: Endpoint) -> Signal:
-    """The leader that the member at *endpoint* hears from."""
+    """Return the row of the leader's node as the member at *endpoint* sees it, or NO_LEADER."""
     is_reached = is_cut_off(run, node_of(run, endpoint)).scaled(-1.0, 1.0)
     return run.once(_leader).during(is_reached, NO_LEADER).during(runs(run, endpoint), NO_LEADER)
 
@@ -65,7 +65,7 @@ def _is_leader(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _leader_changes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    """Each leader that a member learns of counts, the first after its start too."""
+    """Count the leaders that the member has learned of, including the first after each start."""
     times_s, leaders, _ = _known_leader(run, endpoint)
     seen = occurrences(times_s[leaders != NO_LEADER], restarts_s(run, endpoint))
     yield Exposed({}, combined(np.nan_to_num, seen))
@@ -77,23 +77,24 @@ def _failed_proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    """Yield the rate and latency of the member's disk writes."""
     duration_s = degraded(run, DISK_SLOW, node_of(run, endpoint)).scaled(1.0, PROFILES["etcd"].persist_s)
     yield Observed({}, constant(WRITE_RATE), duration_s, restarts_s(run, endpoint))
 
 
 def _round_trips(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
-    """The probes of each other member that are answered."""
+    """Yield the rate and round-trip time of the answered probes to each other member."""
     group, node, degradations = etcd_group(run), node_of(run, endpoint), run.timeline.degradations
     peers = [peer for peer in member_nodes(run.state, group) if peer != node] if group and node >= 0 else []
     times_s = np.append(-HISTORY_S, change_times(degradations))
     for peer in peers:
         ends = np.array([node, peer])
         delays_s = node_delays(run.case.model.network, [run.state.nodes[end] for end in ends])
-        usual_s = max(LEAST_ROUND_TRIP_S, delays_s[0, 1] + delays_s[1, 0])
+        baseline_s = max(LEAST_ROUND_TRIP_S, delays_s[0, 1] + delays_s[1, 0])
         links = [links_at(degradations, time_s, ends, np.full(2, OUTSIDE)) for time_s in times_s]
         passes = steps(times_s, [link.passes.all() for link in links])
         rate = passes.during(run.once(process_runs, ETCD, peer), 0.0).scaled(PROBE_RATE)
-        duration_s = steps(times_s, [usual_s + link.delay_s.sum() for link in links])
+        duration_s = steps(times_s, [baseline_s + link.delay_s.sum() for link in links])
         yield Observed({"To": f"{int(run.state.node_draw_key[peer]):x}"}, rate, duration_s, restarts_s(run, endpoint))
 
 

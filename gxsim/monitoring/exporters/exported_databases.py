@@ -1,4 +1,4 @@
-"""The databases that have an exporter, and which server each exporter reads."""
+"""The databases that have an exporter, and how to find the server that each exporter reads."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -15,7 +15,7 @@ from gxsim.simulation.dependencies.host_names import Host, host_names
 
 
 class Database(NamedTuple):
-    """The *prefix* of an exporter's metrics, the names of its *images*, and the *words* and *port* of the database."""
+    """A database engine: its metric *prefix*, exporter *images*, *words* in its own image names, and default *port*."""
 
     prefix: str
     images: tuple[str, ...]
@@ -24,12 +24,17 @@ class Database(NamedTuple):
     not_simulated: dict[str, str]
 
     def is_exported_at(self, endpoint: Endpoint) -> bool:
-        """Whether *endpoint* is one of its exporters."""
+        """Return True if *endpoint* is an exporter for this engine."""
         return endpoint.pod != NONE and image_name(endpoint).endswith(self.images)
 
     def runs_in(self, template: PodTemplate) -> bool:
-        """Whether a container of *template* is such a database, by its image."""
-        return any(word in one.image_name for one in template.containers if not one.is_observer for word in self.words)
+        """Return True if a container of *template* runs this engine, judging by its image."""
+        return any(
+            word in container.image_name
+            for container in template.containers
+            if not container.is_observer
+            for word in self.words
+        )
 
 
 POSTGRESQL = Database(
@@ -79,7 +84,7 @@ DATABASES = (
 
 
 def _hosts(run: Run, endpoint: Endpoint) -> list[Host]:
-    """The hosts in the settings of the exporter, Services first."""
+    """Return the hosts in the exporter's environment and command: the Services if there are any, else certain hosts."""
     settings, namespace = settings_of(run, endpoint), template_of(run, endpoint.pod).namespace
     texts = [*((value, name) for name, value in settings.variables.items()), (settings.command, "")]
     hosts = [host for text, name in texts for host in host_names(text, name)]
@@ -88,19 +93,31 @@ def _hosts(run: Run, endpoint: Endpoint) -> list[Host]:
 
 
 def _likely_workloads(run: Run, endpoint: Endpoint, database: Database) -> list[Vertex]:
-    """The databases that the Model says the exporter needs, else those named as its container, else all."""
-    graph, own = run.health.graph, run.health.own
+    """Return the candidate workloads of *database* for an exporter without a configured host.
+
+    The candidates are narrowed to its dependencies in the Model, then to those named like its container, where any
+    match.
+    """
+    graph, local_health = run.health.graph, run.health.own
     servers = [
-        one for one in graph.workloads if any(database.runs_in(template_of(run, pod)) for pod in own.pods(one)[:1])
+        server
+        for server in graph.workloads
+        if any(database.runs_in(template_of(run, pod)) for pod in local_health.pods(server)[:1])
     ]
-    needs = (need.target for need in graph.needs(own.pod_workloads[endpoint.pod]) if need.origin == FROM_MODEL)
-    needed = {workload for target in needs if target.kind == SERVICE for workload in graph.backends.get(target, ())}
-    servers = [one for one in servers if one in needed] or servers
-    return [one for one in servers if one.name == endpoint.container] or servers
+    dependencies = (
+        dependency.target
+        for dependency in graph.needs(local_health.pod_workloads[endpoint.pod])
+        if dependency.origin == FROM_MODEL
+    )
+    required = {
+        workload for target in dependencies if target.kind == SERVICE for workload in graph.backends.get(target, ())
+    }
+    servers = [server for server in servers if server in required] or servers
+    return [server for server in servers if server.name == endpoint.container] or servers
 
 
 def database_of(run: Run, endpoint: Endpoint, database: Database) -> Destination | None:
-    """The database of the exporter at *endpoint*; None where the input does not say which it is."""
+    """Find the database server that the exporter at *endpoint* reads. Return None if the input is ambiguous."""
     for host in _hosts(run, endpoint)[:1]:
         return addressed(run, host.name, host.port or database.port, from_pod=endpoint.pod)
     if database.runs_in(template_of(run, endpoint.pod)):
@@ -109,7 +126,7 @@ def database_of(run: Run, endpoint: Endpoint, database: Database) -> Destination
     if len(workloads) != 1:
         return None
     pods, names = run.health.own.pods(workloads[0]), run.state.pod_names
-    if workloads[0].kind == "StatefulSet":  # an exporter asks one server, as a rule the primary
+    if workloads[0].kind == "StatefulSet":  # An exporter queries one server, usually the primary.
         first = min(names[pod] for pod in pods)
         pods = [pod for pod in pods if names[pod] == first]
     servers = [Endpoint(pod=pod, port=database.port) for pod in pods]
@@ -118,6 +135,6 @@ def database_of(run: Run, endpoint: Endpoint, database: Database) -> Destination
 
 
 def blocks_of_exporter(run: Run, endpoint: Endpoint) -> Iterator[Block]:
-    """What network policies refuse between an exporter at *endpoint* and its database; nothing for other programs."""
-    for database in (one for one in DATABASES if one.is_exported_at(endpoint)):
+    """Yield the NetworkPolicy denials between the exporter at *endpoint* and its database, if it has one."""
+    for database in (engine for engine in DATABASES if engine.is_exported_at(endpoint)):
         yield from (database_of(run, endpoint, database) or Destination()).blocks

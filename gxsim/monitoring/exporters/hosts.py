@@ -1,4 +1,4 @@
-"""What the exporters on a node have in common: when its host and its kubelet run, and which pods it has had."""
+"""Helpers for per-node exporters: when a host and its kubelet run, which pods ran on it, and common signals."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
@@ -14,22 +14,22 @@ OfNode = Callable[[Run, int], Signal]
 
 
 def node_of(run: Run, endpoint: Endpoint) -> int:
-    """The row of the node that *endpoint* is on; negative for none."""
+    """Return the row index of the node that hosts *endpoint*, or a negative number if there is none."""
     return endpoint.node if endpoint.node >= 0 or endpoint.pod < 0 else int(run.state.pod_node[endpoint.pod])
 
 
 def of_node(function: OfNode, **labels: str) -> Metric:
-    """The metric with one series, which is *function* of the node of the endpoint."""
+    """Build a metric with one series, the result of *function* for the endpoint's node."""
     return lambda run, endpoint: [Exposed(labels, run.once(function, node_of(run, endpoint)))]
 
 
 def fixed(value: float, **labels: str) -> Metric:
-    """The metric with one series, which always has *value*."""
+    """Build a metric with one series that is always *value*."""
     return lambda run, endpoint: [Exposed(labels, constant(value))]
 
 
 def pods_on(run: Run, node: int) -> list[int]:
-    """The rows of all pods that ran on *node* at some time."""
+    """Return the row indices of all pods that run on *node* at any time."""
     return run.once(_pods_by_node).get(node, [])
 
 
@@ -41,45 +41,48 @@ def _pods_by_node(run: Run) -> Mapping[int, list[int]]:
 
 
 def is_cut_off(run: Run, node: int) -> Signal:
-    """1 while a partition keeps *node* from the control plane."""
+    """Return a signal that is 1 while *node* is partitioned from the control plane."""
     return run.level("cut_off", run.state.nodes[node].name) if node >= 0 else constant(0.0)
 
 
 def host_runs(run: Run, node: int) -> Signal:
-    """1 while the host of *node* runs, cut off or not; a machine outside the cluster always does."""
+    """Return a signal that is 1 while the host of *node* runs, even if partitioned. External hosts always run."""
     if node < 0:
         return constant(1.0)
     return combined(np.less_equal, run.column("node_down", node), is_cut_off(run, node))
 
 
 def kubelet_runs(run: Run, node: int) -> Signal:
-    """1 while the kubelet of *node* runs."""
+    """Return a signal that is 1 while the kubelet of *node* runs."""
     stopped = run.column("node_kubelet_down", node)
     return combined(lambda host, faults: (host > 0) & (faults == 0), run.once(host_runs, node), stopped)
 
 
 def rises_s(signal: Signal) -> Floats:
-    """When the steps of *signal* go from 0 to more: the starts of what runs while they are above 0."""
+    """Return the times at which the step *signal* rises above 0."""
     return signal.times_s[1:][(signal.values[1:] > 0) & (signal.values[:-1] <= 0)]
 
 
 def boots_s(run: Run, node: int) -> Floats:
-    """When the host of *node* booted within the run."""
+    """Return the times at which the host of *node* booted during the run."""
     return rises_s(run.once(host_runs, node))
 
 
 def start_time(run: Run, starts_s: Floats, first_s: float = -HISTORY_S) -> Signal:
-    """The last of *starts_s* in seconds since 1970, and *first_s* before these."""
+    """Return the latest of *starts_s*, or *first_s* before them, as a signal in Unix seconds."""
     return steps(starts_s, starts_s, first_s).scaled(1.0, run.case.began_unix_s)
 
 
 def clock(run: Run) -> Signal:
-    """The true time in seconds since 1970."""
+    """Return the true time as a signal in Unix seconds."""
     return counter(constant(1.0)).scaled(1.0, run.case.began_unix_s - HISTORY_S)
 
 
 def occurrences(times_s: Iterable[float], resets_s: Floats) -> Signal:
-    """The counter of what occurs at the sorted *times_s*; it is absent until the first after each of *resets_s*."""
+    """Count the events at the sorted *times_s*.
+
+    After each of *resets_s*, the counter is absent until the next event.
+    """
     occurs_s = np.array([*times_s], float)
     changes_s = np.union1d(occurs_s, resets_s)
     since_s = np.append(-np.inf, resets_s)[np.searchsorted(resets_s, changes_s, side="right")]
@@ -88,23 +91,23 @@ def occurrences(times_s: Iterable[float], resets_s: Floats) -> Signal:
 
 
 def degraded(run: Run, action: str, node: int) -> Signal:
-    """The sum of the amounts of the open faults with *action* at *node* as a whole."""
-    at_node = (one for one in run.timeline.degradations if one.action == action and node in one.near.nodes)
-    return total(lasting(one.begin_s, one.end_s, one.amount) for one in at_node)
+    """Return the total amount of the active faults with *action* that affect *node* as a whole."""
+    at_node = (fault for fault in run.timeline.degradations if fault.action == action and node in fault.near.nodes)
+    return total(lasting(fault.begin_s, fault.end_s, fault.amount) for fault in at_node)
 
 
 def lasting(begin_s: float, end_s: float, value: float = 1.0) -> Signal:
-    """*value* from *begin_s* to *end_s*, which may be infinite; else 0."""
+    """Return a signal that is *value* from *begin_s* to *end_s*, which may be infinite, and 0 otherwise."""
     return steps([begin_s, end_s], [value, 0.0]) if end_s < np.inf else steps([begin_s], [value])
 
 
-def at_most(signal: Signal, most: float) -> Signal:
-    """*signal*, whose slopes are not negative, held at *most* wherever it would be above."""
+def at_most(signal: Signal, limit: float) -> Signal:
+    """Cap *signal* at *limit*. Its slopes must not be negative."""
     times_s, values, slopes = signal
-    rising = np.flatnonzero((slopes > 0) & (values < most))
-    reaches_s = times_s[rising] + (most - values[rising]) / slopes[rising]
+    rising = np.flatnonzero((slopes > 0) & (values < limit))
+    reaches_s = times_s[rising] + (limit - values[rising]) / slopes[rising]
     reaches_s = reaches_s[reaches_s < np.append(times_s[1:], np.inf)[rising]]
     all_s = np.union1d(times_s, reaches_s)
-    is_held = (signal.at(all_s) >= most) | np.isin(all_s, reaches_s)
-    own_slopes = slopes[signal.pieces_at(all_s)]
-    return Signal(all_s, np.where(is_held, most, signal.at(all_s)), np.where(is_held, 0.0, own_slopes))
+    is_capped = (signal.at(all_s) >= limit) | np.isin(all_s, reaches_s)
+    piece_slopes = slopes[signal.pieces_at(all_s)]
+    return Signal(all_s, np.where(is_capped, limit, signal.at(all_s)), np.where(is_capped, 0.0, piece_slopes))

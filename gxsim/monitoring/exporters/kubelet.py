@@ -1,6 +1,6 @@
-"""The kubelet's own metrics: its pods, their volumes and probes, and its evictions.
+"""Metrics of the kubelet: running pods, volume statistics, probes and evictions.
 
-Names and labels are those of pkg/kubelet/metrics and pkg/kubelet/prober/prober_manager.go in kubernetes.
+Names and labels follow pkg/kubelet/metrics and pkg/kubelet/prober/prober_manager.go in kubernetes.
 """
 
 from collections import defaultdict
@@ -36,14 +36,14 @@ CACHED_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/confi
 
 
 def kubelet_answers(run: Run, endpoint: Endpoint) -> Signal:
-    """1 while the kubelet runs and accepts the token of a scrape."""
+    """Return a signal that is 1 while the kubelet runs and can verify the token of a scrape."""
     return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
 
 
 def has_sandbox(run: Run, pod: int) -> Signal:
-    """1 while *pod* is Running on its node, between the restarts of its containers too."""
+    """Return a signal that is 1 while *pod* is Running, including between restarts of its containers."""
     phase, exists = run.column("pod_phase", pod), run.column("pod_exists", pod)
-    return combined(lambda phases, is_there: (phases == PHASE_RUNNING) & (is_there > 0), phase, exists)
+    return combined(lambda phases, existence: (phases == PHASE_RUNNING) & (existence > 0), phase, exists)
 
 
 def _running_pods(run: Run, node: int) -> Signal:
@@ -65,7 +65,7 @@ def _evictions(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
-    """When pods were evicted, by the row of their node and the signal of pkg/kubelet/eviction."""
+    """Return the times of node-pressure evictions, by node row and eviction signal (pkg/kubelet/eviction)."""
     state, phases = run.state, run.timeline.changes("pod_phase")
     ended = np.flatnonzero(phases.values > PHASE_RUNNING)
     rows = zip(phases.times_s[ended].tolist(), phases.rows[ended].tolist(), strict=True)
@@ -79,7 +79,7 @@ def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
 
 
 def _eviction_signal(run: Run, pod: int, eviction: Event) -> str:
-    """The signal of the threshold or the limit for which *pod* was evicted."""
+    """Return the name of the eviction signal whose threshold or limit caused the *eviction* of *pod*."""
     if eviction.resource == "memory":
         return "memory.available"
     if eviction.message == (limit := limit_of(template_of(run, pod))).message:
@@ -91,7 +91,7 @@ def _eviction_signal(run: Run, pod: int, eviction: Event) -> str:
 
 
 def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, Signal]]:
-    """Labels and file system of each claim that has statistics on *node*, and 1 while a pod there has it mounted."""
+    """Return the labels and file system of each PVC with statistics on *node*, and its number of mounts over time."""
     users = defaultdict(list)
     for pod in pods_on(run, node):
         template = template_of(run, pod)
@@ -105,10 +105,10 @@ def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, S
 
 
 def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
-    """What statfs says in the volume of the claim *key*: a folder on the disk of a node is as large as that disk.
+    """Return the file system that statfs reports for the PVC *key*, or None if it has no statistics.
 
-    A local volume has statistics (NewMetricsStatFS in pkg/volume/local/local.go); a hostPath has none (MetricsNil in
-    pkg/volume/hostpath/host_path.go).
+    A directory on a node's disk reports that whole disk. A local volume has statistics (NewMetricsStatFS in
+    pkg/volume/local/local.go), but a hostPath has none (MetricsNil in pkg/volume/hostpath/host_path.go).
     """
     storage = run.state.storage
     claim = storage.claims.get(key)
@@ -121,6 +121,8 @@ def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
 
 
 def _volume_stats(amount: Callable[[FileSystem], Signal]) -> Metric:
+    """Build a metric with the *amount* of each PVC while it is mounted on the node."""
+
     def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         for labels, file_system, is_mounted in run.once(_mounted, endpoint.node):
             yield Exposed(labels, amount(file_system).during(is_mounted))
@@ -129,7 +131,7 @@ def _volume_stats(amount: Callable[[FileSystem], Signal]) -> Metric:
 
 
 def _probes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    """A probe succeeds while the application answers and fails while its container runs without that."""
+    """Yield the probe counters. A probe succeeds while the application answers and fails while it runs but does not."""
     for pod in pods_on(run, endpoint.node):
         template, running = template_of(run, pod), run.column("pod_running", pod)
         answering, stalled = run.column("pod_answering", pod), run.column("pod_stalled", pod)
@@ -138,11 +140,11 @@ def _probes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         for container in template.containers:
             labels = {"namespace": template.namespace, "pod": run.state.pod_names[pod], "container": container.name}
             for kind, probe in (("Readiness", container.readiness_probe), ("Liveness", container.liveness_probe)):
-                for result, is_so in results.items():
-                    if probe and is_so.values.any():
-                        count = counter(is_so.scaled(1 / probe.period_s), restarts_s(run, endpoint))
-                        own = {"probe_type": kind, "result": result}
-                        yield Exposed(labels | own, count.during(run.once(has_sandbox, pod)))
+                for result, has_result in results.items():
+                    if probe and has_result.values.any():
+                        count = counter(has_result.scaled(1 / probe.period_s), restarts_s(run, endpoint))
+                        result_labels = {"probe_type": kind, "result": result}
+                        yield Exposed(labels | result_labels, count.during(run.once(has_sandbox, pod)))
 
 
 KUBELET_METRICS = Exporter(

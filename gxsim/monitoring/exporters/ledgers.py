@@ -1,6 +1,6 @@
-"""The metrics of the channels of a Model: of Fabric's peers and orderers, of the submitter and of the projector.
+"""Metrics of the Model's Fabric channels: peers, orderers, the submitter and the projector.
 
-Fabric's own names are those of its docs/source/metrics_reference.rst; those that begin with ``fabric_`` are of the
+Fabric's own names follow its docs/source/metrics_reference.rst. Names that start with ``fabric_`` are those of the
 documented cluster.
 """
 
@@ -32,7 +32,7 @@ COMMIT_BOUNDS_S = (0.005, 0.01, 0.015, 0.05, 0.1, 1, 10)  # blockProcessingTimeO
 
 
 class Part(NamedTuple):
-    """What a *pod* is for a *ledger*; *peer* is its position among the peers."""
+    """The membership of *pod* in *ledger*. For a peer, *peer* is its index among the ledger's peers."""
 
     ledger: Ledger
     pod: int
@@ -40,29 +40,29 @@ class Part(NamedTuple):
 
 
 def _named_flow(run: Run, name: str) -> Flow:
-    from gxsim.monitoring.exporters.channel_flow import flow_of  # start-up time: most clusters have no channel
+    from gxsim.monitoring.exporters.channel_flow import flow_of  # Imported late: most clusters have no channel.
 
     return flow_of(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
 
 
-def _flow(run: Run, part: Part) -> Flow:
-    return run.once(_named_flow, part.ledger.name)
+def _flow(run: Run, member: Part) -> Flow:
+    return run.once(_named_flow, member.ledger.name)
 
 
 def _named_work(run: Run, name: str) -> list[PeerWork]:
-    from gxsim.monitoring.exporters.peer_work import work_of_peers  # start-up time: most clusters have no channel
+    from gxsim.monitoring.exporters.peer_work import work_of_peers  # Imported late: most clusters have no channel.
 
     return work_of_peers(run.once(_named_flow, name))
 
 
-def _work(run: Run, part: Part) -> PeerWork:
-    return run.once(_named_work, part.ledger.name)[part.peer]
+def _work(run: Run, member: Part) -> PeerWork:
+    return run.once(_named_work, member.ledger.name)[member.peer]
 
 
 def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
-    """By role and pod."""
-    own, graph = run.health.own, run.health.graph
-    parts: dict[tuple[str, int], list[Part]] = {}
+    """Return the channel memberships of each (role, pod row)."""
+    local_health, graph = run.health.own, run.health.graph
+    members: dict[tuple[str, int], list[Part]] = {}
     for ledger in run.case.model.ledgers:
         if Vertex(CHANNEL, "", ledger.name) not in graph.vertices:
             continue
@@ -73,112 +73,124 @@ def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
             *((PROJECTOR, workload, 0) for workload in graph.workloads_named(ledger.projector)),
         ]
         for role, vertex, position in roles:
-            for pod in own.pods(vertex):
-                parts.setdefault((role, pod), []).append(Part(ledger, pod, position))
-    return parts
+            for pod in local_health.pods(vertex):
+                members.setdefault((role, pod), []).append(Part(ledger, pod, position))
+    return members
 
 
 def _leader_terms(run: Run, group: str) -> list[tuple[float, str]]:
-    """From when on which member leads *group*; the name is empty while none does."""
+    """Return the start time and the leader's name of each term of *group*. The name is "" while there is none."""
     columns = run.tables["leaders"].columns
     rows = zip(columns["group"], columns["from_s"], columns["leader"], strict=True)
     return [(from_s, leader or "") for name, from_s, leader in rows if name == group]
 
 
-def _is_leader(run: Run, part: Part) -> Signal:
-    terms, state = run.once(_leader_terms, part.ledger.orderers), run.state
-    names = state.pod_names[part.pod], state.pod_key(part.pod)
+def _is_leader(run: Run, member: Part) -> Signal:
+    terms, state = run.once(_leader_terms, member.ledger.orderers), run.state
+    names = state.pod_names[member.pod], state.pod_key(member.pod)
     return steps([from_s for from_s, _ in terms], [leader in names for _, leader in terms])
 
 
-def _leader_changes(run: Run, part: Part) -> Signal:
-    """The leaders that the process has seen, its first one included."""
-    elected_s = [from_s for from_s, leader in run.once(_leader_terms, part.ledger.orderers) if leader]
-    elections, starts_s = steps(elected_s, np.arange(len(elected_s))), run.starts_s(part.pod)
+def _leader_changes(run: Run, member: Part) -> Signal:
+    """Count the leaders that the process has seen since it started, including the first."""
+    elected_s = [from_s for from_s, leader in run.once(_leader_terms, member.ledger.orderers) if leader]
+    elections, starts_s = steps(elected_s, np.arange(len(elected_s))), run.starts_s(member.pod)
     return combined(np.subtract, elections, steps(starts_s, elections.at(starts_s))).scaled(1, 1)
 
 
-def _voters(run: Run, part: Part) -> Signal:
-    return constant(run.health.own.votes(group_vertex(part.ledger.orderers)).members)
+def _voters(run: Run, member: Part) -> Signal:
+    return constant(run.health.own.votes(group_vertex(member.ledger.orderers)).members)
 
 
-def _active_voters(run: Run, part: Part) -> Signal:
-    """The leader counts them, and the others repeat that."""
-    votes = run.health.own.votes(group_vertex(part.ledger.orderers))
+def _active_voters(run: Run, member: Part) -> Signal:
+    """Return the number of active voters, or 0 without a quorum. Followers repeat the leader's count."""
+    votes = run.health.own.votes(group_vertex(member.ledger.orderers))
     return steps(votes.times_s, np.where(votes.up >= votes.needed, votes.up, 0)) if len(votes.times_s) else NEVER
 
 
-def _peer_height(run: Run, part: Part) -> Signal:
-    return counter(_flow(run, part).peer_blocks[part.peer]).scaled(1, 1)
+def _peer_height(run: Run, member: Part) -> Signal:
+    return counter(_flow(run, member).peer_blocks[member.peer]).scaled(1, 1)
 
 
-def _peer_transactions(run: Run, part: Part) -> Signal:
-    return counter(_flow(run, part).peer_transactions[part.peer], run.starts_s(part.pod))
+def _peer_transactions(run: Run, member: Part) -> Signal:
+    return counter(_flow(run, member).peer_transactions[member.peer], run.starts_s(member.pod))
 
 
-def _last_block(run: Run, part: Part) -> Signal:
-    return counter(_flow(run, part).blocks)
+def _last_block(run: Run, member: Part) -> Signal:
+    return counter(_flow(run, member).blocks)
 
 
 def _proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    """Those of all its channels."""
-    rates = (_work(run, part).proposals for part in run.once(_parts)[PEER, endpoint.pod])
+    """Count the proposals that a peer receives in all its channels."""
+    rates = (_work(run, member).proposals for member in run.once(_parts)[PEER, endpoint.pod])
     yield Exposed({}, counter(total(rates), run.starts_s(endpoint.pod)))
 
 
 def _executions(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
-    for part in run.once(_parts)[PEER, endpoint.pod]:
-        duration_s = constant(_flow(run, part).channel.endorsement_s)
-        yield Observed({"channel": part.ledger.name}, _work(run, part).proposals, duration_s, run.starts_s(part.pod))
+    """Yield the rate and duration of a peer's chaincode executions, per channel."""
+    for member in run.once(_parts)[PEER, endpoint.pod]:
+        duration_s = constant(_flow(run, member).channel.endorsement_s)
+        yield Observed(
+            {"channel": member.ledger.name}, _work(run, member).proposals, duration_s, run.starts_s(member.pod)
+        )
 
 
 def _commits(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
-    for part in run.once(_parts)[PEER, endpoint.pod]:
-        blocks = _flow(run, part).peer_blocks[part.peer]
-        yield Observed({"channel": part.ledger.name}, blocks, _work(run, part).commit_s, run.starts_s(part.pod))
+    """Yield the rate and duration of a peer's block commits, per channel."""
+    for member in run.once(_parts)[PEER, endpoint.pod]:
+        blocks = _flow(run, member).peer_blocks[member.peer]
+        yield Observed({"channel": member.ledger.name}, blocks, _work(run, member).commit_s, run.starts_s(member.pod))
 
 
 def _gossip(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    from gxsim.monitoring.exporters.gossip import messages_sent  # start-up time: most clusters have no channel
+    from gxsim.monitoring.exporters.gossip import messages_sent  # Imported late: most clusters have no channel.
 
-    parts = run.once(_parts)[PEER, endpoint.pod]
-    rate = messages_sent([(_flow(run, part), list(part.ledger.peers)[part.peer]) for part in parts])
+    members = run.once(_parts)[PEER, endpoint.pod]
+    rate = messages_sent([(_flow(run, member), list(member.ledger.peers)[member.peer]) for member in members])
     yield Exposed({}, counter(rate, run.starts_s(endpoint.pod)))
 
 
 def _write_delay_s(run: Run, pod: int) -> Signal:
-    """What slow disks add to a synchronous write of *pod*."""
+    """Return the latency that slow disks add to a synchronous write of *pod*."""
     degradations, pods = run.timeline.degradations, np.array([pod])
     times_s = change_times(degradations)
     return steps(times_s, [write_delays(degradations, time_s, run.state.pod_node[pods], pods)[0] for time_s in times_s])
 
 
 def _log_writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
-    """An orderer times each Ready of Raft, also those without a block (run in orderer/consensus/etcdraft/node.go)."""
-    for part in run.once(_parts)[ORDERER, endpoint.pod]:
-        flow, costs = _flow(run, part), part.ledger.costs
-        labels, starts_s, terms = {"channel": part.ledger.name}, run.starts_s(part.pod), flow.channel.leader_terms
+    """Yield the rate and duration of an orderer's Raft log writes.
+
+    Every Ready is timed, even without a block (run in orderer/consensus/etcdraft/node.go).
+    """
+    for member in run.once(_parts)[ORDERER, endpoint.pod]:
+        flow, costs = _flow(run, member), member.ledger.costs
+        labels, starts_s, terms = {"channel": member.ledger.name}, run.starts_s(member.pod), flow.channel.leader_terms
         block_s = flow.block_size.scaled(costs.transaction_bytes / costs.write_rate_bytes, costs.write_s)
-        yield Observed(labels, flow.blocks, total([block_s, _write_delay_s(run, part.pod)]), starts_s)
-        profile = profile_of(next(one for one in run.case.model.consensus_groups if one.name == part.ledger.orderers))
+        yield Observed(labels, flow.blocks, total([block_s, _write_delay_s(run, member.pod)]), starts_s)
+        profile = profile_of(
+            next(group for group in run.case.model.consensus_groups if group.name == member.ledger.orderers)
+        )
         has_leader = within(zip(terms.from_s, terms.to_s, strict=True))
         heartbeats = has_leader.scaled(1 / (profile.tick_s * profile.heartbeat_ticks))
         yield Observed(labels, total([heartbeats, flow.blocks]), constant(0.0), starts_s)
 
 
 def _serves(role: str) -> Callable[[Run, Endpoint], bool]:
+    """Build a predicate that is True for the application container of each pod with *role*."""
     return lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint)
 
 
 def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_simulated: dict[str, str]) -> Exporter:
+    """Build the exporter for pods with *role*. Each of *values* gives a metric with one series per channel."""
+
     def metric(value: Callable[[Run, Part], Signal]) -> Metric:
         def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-            for part in run.once(_parts)[role, endpoint.pod]:
-                yield Exposed({"channel": part.ledger.name}, value(run, part))
+            for member in run.once(_parts)[role, endpoint.pod]:
+                yield Exposed({"channel": member.ledger.name}, value(run, member))
 
         return series
 
-    flowing = (
+    flow_assumption = (
         "with `dataPlane: [ledger]` it is that of the simulated channel, minute by minute; else writes come evenly "
         "at the configured rate, and each stage catches up at its limit. Projector lag is the age of the oldest block "
         "it has not projected, so 0 while none is ordered. Heights count from three days before the run"
@@ -189,7 +201,7 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
         metrics={name: metric(value) for name, value in values.items()},
         not_simulated=not_simulated,
         in_part={"ledger_transaction_count": "it has no label but channel"},
-        assumptions={name: flowing for name in values if "consensus" not in name or "block" in name},
+        assumptions={name: flow_assumption for name in values if "consensus" not in name or "block" in name},
     )
 
 
@@ -254,7 +266,7 @@ LEDGER_EXPORTERS = (
             "consensus_etcdraft_is_leader": _is_leader,
             "consensus_etcdraft_leader_changes": _leader_changes,
             "fabric_orderer_consensus_state": _is_leader,
-            "ledger_blockchain_height": lambda run, part: _last_block(run, part).scaled(1, 1),
+            "ledger_blockchain_height": lambda run, member: _last_block(run, member).scaled(1, 1),
         },
         {
             "broadcast_*": "the transactions that each orderer is sent",
@@ -273,8 +285,10 @@ LEDGER_EXPORTERS = (
             "`writeRate`, and what disk-slow adds; each commit and heartbeat counts too, and takes no time"
         },
     ),
-    _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, part: _flow(run, part).outbox}, {}),
+    _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, member: _flow(run, member).outbox}, {}),
     _exporter(
-        PROJECTOR, {"projector_lag_milliseconds": lambda run, part: _flow(run, part).projector_lag_s.scaled(1000)}, {}
+        PROJECTOR,
+        {"projector_lag_milliseconds": lambda run, member: _flow(run, member).projector_lag_s.scaled(1000)},
+        {},
     ),
 )

@@ -1,4 +1,4 @@
-"""The memory that pods and nodes use over a run: usage, leaks and faults, as ``kubelet.memory`` counts them."""
+"""The memory that pods and nodes use over a run: usage, leaks and faults, as ``kubelet.memory`` accounts for them."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -15,7 +15,7 @@ from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import Signal, constant, counter, total, within
 from gxsim.monitoring.exporters.hosts import at_most, lasting, pods_on
 
-# Chosen. All of the request, by which the kernel of a run kills, would be the limit of every Guaranteed pod.
+# Assumed. OOM kills use the full request, but that would show every Guaranteed pod at its limit.
 QUIET_SHARE = 0.5
 ASSUMED_MEMORY = (
     "pods and hosts use the memory that the Model or the snapshot gives; without that a host uses none and a pod half "
@@ -24,25 +24,25 @@ ASSUMED_MEMORY = (
 
 
 class AllStresses(NamedTuple):
-    """The memory that faults took at any time of a run, by the row of the pod and of the node."""
+    """All memory stress faults of a run, by pod row and by node row."""
 
     pods: Mapping[int, list[Stress]]
     hosts: Mapping[int, list[Stress]]
 
 
 def capacity_bytes(run: Run, node: int) -> int:
-    """The memory of *node*; 0 where it does not say."""
-    noun = run.state.nodes[node]
-    return noun.capacity.get("memory", noun.allocatable.get("memory", 0))
+    """Return the memory capacity of *node*, or 0 if it reports none."""
+    node_spec = run.state.nodes[node]
+    return node_spec.capacity.get("memory", node_spec.allocatable.get("memory", 0))
 
 
 def pod_bytes(run: Run, pod: int) -> Signal:
-    """The working set of *pod*; 0 while it does not run."""
+    """Return the working set of *pod*, which is 0 while it is not running."""
     return _working_set(run, pod, _while_open(run.once(_stresses).pods.get(pod, ())))
 
 
 def node_bytes(run: Run, node: int) -> Signal:
-    """The memory in use on *node*, by its host and its pods."""
+    """Return the memory in use on *node* by its host and its pods."""
     stresses, pods = run.once(_stresses), pods_on(run, node)
     hogs = stresses.hosts.get(node, [])
     is_stressed = _while_open([*hogs, *(stress for pod in pods for stress in stresses.pods.get(pod, ()))])
@@ -52,6 +52,10 @@ def node_bytes(run: Run, node: int) -> Signal:
 
 
 def _working_set(run: Run, pod: int, is_stressed: Signal) -> Signal:
+    """Return the working set of *pod*.
+
+    Without a known usage it is half the request, or all of it while *is_stressed* is 1.
+    """
     usage = run.once(_usage).of_pod(run.state, pod)
     share = share_of(template_of(run, pod), usage)
     if usage is None:
@@ -66,7 +70,7 @@ def _working_set(run: Run, pod: int, is_stressed: Signal) -> Signal:
 
 
 def _taken(stress: Stress, starts_s: Iterable[float]) -> Signal:
-    """The bytes that *stress* holds; it begins anew at each of *starts_s*."""
+    """Return the bytes that *stress* holds. Gradual growth restarts from 0 at each of *starts_s*."""
     if not stress.over_s:
         return lasting(stress.begins_s, stress.ends_s, stress.size_bytes)
     grown = _grown(stress.begins_s, stress.size_bytes / stress.over_s, starts_s)
@@ -74,7 +78,10 @@ def _taken(stress: Stress, starts_s: Iterable[float]) -> Signal:
 
 
 def _grown(begins_s: float, rate_bytes: float, starts_s: Iterable[float]) -> Signal:
-    """What grows from *begins_s* on, and from 0 again at each of *starts_s*; nothing has grown in the history."""
+    """Return an amount that grows by *rate_bytes* per second from *begins_s*, but not before t = 0.
+
+    It resets to 0 at each of *starts_s*.
+    """
     return counter(lasting(max(begins_s, SOONEST_S), np.inf, rate_bytes), [*starts_s])
 
 
@@ -88,10 +95,11 @@ def _stresses(run: Run) -> AllStresses:
 
 
 def _by_row(
-    over: Iterable[tuple[int, Stress]], by_fault: Mapping[int, Mapping[str, Stress]]
+    finished: Iterable[tuple[int, Stress]], by_fault: Mapping[int, Mapping[str, Stress]]
 ) -> dict[int, list[Stress]]:
+    """Merge the *finished* stresses with the still active ones in *by_fault*, by pod or node row."""
     by_row = defaultdict(list, {row: [*stresses.values()] for row, stresses in by_fault.items()})
-    for row, stress in over:
+    for row, stress in finished:
         by_row[row].append(stress)
     return by_row
 

@@ -1,6 +1,6 @@
-"""node-exporter: processors, memory, disk, network and clock of a host.
+"""Metrics of node-exporter: the CPU, memory, disk, network and clock of a host.
 
-Names and labels are those of the folder collector in prometheus/node_exporter.
+Names and labels follow the collector folder of prometheus/node_exporter.
 """
 
 import math
@@ -32,9 +32,9 @@ from gxsim.simulation.raft.profiles import PROFILES
 
 ROOT = {"device": "/dev/sda1", "fstype": "ext4", "mountpoint": "/"}
 DISK, INTERFACE = "sda", "eth0"
-MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}  # what uname calls the architectures of Go
-WRITE_S = PROFILES["etcd"].persist_s  # of a sound disk
-WRITE_RATE, PACKET_RATE = 10.0, 1000.0  # chosen
+MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}  # The uname names of Go's architectures.
+WRITE_S = PROFILES["etcd"].persist_s  # The latency of a healthy disk.
+WRITE_RATE, PACKET_RATE = 10.0, 1000.0  # Assumed.
 
 
 def _serves(run: Run, endpoint: Endpoint) -> bool:
@@ -42,7 +42,7 @@ def _serves(run: Run, endpoint: Endpoint) -> bool:
 
 
 def _since_boot(rate: OfNode, **labels: str) -> Metric:
-    """The counter of the kernel that rises by *rate*."""
+    """Build a kernel counter that increases by *rate* per second and resets at each boot."""
     return of_node(lambda run, node: counter(rate(run, node), boots_s(run, node)), **labels)
 
 
@@ -58,30 +58,30 @@ def _cpu_seconds(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _load(window_s: float) -> Metric:
-    """The load average over *window_s*."""
+    """Build the metric for the load average over *window_s*."""
     return of_node(lambda run, node: _moving_average(run.once(node_cpu, node).asked, window_s))
 
 
 def _moving_average(signal: Signal, window_s: float) -> Signal:
-    """The mean of the steps of *signal* over the last *window_s*."""
+    """Return the mean of the step *signal* over the trailing *window_s*."""
     changes_s = signal.times_s[1:]
     times_s = np.unique(np.concatenate([signal.times_s, changes_s + window_s]))
     sums = counter(signal)
-    middles_s = (times_s + np.append(times_s[1:], times_s[-1] + 1)) / 2  # safe from the rounding of the ends
+    middles_s = (times_s + np.append(times_s[1:], times_s[-1] + 1)) / 2  # Midpoints avoid rounding errors at the edges.
     slopes = (signal.at(middles_s) - signal.at(middles_s - window_s)) / window_s
     is_steady = signal.pieces_at(middles_s) == signal.pieces_at(middles_s - window_s)
     means = np.where(is_steady, signal.at(times_s), (sums.at(times_s) - sums.at(times_s - window_s)) / window_s)
     return Signal(times_s, means, slopes)
 
 
-def _memory(of_capacity: float, of_used: float) -> Metric:
-    """The metric that is so many times the memory of the node plus so many times what is used of it."""
+def _memory(capacity_factor: float, used_factor: float) -> Metric:
+    """Build a metric equal to ``capacity_factor * capacity + used_factor * used`` of the node's memory."""
 
     def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         node = node_of(run, endpoint)
         if size_bytes := capacity_bytes(run, node):
-            used = run.once(node_bytes, node) if of_used else constant(0.0)
-            yield Exposed({}, used.scaled(of_used, of_capacity * size_bytes))
+            used = run.once(node_bytes, node) if used_factor else constant(0.0)
+            yield Exposed({}, used.scaled(used_factor, capacity_factor * size_bytes))
 
     return series
 
@@ -95,7 +95,7 @@ def _file_system(amount: Callable[[FileSystem], Signal]) -> Metric:
 
 
 def _writes_under_way(run: Run, node: int) -> Signal:
-    """The mean number of writes that the disk has not completed, by Little's law."""
+    """Return the mean number of outstanding disk writes, by Little's law."""
     return degraded(run, DISK_SLOW, node).scaled(WRITE_RATE, WRITE_RATE * WRITE_S)
 
 
@@ -104,10 +104,10 @@ def _disk_utilisation(run: Run, node: int) -> Signal:
 
 
 def _damaged_rate(run: Run, node: int) -> Signal:
-    """Packets a second that come to *node* and are lost on its own link."""
-    losses = (one for one in run.timeline.degradations if one.action == LOSS and node in one.near.nodes)
-    inbound = (one for one in losses if one.far is None and one.direction != "to")
-    shares = total(lasting(one.begin_s, one.end_s, one.amount) for one in inbound)
+    """Return the inbound packets per second that are lost on the link of *node* itself."""
+    losses = (loss for loss in run.timeline.degradations if loss.action == LOSS and node in loss.near.nodes)
+    inbound = (loss for loss in losses if loss.far is None and loss.direction != "to")
+    shares = total(lasting(loss.begin_s, loss.end_s, loss.amount) for loss in inbound)
     return combined(lambda share: PACKET_RATE * np.minimum(share, 1.0), shares)
 
 

@@ -1,4 +1,4 @@
-"""The calls that each pod got where the traffic was played, and their durations, in the slots of its tally."""
+"""The calls that each pod received in the traffic simulation, and their durations, per time slot."""
 
 from typing import NamedTuple
 
@@ -18,27 +18,30 @@ BOUNDS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, np.inf)  # 
 
 
 class Durations(NamedTuple):
-    """The answers per second that took no longer than each of ``BOUNDS_S``, and the seconds that all took."""
+    """The responses per second within each bound of ``BOUNDS_S``, and their total duration per second."""
 
     buckets: list[Signal]
     sum_s: Signal
 
 
 def calls_at(run: Run, step: str, pod: int) -> Calls:
-    """The calls of *step* that *pod* gets: the played ones, and the stated ones before the run or without those."""
-    stated, traffic = stated_calls(run, step, pod), run.traffic
+    """Return the rates of calls to *step* that *pod* receives.
+
+    They come from the traffic simulation. Before t = 0, or without one, the Model's configured rates apply.
+    """
+    configured, traffic = stated_calls(run, step, pod), run.traffic
     if traffic is None or not _visits(traffic, step).any():
-        return stated
+        return configured
     rates, failing = _visits(traffic, step, pod) / traffic.slots.lengths_s, run.once(_failing_share, step)
     begins_s = np.append(SOONEST_S, traffic.slots.edges_s[1:-1])
     return Calls(
-        steps(begins_s, rates * (1 - failing), stated.good.values[0]),
-        steps(begins_s, rates * failing, stated.bad.values[0]),
+        steps(begins_s, rates * (1 - failing), configured.good.values[0]),
+        steps(begins_s, rates * failing, configured.bad.values[0]),
     )
 
 
 def durations_at(run: Run, step: str, pod: int) -> Durations | None:
-    """The share of *pod* in the answered requests that enter the cluster at *step*; None where none was played."""
+    """Return the latency histogram of *pod* for requests that enter the cluster at *step*, or None if not simulated."""
     if (traffic := run.traffic) is None or (counts := run.once(_durations, step)) is None:
         return None
     share = share_of(traffic, step, pod)
@@ -47,17 +50,17 @@ def durations_at(run: Run, step: str, pod: int) -> Durations | None:
 
 
 def share_of(traffic: Traffic, step: str, pod: int) -> NDArray:
-    """(slots,) the share of *pod* in the visits of *step*."""
+    """Return the fraction of the visits to *step* that *pod* serves in each slot."""
     return _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
 
 
 def by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
-    """(slots,) the sums of *counts* (..., keys) over all else."""
+    """Sum *counts*, whose last axis holds the keys of the tally, into one value per slot."""
     return counts.reshape(-1, len(traffic.slots.lengths_s)).sum(axis=0)
 
 
 def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
-    """(slots,) those of *step* at one *pod*, or at all."""
+    """Return the visits to *step* in each slot, at one *pod* or at all pods if it is None."""
     visits = np.zeros(len(traffic.slots.lengths_s))
     for stop, sums in zip(traffic.plan.stops, traffic.tally.replicas, strict=True):
         if stop.name == step:
@@ -68,24 +71,27 @@ def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
 
 
 def _failing_share(run: Run, step: str) -> NDArray:
-    """(slots,) of the visits of *step*."""
+    """Return the fraction of the visits to *step* that fails in each slot."""
     traffic = run.traffic
     assert traffic is not None
     middles_s = traffic.slots.edges_s[:-1] + traffic.slots.lengths_s / 2
     failed = np.zeros(len(middles_s))
-    for number, route in enumerate(traffic.plan.routes):
+    for index, route in enumerate(traffic.plan.routes):
         if not (positions := [at for at, name in enumerate(route.path.steps) if name == step]):
             continue
-        visits = by_slot(traffic, traffic.tally.steps[number][np.array(route.steps) == step, VISITS])
+        visits = by_slot(traffic, traffic.tally.steps[index][np.array(route.steps) == step, VISITS])
         if _decides(run, route.path, positions):
-            failed += (visits - by_slot(traffic, traffic.tally.outcomes[number, ANSWERED])).clip(min=0)
+            failed += (visits - by_slot(traffic, traffic.tally.outcomes[index, ANSWERED])).clip(min=0)
         else:
             failed += visits * np.mean([1 - succeeding(run, route.path, at).at(middles_s) for at in positions], axis=0)
     return (failed / _visits(traffic, step).clip(min=1)).clip(max=1.0)
 
 
 def _decides(run: Run, path: Path, positions: list[int]) -> bool:
-    """Whether each answer to a user of *path* is that of one call at *positions*; the tally has only the former."""
+    """Return True if the user's response on *path* is always that of the single call at *positions*.
+
+    The tally records only the outcomes that users see.
+    """
     position, calls = positions[0], path.calls()
     stations = [run.case.model.station_of(step) for step in path.steps[: position + 1]]
     return (
@@ -98,11 +104,14 @@ def _decides(run: Run, path: Path, positions: list[int]) -> bool:
 
 
 def _durations(run: Run, step: str) -> NDArray | None:
-    """(bounds + 1, slots) answers up to each bound, and their seconds, of the paths that enter at *step*."""
+    """Return the responses within each bound, then their total seconds, for the paths that enter at *step*.
+
+    The shape is (bounds + 1, slots). Return None if no such request was sent.
+    """
     traffic = run.traffic
     assert traffic is not None
     entries = [next((name for name in route.path.steps if "/" in name), "") for route in traffic.plan.routes]
-    routes = [number for number, entry in enumerate(entries) if entry == step]
+    routes = [index for index, entry in enumerate(entries) if entry == step]
     if not traffic.tally.sent[routes].any():
         return None
     ends = np.searchsorted((edges_s()[:-1] + edges_s()[1:]) / 2, BOUNDS_S)

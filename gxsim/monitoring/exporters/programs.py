@@ -1,4 +1,4 @@
-"""What the manifest of a pod says of the program at an endpoint: its variables, flags and release."""
+"""Read the environment, flags and version of the program at an endpoint from its pod manifest."""
 
 import re
 
@@ -11,14 +11,14 @@ NO_SETTINGS = Settings({}, "", {})
 
 
 def settings_of(run: Run, endpoint: Endpoint) -> Settings:
-    """The settings of the container of *endpoint*."""
-    return (
-        NO_SETTINGS if endpoint.pod == NONE else containers_of(run, endpoint.pod).get(endpoint.container, NO_SETTINGS)
-    )
+    """Return the settings of the container behind *endpoint*, or NO_SETTINGS if it has none."""
+    if endpoint.pod == NONE:
+        return NO_SETTINGS
+    return containers_of(run, endpoint.pod).get(endpoint.container, NO_SETTINGS)
 
 
 def containers_of(run: Run, pod: int) -> dict[str, Settings]:
-    """The settings of each container of *pod*."""
+    """Return the settings of each container of *pod*, by name."""
     return run.once(_containers_of, pod)
 
 
@@ -26,22 +26,22 @@ def _containers_of(run: Run, pod: int) -> dict[str, Settings]:
     template, reader = template_of(run, pod), SettingsReader(run.state.cluster.configurations)
     spec = template.manifest.get("spec") or {}
     return {
-        str(one.get("name")): reader.settings(one, spec, template.namespace)
-        for one in objects_in(spec.get("containers"))
+        str(container.get("name")): reader.settings(container, spec, template.namespace)
+        for container in objects_in(spec.get("containers"))
     }
 
 
 def flag(settings: Settings, name: str) -> str:
-    """The value of ``--name=value`` or ``--name value``, several joined by commas; empty without the flag."""
+    """Return the value of ``--name=value`` or ``--name value``, or "". Repeated values are joined by commas."""
     return ",".join(re.findall(rf"(?<!\S)--?{re.escape(name)}[= ]([^-\s]\S*)", settings.command))
 
 
 def image_name(endpoint: Endpoint) -> str:
-    """The last part of the image's name, with hyphens for underscores."""
+    """Return the last path segment of the image without its tag, with underscores replaced by hyphens."""
     return endpoint.image.rsplit("/", 1)[-1].split("@")[0].split(":")[0].replace("_", "-")
 
 
 def release(endpoint: Endpoint) -> tuple[int, int] | None:
-    """The major and minor version in the tag of the image; None where it has none."""
+    """Return the major and minor version in the image tag, or None if it has none."""
     match = re.search(r":v?(\d+)\.(\d+)[^/]*$", endpoint.image.partition("@")[0])
     return (int(match[1]), int(match[2])) if match else None

@@ -1,24 +1,45 @@
-"""What Prometheus says of itself; the names are those that the rules of its mixin read."""
+"""Prometheus's own metrics as its mixin reads them, and the helpers that Alertmanager and the operator share."""
 
 from collections.abc import Iterator
 
+import numpy as np
+
 from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS, Prometheus
 from gxsim.monitoring.base.addresses import pod_ip, with_port
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed
+from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed
 from gxsim.monitoring.base.processes import PORTS, endpoint_of
 from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, constant, total
-from gxsim.monitoring.exporters.monitoring_metrics import RETRY_RATE, fixed, process_start_time, since_start
+from gxsim.monitoring.base.signals import ALWAYS, HISTORY_S, Signal, all_of, constant, counter, steps, total
+from gxsim.monitoring.exporters.hosts import fixed
+from gxsim.monitoring.promql.series import Floats
 from gxsim.monitoring.scrape.reachability import reaches, reaches_api_server
 from gxsim.monitoring.scrape.replicas import pods_of
 from gxsim.monitoring.scrape.targets import as_seen_by, destination_of, listings
 
-SEND_RATE = 1 / 60  # one alert that always fires, by the default of --rules.alert.resend-delay
-SAMPLE_RATE = 1000.0  # chosen: rules ask only whether it is above 0
-QUEUE_CAPACITY, CONCURRENT_QUERIES = 10_000, 20  # defaults of its options, in prometheus cmd/prometheus/main.go
-Alertmanagers = dict[str, tuple[Signal, Signal]]  # by address: 1 while it is discovered, and while it answers
+RETRY_RATE = 1 / 45  # An informer retries every 30 to 60 s (NewReflectorWithOptions in client-go tools/cache).
 
-# Counters that stay at 0, with what would raise them.
+
+def since_start(run: Run, endpoint: Endpoint, rate: Signal) -> Signal:
+    """Return a counter that increases by *rate* per second and resets when the process at *endpoint* restarts."""
+    return counter(rate, _starts_s(run, endpoint))
+
+
+def process_start_time(run: Run, endpoint: Endpoint) -> list[Exposed]:
+    """Return the ``process_start_time_seconds`` series of the process at *endpoint*."""
+    starts_s = _starts_s(run, endpoint)
+    return [Exposed({}, steps(starts_s, starts_s, -HISTORY_S).scaled(1.0, run.case.began_unix_s))]
+
+
+def _starts_s(run: Run, endpoint: Endpoint) -> Floats:
+    return np.empty(0) if endpoint.pod == NONE else run.starts_s(endpoint.pod)
+
+
+SEND_RATE = 1 / 60  # One always-firing alert, at the default --rules.alert.resend-delay.
+SAMPLE_RATE = 1000.0  # Assumed. Rules only check that it is above 0.
+QUEUE_CAPACITY, CONCURRENT_QUERIES = 10_000, 20  # Flag defaults in prometheus cmd/prometheus/main.go.
+Alertmanagers = dict[str, tuple[Signal, Signal]]  # By address: signals for "discovered" and "answers".
+
+# Counters that stay at 0, each with the cause that would increase it.
 NEVER_RAISED = {
     "prometheus_sd_refresh_failures_total": "discovery outside Kubernetes",
     "prometheus_tsdb_reloads_failures_total": "faults of the storage of Prometheus",
@@ -36,32 +57,40 @@ NEVER_RAISED = {
 
 
 def _alertmanagers(run: Run, prometheus: Prometheus | None, pod: int) -> Alertmanagers:
-    """Those that the replica of *prometheus* in *pod* ever sends to."""
-    found: Alertmanagers = {}
+    """Return the Alertmanagers to which the replica of *prometheus* in *pod* ever posts, by address."""
+    by_address: Alertmanagers = {}
     for alertmanager in prometheus.alertmanagers if prometheus else ():
         if alertmanager.why_unreached and not alertmanager.may_be_reached:
             continue
         if alertmanager.targets:
             for listing in listings(run, alertmanager.targets):
                 answers = destination_of(run, listing, pod).answered
-                found[listing.request.address] = as_seen_by(run, pod, listing), answers
+                by_address[listing.request.address] = as_seen_by(run, pod, listing), answers
         elif alertmanager.workload is None:
-            found[ALERTMANAGER] = ALWAYS, ALWAYS
+            by_address[ALERTMANAGER] = ALWAYS, ALWAYS
         else:
             port = PORTS[ALERTMANAGER][0]
-            for own in (own for own in pods_of(run, alertmanager.workload) if pod_ip(run, own)):
-                is_listed = all_of(run.column("pod_exists", own), run.column_in("pod_terminating", own, 0))
-                found[with_port(pod_ip(run, own), port)] = is_listed, reaches(run, pod, endpoint_of(run, own, port))
-    return found
+            for manager_pod in (
+                manager_pod for manager_pod in pods_of(run, alertmanager.workload) if pod_ip(run, manager_pod)
+            ):
+                is_listed = all_of(
+                    run.column("pod_exists", manager_pod), run.column_in("pod_terminating", manager_pod, 0)
+                )
+                by_address[with_port(pod_ip(run, manager_pod), port)] = (
+                    is_listed,
+                    reaches(run, pod, endpoint_of(run, manager_pod, port)),
+                )
+    return by_address
 
 
 def _discovered(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
     if endpoint.prometheus:
-        found = run.once(_alertmanagers, endpoint.prometheus, endpoint.pod)
-        yield Exposed({}, total(is_listed for is_listed, _ in found.values()))
+        by_address = run.once(_alertmanagers, endpoint.prometheus, endpoint.pod)
+        yield Exposed({}, total(is_listed for is_listed, _ in by_address.values()))
 
 
 def _notifications(run: Run, endpoint: Endpoint, *, failed: bool) -> Iterator[Exposed]:
+    """Yield the counter of alerts sent to each Alertmanager or, with *failed*, of those that failed."""
     for address, (is_listed, answers) in run.once(_alertmanagers, endpoint.prometheus, endpoint.pod).items():
         counts = all_of(is_listed, answers.scaled(-1.0, 1.0)) if failed else is_listed
         signal = since_start(run, endpoint, counts.scaled(SEND_RATE)).during(is_listed)
@@ -72,7 +101,7 @@ def _discovery_failures(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
     jobs = endpoint.prometheus.jobs if endpoint.prometheus else ()
     watches = any(discovery.role != "static" for job in jobs for discovery in job.discoveries)
     fails = reaches_api_server(run, endpoint.pod).scaled(-1.0, 1.0)
-    yield Exposed({}, since_start(run, endpoint, fails.scaled(RETRY_RATE * watches)))
+    yield Exposed({}, since_start(run, endpoint, fails.scaled(RETRY_RATE if watches else 0.0)))
 
 
 def _appended(run: Run, endpoint: Endpoint) -> list[Exposed]:

@@ -1,23 +1,25 @@
-"""What the Prometheus operator and its sidecar that reloads configurations say of themselves."""
+"""Metrics of the Prometheus operator and its config-reloader sidecar."""
 
 from collections.abc import Callable
 
 from gxsim.model.k8s.pod import Container
 from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.exporters.monitoring_metrics import RETRY_RATE, fixed, process_start_time, since_start
+from gxsim.monitoring.exporters.hosts import fixed
+from gxsim.monitoring.exporters.prometheus import RETRY_RATE, process_start_time, since_start
 from gxsim.monitoring.scrape.reachability import reaches_api_server
 
 CONTROLLERS = ("alertmanager", "prometheus")
-WATCH_RATE = 1 / 450  # a watch lasts 5 to 10 minutes (defaultMinWatchTimeout in client-go tools/cache/reflector.go)
+WATCH_RATE = 1 / 450  # A watch lasts 5 to 10 minutes (defaultMinWatchTimeout in client-go tools/cache/reflector.go).
 
 
 def _runs_image(name: str) -> Callable[[Run, Endpoint], bool]:
+    """Build a predicate that is True for endpoints whose image name ends with *name*."""
     return lambda run, endpoint: Container(name="", image=endpoint.image).image_name.endswith(name)
 
 
 def _operations(healthy_rate: float) -> Metric:
-    """The counter that rises by *healthy_rate*, and with each retry while the API server is away."""
+    """Build a counter that increases by *healthy_rate*, or at the retry rate while the API server is unreachable."""
 
     def metric(run: Run, endpoint: Endpoint) -> list[Exposed]:
         rate = reaches_api_server(run, endpoint.pod).scaled(healthy_rate - RETRY_RATE, RETRY_RATE)

@@ -1,4 +1,4 @@
-"""How long the played calls of databases take, at the pods that make them."""
+"""The duration of simulated database queries, as the calling pods report it."""
 
 from collections.abc import Iterator
 
@@ -21,13 +21,15 @@ DURATION = "database_query_duration_seconds"
 
 
 def _is_database(run: Run, step: str) -> bool:
-    """Whether the pods of *step* are a database other than a cache."""
+    """Return True if the pods of *step* run a database other than a cache."""
     pods = run.health.own.pods(service_vertex(step))[:1] if "/" in step else []
-    return any(one.runs_in(template_of(run, pod)) for pod in pods for one in DATABASES if one.prefix != "redis")
+    return any(
+        engine.runs_in(template_of(run, pod)) for pod in pods for engine in DATABASES if engine.prefix != "redis"
+    )
 
 
 def _caller(route: Route, position: int) -> str:
-    """The step that makes the call at *position*, directly or by its pool; empty for a user."""
+    """Return the step that makes the call at *position*, directly or through its pool, or "" for a user."""
     position = route.callers[position]
     while position != USER and route.steps[position] not in route.path.steps:
         position = route.callers[position]
@@ -35,7 +37,7 @@ def _caller(route: Route, position: int) -> str:
 
 
 def _queries(run: Run, step: str) -> list[NDArray]:
-    """The sums of the tally, (4, keys), of each call of a database by *step*."""
+    """Return the tally sums, each of shape (4, keys), of every database call that *step* makes."""
     assert run.traffic is not None
     return [
         sums[position]
@@ -46,7 +48,7 @@ def _queries(run: Run, step: str) -> list[NDArray]:
 
 
 def _summed(*rows: int) -> Metric:
-    """The counter of these *rows* of the tally."""
+    """Build a counter of the sum of the tally *rows*, such as visits or waiting time, over all queries of a pod."""
 
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         if (traffic := run.traffic) is None:

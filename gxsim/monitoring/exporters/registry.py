@@ -1,4 +1,4 @@
-"""Every exporter that gxsim simulates."""
+"""The list of all exporters that gxsim simulates."""
 
 from gxsim.monitoring.base.exporter import Exporter
 from gxsim.monitoring.exporters.alertmanager import ALERTMANAGER_SERVER

@@ -1,7 +1,8 @@
-"""The primary and the standbys of PostgreSQL as postgres-exporter reads them: roles, lag and replication slots.
+"""PostgreSQL replication metrics of postgres-exporter: roles, lag and replication slots.
 
-Names and definitions are those of collector/pg_replication.go and pg_replication_slots.go in
-prometheus-community/postgres_exporter.
+Names and definitions follow collector/pg_replication.go and pg_replication_slots.go in
+prometheus-community/postgres_exporter. Since its version 0.14, ``pg_replication_lag_seconds`` is 0 while a standby
+receives no WAL.
 """
 
 import math
@@ -23,14 +24,14 @@ from gxsim.monitoring.exporters.programs import release
 from gxsim.monitoring.scrape.reachability import reaches, runs
 from gxsim.simulation.storage.standbys import ReplicatedStore, replicated_stores
 
-# The releases that brought the lag, made it 0 once all that was received is replayed, and brought last_replay_seconds.
+# The releases that added the lag, made it 0 once all received WAL is replayed, and added last_replay_seconds.
 WITH_LAG, ZERO_IF_REPLAYED, WITH_LAST_REPLAY = (0, 13), (0, 14), (0, 17)
 
 
 class Server(NamedTuple):
-    """A member of a store, with the rows of the *pods* that have had its claim; the signals are 0 or 1.
+    """A member of a replicated store, with the rows of the *pods* that have used its PVC.
 
-    One that *streams* is a standby which gets the WAL of the primary.
+    *is_primary* and *streams* are 0/1 signals. A standby streams while it receives WAL from the primary.
     """
 
     pods: list[int]
@@ -39,7 +40,7 @@ class Server(NamedTuple):
 
 
 class Standbys(NamedTuple):
-    """The *servers* of a *store* over a run; the primary *writes* while it serves."""
+    """The *servers* of a replicated *store*. *writes* is 1 while the primary is serving."""
 
     store: ReplicatedStore
     servers: list[Server]
@@ -47,11 +48,13 @@ class Standbys(NamedTuple):
 
 
 def _primary(replication: Replication, serving: list[Signal]) -> Signal:
-    """The position of the primary among the members, by when each is *serving*."""
-    changes_s = np.unique(np.concatenate([one.times_s for one in serving]).clip(min=0.0))
+    """Return the index of the primary over time, given a signal per member that is 1 while it is *serving*."""
+    changes_s = np.unique(np.concatenate([signal.times_s for signal in serving]).clip(min=0.0))
     times_s = np.union1d(changes_s, changes_s + replication.failover_s)
     times_s, slot, primaries = times_s[np.isfinite(times_s)], Slot(), []
-    for time_s, serves in zip(times_s.tolist(), np.array([one.at(times_s) > 0 for one in serving]).T, strict=True):
+    for time_s, serves in zip(
+        times_s.tolist(), np.array([signal.at(times_s) > 0 for signal in serving]).T, strict=True
+    ):
         promote(replication, slot, serves.tolist(), time_s)
         primaries.append(slot.primary)
     return steps(times_s, primaries)
@@ -67,68 +70,78 @@ def _pods_of_claims(run: Run) -> dict[str, list[int]]:
 
 
 def _standbys(run: Run, store: ReplicatedStore) -> Standbys:
-    members = [run.once(_pods_of_claims)[place.claim] for place in store.members]
+    """Derive the roles and streaming state of the members of *store*."""
+    members = [run.once(_pods_of_claims)[member.claim] for member in store.members]
     serving = [any_of(*(run.column("pod_serving", pod) for pod in pods)) for pods in members]
     primary = _primary(store.replication(), serving)
-    leads = [steps(primary.times_s, primary.values == number) for number in range(len(members))]
+    leads = [steps(primary.times_s, primary.values == index) for index in range(len(members))]
     writing = [all_of(*pair) for pair in zip(leads, serving, strict=True)]
 
-    def streams(number: int) -> Signal:
-        ways = (
-            all_of(writing[other], runs(run, own), reaches(run, own, Endpoint(pod=pod, port=POSTGRESQL.port)))
+    def streams(index: int) -> Signal:
+        connections = (
+            all_of(
+                writing[other],
+                runs(run, standby_pod),
+                reaches(run, standby_pod, Endpoint(pod=pod, port=POSTGRESQL.port)),
+            )
             for other, pods in enumerate(members)
-            if other != number and not writing[other].is_never
+            if other != index and not writing[other].is_never
             for pod in pods
-            for own in members[number]
+            for standby_pod in members[index]
         )
-        return all_of(serving[number], any_of(*ways))
+        return all_of(serving[index], any_of(*connections))
 
-    servers = [Server(pods, leads[number], streams(number)) for number, pods in enumerate(members)]
+    servers = [Server(pods, leads[index], streams(index)) for index, pods in enumerate(members)]
     return Standbys(store, servers, any_of(*writing))
 
 
 def _servers(run: Run) -> dict[int, tuple[Standbys, Server]]:
-    """By the row of a pod."""
+    """Map the pod row of each replicated PostgreSQL server to its group and member."""
     stores = replicated_stores(run.state, run.case.model)
-    every = (_standbys(run, store) for store in stores if store.members[0].software.name == "PostgreSQL")
-    return {pod: (standbys, server) for standbys in every for server in standbys.servers for pod in server.pods}
+    groups = (_standbys(run, store) for store in stores if store.members[0].software.name == "PostgreSQL")
+    return {pod: (group, server) for group in groups for server in group.servers for pod in server.pods}
 
 
 def _is_alone(run: Run, pod: int) -> bool:
-    """Whether the Model says that the server in *pod* has no standby."""
+    """Return True if the Model says that the server in *pod* has no standby."""
     workload = run.health.own.pod_workloads[pod]
-    stores = (one for one in run.case.model.stores if one.in_force and one.is_about(workload.namespace, workload.name))
+    stores = (
+        store for store in run.case.model.stores if store.in_force and store.is_about(workload.namespace, workload.name)
+    )
     return next((not store.replicas for store in stores), False)
 
 
 def _time_while(condition: Signal) -> Signal:
-    """The seconds for which *condition* has held; they begin anew when it ends."""
+    """Return the seconds for which *condition* has held without interruption."""
     return counter(condition, condition.times_s[condition.values == 0])
 
 
-def _stated_lag_s(standbys: Standbys) -> float:
-    return sum(standbys.store.store.replica_lag_s) / 2
+def _stated_lag_s(group: Standbys) -> float:
+    """Return the midpoint of the store's configured ``replicaLag``."""
+    return sum(group.store.store.replica_lag_s) / 2
 
 
-def _last_replay_s(standbys: Standbys, server: Server) -> Signal:
+def _last_replay_s(group: Standbys, server: Server) -> Signal:
+    """Return the seconds since *server* last replayed WAL, or 0 while it is the primary."""
     is_standby = server.is_primary.scaled(-1, 1)
     without_wal_s = _time_while(all_of(is_standby, server.streams.scaled(-1, 1)))
-    return without_wal_s.scaled(1, _stated_lag_s(standbys)).during(is_standby, 0.0)
+    return without_wal_s.scaled(1, _stated_lag_s(group)).during(is_standby, 0.0)
 
 
 def _is_since(endpoint: Endpoint, first: tuple[int, int]) -> bool:
-    """Whether the exporter is of the release *first* or later; one of an unknown release is."""
+    """Return True if the exporter's version is *first* or later, or unknown."""
     return (release(endpoint) or first) >= first
 
 
-def _lag_s(endpoint: Endpoint, standbys: Standbys, server: Server) -> Signal:
+def _lag_s(endpoint: Endpoint, group: Standbys, server: Server) -> Signal:
+    """Return ``pg_replication_lag_seconds`` of *server*, as the exporter version at *endpoint* computes it."""
     if _is_since(endpoint, ZERO_IF_REPLAYED):
-        return server.streams.scaled(_stated_lag_s(standbys))
-    return _last_replay_s(standbys, server)
+        return server.streams.scaled(_stated_lag_s(group))
+    return _last_replay_s(group, server)
 
 
 def _of_role(value: Callable[[Endpoint, Standbys, Server], Signal], first: tuple[int, int]) -> Metric:
-    """The metric that exporters have from the release *first* on, and that is 0 at a server without standbys."""
+    """Build a metric that exists from exporter version *first* on. It is 0 on a server without standbys."""
 
     def series(run: Run, endpoint: Endpoint, pod: int) -> Iterator[Exposed]:
         if not _is_since(endpoint, first):
@@ -142,7 +155,7 @@ def _of_role(value: Callable[[Endpoint, Standbys, Server], Signal], first: tuple
 
 
 def _after(time_s: Signal, limit_s: float) -> Signal:
-    """1 while *time_s*, which rises by a second a second or stands still, has reached *limit_s*."""
+    """Return a signal that is 1 while the timer *time_s*, which runs in real time or pauses, has reached *limit_s*."""
     if math.isinf(limit_s):
         return NEVER
     ends_s = np.append(time_s.times_s[1:], np.inf)
@@ -152,30 +165,38 @@ def _after(time_s: Signal, limit_s: float) -> Signal:
 
 
 def _of_slots(value: Callable[[Standbys, Server, Signal], Signal | None]) -> Metric:
-    """The metric of the slots of a primary, by each standby and the seconds of WAL that it has missed."""
+    """Build a metric with a series per replication slot of the primary.
+
+    *value* receives the group, the standby and the seconds of WAL that it has missed.
+    """
 
     def series(run: Run, _: Endpoint, pod: int) -> Iterator[Exposed]:
         if not (member := run.once(_servers).get(pod)) or not member[0].store.has_slots:
             return
-        standbys, primary = member
-        for standby in (one for one in standbys.servers if one is not primary):
-            is_away = all_of(primary.is_primary, standby.streams.scaled(-1, 1))
-            missed_s = counter(all_of(is_away, standbys.writes), is_away.times_s[is_away.values == 0])
-            is_dropped = _after(missed_s, standbys.store.replication().timeout_s)
-            if (signal := value(standbys, standby, missed_s)) is not None:
+        group, primary = member
+        for standby in (server for server in group.servers if server is not primary):
+            is_disconnected = all_of(primary.is_primary, standby.streams.scaled(-1, 1))
+            missed_s = counter(
+                all_of(is_disconnected, group.writes), is_disconnected.times_s[is_disconnected.values == 0]
+            )
+            is_dropped = _after(missed_s, group.store.replication().timeout_s)
+            if (signal := value(group, standby, missed_s)) is not None:
                 name = re.sub(r"\W", "_", run.state.pod_names[standby.pods[0]])
                 yield Exposed({"slot_name": name}, signal.during(all_of(primary.is_primary, is_dropped.scaled(-1, 1))))
 
     return of_servers(POSTGRESQL, series)
 
 
-def _kept_bytes(standbys: Standbys, _: Server, missed_s: Signal) -> Signal | None:
-    """Absent once the slot is given up; None where the Model does not say how much WAL is written."""
-    replication = standbys.store.replication()
+def _kept_bytes(group: Standbys, _: Server, missed_s: Signal) -> Signal | None:
+    """Return the WAL bytes that a slot retains, absent once it is invalidated.
+
+    Return None if the WAL rate is unknown.
+    """
+    replication = group.store.replication()
     if not (rate_bytes := replication.wal_rate_bytes):
         return None
-    is_given_up = _after(missed_s, replication.most_bytes / rate_bytes)
-    return missed_s.scaled(rate_bytes, rate_bytes * _stated_lag_s(standbys)).during(is_given_up.scaled(-1, 1))
+    is_invalidated = _after(missed_s, replication.most_bytes / rate_bytes)
+    return missed_s.scaled(rate_bytes, rate_bytes * _stated_lag_s(group)).during(is_invalidated.scaled(-1, 1))
 
 
 _ROLES = (

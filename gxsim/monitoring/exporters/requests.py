@@ -1,4 +1,4 @@
-"""The HTTP metrics of the pods on the request paths of a Model."""
+"""HTTP server metrics of the pods on the Model's request paths."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
@@ -15,7 +15,7 @@ DURATION = "http_request_duration_seconds"
 
 
 def steps_of_pods(run: Run) -> dict[int, list[str]]:
-    """The steps of request paths that each pod serves."""
+    """Map each pod row to the request path steps that it serves."""
     served: dict[int, list[str]] = {}
     for step in dict.fromkeys(step for path in run.case.model.paths for step in path.steps if "/" in step):
         for pod in run.health.own.pods(service_vertex(step)):
@@ -24,7 +24,7 @@ def steps_of_pods(run: Run) -> dict[int, list[str]]:
 
 
 def _serves(run: Run, endpoint: Endpoint) -> bool:
-    """Whether *endpoint* is on a path, and is no database or cache."""
+    """Return True if *endpoint* is an application on a request path, other than a database or cache."""
     is_on_path = endpoint.pod in run.once(steps_of_pods) and is_application(run, endpoint)
     return is_on_path and not is_self_contained(template_of(run, endpoint.pod))
 
@@ -37,6 +37,8 @@ def _requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 
 def _of_durations(rates: Callable[[Durations], Iterable[tuple[Mapping[str, str], Signal]]]) -> Metric:
+    """Build a latency counter from the labeled per-second *rates* of each step's histogram."""
+
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         for step in run.once(steps_of_pods)[endpoint.pod]:
             durations = run.once(durations_at, step, endpoint.pod)
@@ -49,9 +51,12 @@ def _of_durations(rates: Callable[[Durations], Iterable[tuple[Mapping[str, str],
 
 
 def is_application(run: Run, endpoint: Endpoint) -> bool:
-    """Whether *endpoint* is a container of a pod that does its work, not one that watches it."""
+    """Return True if *endpoint* is the application container of a pod, not an exporter or other observer."""
     containers = template_of(run, endpoint.pod).containers if endpoint.pod != NONE and not endpoint.process else ()
-    return any(one.name == endpoint.container and (len(containers) == 1 or not one.is_observer) for one in containers)
+    return any(
+        container.name == endpoint.container and (len(containers) == 1 or not container.is_observer)
+        for container in containers
+    )
 
 
 REQUESTS = Exporter(
@@ -59,9 +64,11 @@ REQUESTS = Exporter(
     serves=_serves,
     metrics={
         "http_requests_total": _requests,
-        f"{DURATION}_bucket": _of_durations(lambda one: zip(map(bucket_label, BOUNDS_S), one.buckets, strict=True)),
-        f"{DURATION}_sum": _of_durations(lambda one: [({}, one.sum_s)]),
-        f"{DURATION}_count": _of_durations(lambda one: [({}, one.buckets[-1])]),
+        f"{DURATION}_bucket": _of_durations(
+            lambda latency: zip(map(bucket_label, BOUNDS_S), latency.buckets, strict=True)
+        ),
+        f"{DURATION}_sum": _of_durations(lambda latency: [({}, latency.sum_s)]),
+        f"{DURATION}_count": _of_durations(lambda latency: [({}, latency.buckets[-1])]),
     },
     in_part={
         "http_requests_total": "it has the labels service and status, which is 200 or 500",

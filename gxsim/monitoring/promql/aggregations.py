@@ -1,27 +1,29 @@
-"""The aggregation operators. Source: ``aggregation`` and ``aggregationK`` in prometheus/promql/engine.go.
+"""PromQL aggregation operators. Source: ``aggregation`` and ``aggregationK`` in prometheus/promql/engine.go.
 
-The functions reduce the first axis of (size, groups, times) values and whether they are present.
+The reductions take values and a presence mask of shape (group size, groups, times), and reduce the first axis.
 """
 
 from collections.abc import Callable
 from functools import partial
 
 import numpy as np
+import xxhash
 
 from gxsim.model.prometheus.labels import NAME, Labels, labels_of
 from gxsim.monitoring.promql.arithmetic import SHRINK, corrected, quantile, rounding_error
 from gxsim.monitoring.promql.grouping import NAME_GOES, Context, Groups, in_order, nameless, signatures
 from gxsim.monitoring.promql.label_functions import check_label_name
-from gxsim.monitoring.promql.label_hash import label_hash
-from gxsim.monitoring.promql.series import Bools, Floats
+from gxsim.monitoring.promql.series import Bools, Floats, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import Aggregation, String
-from gxsim.monitoring.promql.vectors import QueryError, Vectors
 
-_WIDE = 256  # from so many values in a row on, a loop over rows is faster than np.cumsum
+_WIDE = 256  # From this row width on, a loop over rows is faster than np.cumsum.
 
 
 def _sum(values: Floats, present: Bools, *, is_compensated: bool = True) -> Floats:
-    """The sum row after row, so that it is rounded alike at any number of times; Prometheus 3 compensates (Kahan)."""
+    """Add the rows in order, so that rounding does not depend on the number of evaluation times.
+
+    Prometheus 3 uses compensated (Kahan) summation.
+    """
     values = np.where(present, values, 0)
     if values[0].size < _WIDE:
         totals = np.cumsum(values, axis=0)
@@ -45,7 +47,7 @@ def _mean(values: Floats, present: Bools) -> Floats:
 
 
 def _variance(values: Floats, present: Bools) -> Floats:
-    deviations = values - _REDUCTIONS["min"](values, present)  # exactly 0 for equal values
+    deviations = values - _REDUCTIONS["min"](values, present)  # Exactly 0 for equal values.
     return _mean((deviations - _mean(deviations, present)) ** 2, present)
 
 
@@ -67,7 +69,7 @@ _REDUCTIONS: dict[str, Callable[..., Floats]] = {
 
 
 def aggregated(context: Context, node: Aggregation, vectors: Vectors, parameter: Floats | None) -> Vectors:
-    """The aggregation *node* of *vectors*; *parameter* is (times,) its scalar argument."""
+    """Evaluate the aggregation *node* over *vectors*. *parameter* is its scalar argument, with shape (times,)."""
     if isinstance(node.parameter, String):
         return _count_values(context, node, vectors, node.parameter.value)
     groups = context.derived(_groups, vectors.labels, node.labels, node.is_without)
@@ -79,13 +81,16 @@ def aggregated(context: Context, node: Aggregation, vectors: Vectors, parameter:
     elif node.operator == "sum":
         reduce = partial(reduce, is_compensated=context.version > 2)
     values = np.empty((len(groups.labels), vectors.values.shape[1]))
-    for numbers, rows in groups.blocks:
-        values[numbers] = reduce(vectors.values[rows], vectors.present[rows])
+    for group_indices, rows in groups.blocks:
+        values[group_indices] = reduce(vectors.values[rows], vectors.present[rows])
     labels = groups.labels
     if context.delays_name_removal and NAME in node.labels:
-        goes = np.array([NAME_GOES in one for one in vectors.labels], bool)[:, None]
-        loses_name = np.asarray(groups.any(vectors.present & goes).any(axis=1))
-        labels = [nameless(one, True) if loses else one for one, loses in zip(labels, loses_name, strict=True)]
+        is_marked = np.array([NAME_GOES in series_labels for series_labels in vectors.labels], bool)[:, None]
+        loses_name = np.asarray(groups.any(vectors.present & is_marked).any(axis=1))
+        labels = [
+            nameless(series_labels, True) if loses else series_labels
+            for series_labels, loses in zip(labels, loses_name, strict=True)
+        ]
     return Vectors(labels, values, groups.any(vectors.present))
 
 
@@ -94,7 +99,10 @@ def _groups(labels: list[Labels], names: tuple[str, ...], is_without: bool) -> G
 
 
 def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, limit: Floats) -> Vectors:
-    """The series that ``topk``, ``bottomk``, ``limitk`` or ``limit_ratio`` keeps; of equal values the first."""
+    """Keep the series that ``topk``, ``bottomk``, ``limitk`` or ``limit_ratio`` selects.
+
+    The first series wins a tie.
+    """
     if (fails := np.isnan(limit)).any():
         raise QueryError(f"the parameter of {operator} is NaN", fails)
     if operator == "limit_ratio":
@@ -102,11 +110,10 @@ def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, 
         return vectors._replace(present=vectors.present & np.where(limit >= 0, offset < limit, offset >= 1 + limit))
     if (fails := limit >= 2.0**63).any():
         raise QueryError(f"the parameter of {operator} overflows int64", fails)
-    keys = (
-        {"topk": -1, "bottomk": 1}[operator] * vectors.values
-        if operator != "limitk"
-        else np.zeros(vectors.values.shape)
-    )
+    if operator == "limitk":
+        keys = np.zeros(vectors.values.shape)
+    else:
+        keys = {"topk": -1, "bottomk": 1}[operator] * vectors.values
     keep = vectors.present & (limit >= 1)
     for _, rows in groups.blocks:
         present = vectors.present[rows]
@@ -117,11 +124,23 @@ def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, 
     return in_order(result, np.lexsort((keys[:, 0], groups.group))) if context.is_ordered else result
 
 
+def label_hash(labels: Labels) -> int:
+    """Hash *labels* as Prometheus does: XXH64 over each name and value, prefixed with its length.
+
+    Source: ``Labels.Hash`` in prometheus/model/labels/labels_stringlabels.go.
+    """
+    parts = [text.encode() for label in labels for text in label]
+    sizes = [bytes([len(part)]) if len(part) < 255 else b"\xff" + len(part).to_bytes(3, "little") for part in parts]
+    return xxhash.xxh64_intdigest(b"".join(size + part for size, part in zip(sizes, parts, strict=True)))
+
+
 def _sample_offsets(all_labels: list[Labels]) -> Floats:
+    """Map each label set to the number in [0, 1) that ``limit_ratio`` compares with its ratio."""
     return np.array([label_hash(labels) / 2**64 for labels in all_labels])
 
 
 def _count_values(context: Context, node: Aggregation, vectors: Vectors, name: str) -> Vectors:
+    """Evaluate ``count_values``, which writes each distinct value to the label *name*."""
     check_label_name(name, context.version)
     groups = context.derived(_groups, vectors.labels, node.labels, node.is_without)
     rows, times = np.nonzero(vectors.present)
@@ -139,6 +158,6 @@ def _count_values(context: Context, node: Aggregation, vectors: Vectors, name: s
 
 
 def _value_text(value: float) -> str:
-    """*value* as Go's ``strconv.FormatFloat(value, 'f', -1, 64)`` writes it."""
+    """Format *value* like Go's ``strconv.FormatFloat(value, 'f', -1, 64)``."""
     text = np.format_float_positional(value, trim="-")
     return {"inf": "+Inf", "-inf": "-Inf", "nan": "NaN"}.get(text, text)

@@ -1,6 +1,6 @@
-"""Values as Go's package fmt prints them (https://pkg.go.dev/fmt).
+"""Format values as Go's fmt package does (https://pkg.go.dev/fmt).
 
-Strings, numbers and booleans are Python's, nil is None, a slice is a list and a map a dict.
+Strings, numbers and booleans map to their Python types. nil is None, a slice is a list and a map is a dict.
 """
 
 import math
@@ -20,13 +20,13 @@ _BASES = {"v": "d", "d": "d", "b": "b", "o": "o", "x": "x", "X": "X"}
 
 @runtime_checkable
 class GoValue(Protocol):
-    """A value of a named type of Go; ``str()`` is how Go prints it."""
+    """A value of a named Go type. ``str()`` formats it as Go does."""
 
     go_type: str
 
 
 class StringMap(dict[str, str]):
-    """Labels in a template: a missing one is the empty string."""
+    """Labels as a template sees them. A missing key gives the empty string."""
 
     def __missing__(self, key: str) -> str:
         return ""
@@ -40,28 +40,34 @@ class _Verb(NamedTuple):
 
 
 def type_name(value: object) -> str:
-    """What ``%T`` prints."""
+    """Return the Go type of *value*, as ``%T`` prints it."""
     return value.go_type if isinstance(value, GoValue) else _TYPES.get(type(value), "map[string]string")
 
 
 def sprint(*values: object) -> str:
-    """*values* as ``%v`` prints them, with a blank between two of which neither is a string."""
-    blanks = [index and not isinstance(values[index - 1], str) for index in range(len(values))]
-    return "".join(
-        " " * bool(blank and not isinstance(value, str)) + _formatted(value, _Verb())
-        for blank, value in zip(blanks, values, strict=True)
-    )
+    """Format *values* like ``fmt.Sprint``, with a space between two neighbours if neither is a string."""
+    parts = []
+    for index, value in enumerate(values):
+        if index and not isinstance(values[index - 1], str) and not isinstance(value, str):
+            parts.append(" ")
+        parts.append(_formatted(value, _Verb()))
+    return "".join(parts)
 
 
 def sprintf(layout: str, *values: object) -> str:
-    """*layout* with its verbs replaced by *values*; one that does not fit is marked as in Go: ``%!d(string=a)``."""
+    """Format *values* like ``fmt.Sprintf``.
+
+    A value that does not fit its verb is marked as in Go: ``%!d(string=a)``.
+    """
     unused, is_reordered = iter(values), False
 
     def replace(directive: re.Match[str]) -> str:
         nonlocal unused, is_reordered
         flags, width, precision, index, letter = directive.groups()
         size = _amount(width, unused) or 0
-        verb = _Verb(letter, flags + "-" * (size < 0), abs(size), _amount(precision, unused))
+        if size < 0:
+            flags += "-"
+        verb = _Verb(letter, flags, abs(size), _amount(precision, unused))
         if letter in ("%", ""):
             return letter or "%!(NOVERB)"
         if index:
@@ -77,13 +83,13 @@ def sprintf(layout: str, *values: object) -> str:
 
 
 def quoted(text: str) -> str:
-    """*text* as a literal of Go."""
-    letters = (_ESCAPED.get(one) or (one if one.isprintable() else ascii(one)[1:-1]) for one in text)
+    """Quote *text* as a Go string literal."""
+    letters = (_ESCAPED.get(char) or (char if char.isprintable() else ascii(char)[1:-1]) for char in text)
     return f'"{"".join(letters)}"'
 
 
 def _amount(text: str | None, unused: Iterator[object]) -> int | None:
-    """A width or precision, which for ``*`` is the next value."""
+    """Parse a width or precision. ``*`` consumes the next value from *unused*."""
     if text == "*":
         value = next(unused, None)
         return value if isinstance(value, int) and abs(value) < 10**6 else None
@@ -95,13 +101,14 @@ def _with_type(value: object) -> str:
 
 
 def _formatted(value: object, verb: _Verb) -> str:
+    """Format one *value* according to *verb*."""
     match value:
         case _ if verb.letter == "T":
             return _padded(type_name(value), verb)
         case dict():
             return f"map[{' '.join(f'{_formatted(k, verb)}:{_formatted(value[k], verb)}' for k in sorted(value))}]"
         case list():
-            return f"[{' '.join(_formatted(item, verb) for item in value)}]"
+            return f"[{' '.join(_formatted(element, verb) for element in value)}]"
         case None if verb.letter == "v":
             return _padded("<nil>", verb)
         case bool() if verb.letter in "vt":
@@ -111,7 +118,9 @@ def _formatted(value: object, verb: _Verb) -> str:
         case str() | GoValue() if verb.letter in "vsqxX":
             return _padded(_string(str(value)[: verb.precision], verb), verb)
         case int() if verb.letter in _BASES:
-            prefix = {"b": "0b", "o": "0", "x": "0x", "X": "0X"}.get(verb.letter, "") * ("#" in verb.flags)
+            prefix = ""
+            if "#" in verb.flags:
+                prefix = {"b": "0b", "o": "0", "x": "0x", "X": "0X"}.get(verb.letter, "")
             return _signed(prefix + format(abs(value), _BASES[verb.letter]).zfill(verb.precision or 0), value < 0, verb)
         case int() if verb.letter == "c" and 0 <= value < 0xD800:
             return _padded(chr(value), verb)
@@ -121,7 +130,7 @@ def _formatted(value: object, verb: _Verb) -> str:
 
 
 def _as_value(value: object, verb: _Verb) -> str:
-    """*value* as ``%v`` prints it with the flags, width and precision of *verb*."""
+    """Format *value* as ``%v`` with the flags, width and precision of *verb*."""
     return _formatted(value, verb._replace(letter="v"))
 
 
@@ -133,7 +142,7 @@ def _string(text: str, verb: _Verb) -> str:
 
 def _float(value: float, verb: _Verb) -> str:
     if not math.isfinite(value):
-        text = "NaN" if math.isnan(value) else "-Inf" if value < 0 else "+Inf"
+        text = {"inf": "+Inf", "-inf": "-Inf", "nan": "NaN"}[str(value)]
         return _padded(text, verb._replace(flags=verb.flags.replace("0", "")))
     letter = verb.letter.replace("v", "g")
     if letter in "gG" and verb.precision is None:
@@ -144,7 +153,7 @@ def _float(value: float, verb: _Verb) -> str:
 
 
 def _shortest(value: float) -> str:
-    """The fewest digits that give *value* again, with an exponent below 1e-04 and from 1e+06 on."""
+    """Format *value* with the fewest digits that round-trip. Use an exponent below 1e-04 and from 1e+06 on."""
     number = Decimal(repr(float(value))).normalize()
     if -4 <= number.adjusted() < 6:
         return f"{number:f}"
@@ -152,9 +161,16 @@ def _shortest(value: float) -> str:
 
 
 def _signed(digits: str, is_negative: bool, verb: _Verb) -> str:
-    sign = "-" if is_negative else "+" if "+" in verb.flags and verb.letter != "v" else " " * (" " in verb.flags)
-    has_zeros = "0" in verb.flags and "-" not in verb.flags
-    return _padded(sign + digits.rjust((verb.width - len(sign)) * has_zeros, "0"), verb)
+    """Add the sign and the padding that *verb* asks for to *digits*."""
+    if is_negative:
+        sign = "-"
+    elif "+" in verb.flags and verb.letter != "v":
+        sign = "+"
+    else:
+        sign = " " if " " in verb.flags else ""
+    if "0" in verb.flags and "-" not in verb.flags:
+        digits = digits.rjust(verb.width - len(sign), "0")
+    return _padded(sign + digits, verb)
 
 
 def _padded(text: str, verb: _Verb) -> str:

@@ -1,4 +1,4 @@
-"""Go's ``time.Time`` in UTC and ``time.Duration``, with the methods that a template may call (pkg.go.dev/time)."""
+"""Prometheus durations, and Go's ``time.Time`` (UTC only) and ``time.Duration`` for templates (pkg.go.dev/time)."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -6,10 +6,30 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
+_DAY_MS = 86_400_000
+UNITS_MS = {"y": 365 * _DAY_MS, "w": 7 * _DAY_MS, "d": _DAY_MS, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
+_DURATION = re.compile("0|(?=.)" + "".join(rf"(?:(\d{{1,40}}){unit})?" for unit in UNITS_MS), re.ASCII)
+_LONGEST_MS = 2**63 // 10**6  # The limit of Go's time.Duration.
+
+
+def duration_ms(text: str) -> int:
+    """Parse a Prometheus duration such as ``1h30m`` into milliseconds. Units must be in descending order.
+
+    Raise ValueError for invalid syntax and OverflowError for more than 292 years. Source: ParseDuration in
+    prometheus/common model/time.go.
+    """
+    if not (parts := _DURATION.fullmatch(text)):
+        raise ValueError(text)
+    total_ms = sum(int(count or 0) * unit_ms for count, unit_ms in zip(parts.groups(), UNITS_MS.values(), strict=True))
+    if total_ms > _LONGEST_MS:
+        raise OverflowError(text)
+    return total_ms
+
+
 NANOS = 10**9
 MONTHS = "January February March April May June July August September October November December".split()
 WEEKDAYS = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split()
-_PARTS: dict[str, Callable[[datetime], str]] = {  # of a layout, each before those that it begins with
+_PARTS: dict[str, Callable[[datetime], str]] = {  # Layout elements. Each precedes those that are its prefix.
     "January": lambda time: MONTHS[time.month - 1],
     "Jan": lambda time: MONTHS[time.month - 1][:3],
     "Monday": lambda time: WEEKDAYS[time.weekday()],
@@ -38,22 +58,24 @@ _LAYOUT = re.compile(rf"(?P<zone>[Z-]07(?::?00){{0,2}})|(?P<fraction>[.,](?:0+|9
 
 @dataclass(frozen=True, slots=True)
 class Duration:
-    """A length of time; ``str()`` is such as ``1h2m3.5s``."""
+    """Go's ``time.Duration``. ``str()`` gives text such as ``1h2m3.5s``."""
 
     go_type: ClassVar[str] = "*time.Duration"
     nanos: int
 
     def __str__(self) -> str:
-        sign, nanos = "-" * (self.nanos < 0), abs(self.nanos)
+        sign, nanos = "-" if self.nanos < 0 else "", abs(self.nanos)
         if 0 < nanos < NANOS:
             unit = (len(str(nanos)) - 1) // 3
             return f"{sign}{_decimal(nanos, 3 * unit)}{('ns', 'µs', 'ms')[unit]}"
         hours, minutes = divmod(nanos // (60 * NANOS), 60)
-        larger = f"{hours}h{minutes}m" if hours else f"{minutes}m" * bool(minutes)
+        larger = f"{hours}h" if hours else ""
+        if hours or minutes:
+            larger += f"{minutes}m"
         return f"{sign}{larger}{_decimal(nanos % (60 * NANOS), 9)}s"
 
     def members(self) -> Mapping[str, Any]:
-        """Its methods by their names in Go."""
+        """Return the methods that a template may call, by their Go names."""
         return {
             "String": lambda: str(self),
             "Seconds": lambda: self.nanos / NANOS,
@@ -66,7 +88,7 @@ class Duration:
 
 @dataclass(frozen=True, slots=True)
 class Time:
-    """A moment, in nanoseconds since 1970."""
+    """Go's ``time.Time``, in nanoseconds since the Unix epoch."""
 
     go_type: ClassVar[str] = "*time.Time"
     nanos: int
@@ -75,11 +97,11 @@ class Time:
         return self.formatted("2006-01-02 15:04:05.999999999 -0700 MST")
 
     def formatted(self, layout: str) -> str:
-        """The time as *layout* shows Go's reference time."""
+        """Format the time with a Go *layout*, which spells out Go's reference time."""
         return _LAYOUT.sub(self._part, layout)
 
     def members(self) -> Mapping[str, Any]:
-        """Its methods by their names in Go."""
+        """Return the methods that a template may call, by their Go names."""
         time = self._datetime()
         return {
             "String": lambda: str(self),
@@ -109,6 +131,7 @@ class Time:
         return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=self.nanos // NANOS)
 
     def _part(self, part: re.Match[str]) -> str:
+        """Format the layout element that the match *part* holds."""
         text = part[0]
         if part["zone"]:
             return "Z" if text[0] == "Z" else text.replace("-07", "+00")
@@ -119,6 +142,6 @@ class Time:
 
 
 def _decimal(amount: int, places: int) -> str:
-    """*amount* with the point moved left by *places*, without zeros at the end."""
+    """Format ``amount / 10**places`` without trailing zeros."""
     whole, fraction = divmod(amount, 10**places)
     return f"{whole}.{fraction:0{places}}".rstrip("0").rstrip(".")

@@ -1,4 +1,4 @@
-"""The functions of classic histograms, whose buckets are series with ``le``. Source: prometheus/promql/quantile.go."""
+"""Functions of classic histograms, whose buckets are series with ``le``. Source: prometheus/promql/quantile.go."""
 
 import math
 from collections.abc import Callable
@@ -10,14 +10,13 @@ import numpy as np
 from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.promql.arithmetic import outside_quantiles
 from gxsim.monitoring.promql.grouping import Context, Groups, without
-from gxsim.monitoring.promql.series import Bools, Floats, Ints
-from gxsim.monitoring.promql.vectors import Vectors
+from gxsim.monitoring.promql.series import Bools, Floats, Ints, Vectors
 
-_SMALL_DELTA = 1e-12  # smallDeltaTolerance: a smaller relative difference between two buckets is a rounding error
+_SMALL_DELTA = 1e-12  # smallDeltaTolerance: a smaller relative difference between buckets is a rounding error.
 
 
 class _Histograms(NamedTuple):
-    """(buckets,) the *rows* that are buckets and their upper *bounds*, in rising order, and the histogram of each."""
+    """The *rows* of a vector that are buckets, sorted by their upper *bounds* and grouped by histogram."""
 
     rows: Ints
     bounds: Floats
@@ -25,9 +24,10 @@ class _Histograms(NamedTuple):
 
 
 class Buckets(NamedTuple):
-    """(buckets, histograms, times) upper bounds and cumulative counts, and (histograms, times) how many there are.
+    """The buckets of several histograms at several times.
 
-    The last bucket is repeated up to the length of the first axis.
+    The upper *bounds* and cumulative *counts* have shape (buckets, histograms, times). *size* is the number of buckets
+    present, with shape (histograms, times). The last bucket is repeated to fill the first axis.
     """
 
     bounds: Floats
@@ -36,13 +36,17 @@ class Buckets(NamedTuple):
 
 
 def of_histograms(context: Context, vectors: Vectors, function: Callable[[Buckets], Floats]) -> Vectors:
-    """The (histograms, times) values of *function* for the histograms in *vectors*; NaN without a bucket ``+Inf``."""
+    """Apply *function* to each histogram in *vectors*.
+
+    *function* returns values of shape (histograms, times). The result is NaN for a histogram that is empty or has no
+    ``+Inf`` bucket.
+    """
     all_rows, bounds, groups = context.derived(_histograms, vectors.labels)
     values = np.empty((len(groups.labels), vectors.values.shape[1]))
-    for numbers, members in groups.blocks:
+    for group_indices, members in groups.blocks:
         rows = all_rows[members]
         buckets = _buckets(bounds[members], vectors.values[rows], vectors.present[rows])
-        values[numbers] = np.where(
+        values[group_indices] = np.where(
             (buckets.bounds[-1] == np.inf) & (buckets.counts[-1] != 0), function(buckets), np.nan
         )
     return context.without_name(groups.labels, values, groups.any(vectors.present[all_rows]))
@@ -62,7 +66,10 @@ def _bound(text: str) -> float:
 
 
 def _buckets(bounds: Floats, counts: Floats, present: Bools) -> Buckets:
-    """The buckets that are *present*; those with equal (buckets, histograms) *bounds*, as 1 and 1.0, are added."""
+    """Collect the buckets that are *present*, adding up those with equal bounds, such as ``1`` and ``1.0``.
+
+    *bounds* has shape (buckets, histograms). *counts* and *present* are modified in place.
+    """
     for row in np.flatnonzero((bounds[1:] == bounds[:-1]).any(axis=1)):
         moves = (bounds[row] == bounds[row + 1])[:, None] & present[row]
         counts[row + 1] = np.where(moves, counts[row] + np.where(present[row + 1], counts[row + 1], 0), counts[row + 1])
@@ -71,27 +78,28 @@ def _buckets(bounds: Floats, counts: Floats, present: Bools) -> Buckets:
     size, bounds = present.sum(axis=0), np.broadcast_to(bounds[:, :, None], counts.shape)
     if ((size == 0) | (size == len(counts))).all():
         return Buckets(bounds, counts, size)
-    places = np.minimum(np.arange(len(counts))[:, None, None], size - 1)
-    order = np.take_along_axis(np.argsort(~present, axis=0, kind="stable"), places, 0)
+    positions = np.minimum(np.arange(len(counts))[:, None, None], size - 1)
+    order = np.take_along_axis(np.argsort(~present, axis=0, kind="stable"), positions, 0)
     return Buckets(np.take_along_axis(bounds, order, 0), np.take_along_axis(counts, order, 0), size)
 
 
 def _pick(values: Floats, bucket: Ints) -> Floats:
+    """Take one *bucket* per histogram and time from *values*. A negative index takes the first."""
     return np.take_along_axis(values, np.maximum(bucket, 0)[None], 0)[0]
 
 
-def bucket_quantiles(context: Context, share: Floats, vectors: Vectors) -> Vectors:
-    """``histogram_quantile``: the (times,) quantile *share*, linear within its bucket."""
-    result = of_histograms(context, vectors, lambda buckets: _quantile(buckets, share, context.version))
-    return result._replace(values=outside_quantiles(share, result.values))
+def bucket_quantiles(context: Context, phi: Floats, vectors: Vectors) -> Vectors:
+    """Evaluate ``histogram_quantile`` for *phi*, with shape (times,). Interpolate linearly within a bucket."""
+    result = of_histograms(context, vectors, lambda buckets: _quantile(buckets, phi, context.version))
+    return result._replace(values=outside_quantiles(phi, result.values))
 
 
-def _quantile(buckets: Buckets, share: Floats, version: int) -> Floats:
+def _quantile(buckets: Buckets, phi: Floats, version: int) -> Floats:
     bounds, counts, size = buckets.bounds, buckets.counts.copy(), buckets.size
     tolerance = _SMALL_DELTA if version > 2 else 0
     for below, count in pairwise(counts):
         np.copyto(count, below, where=count - below < tolerance * (np.abs(count) + np.abs(below)))
-    rank = share * counts[-1]
+    rank = phi * counts[-1]
     bucket = np.minimum((~(counts >= rank)).sum(axis=0), size - 1)
     upper, lower = _pick(bounds, bucket), np.where(bucket > 0, _pick(bounds, bucket - 1), 0)
     below = np.where(bucket > 0, _pick(counts, bucket - 1), 0)
@@ -101,7 +109,9 @@ def _quantile(buckets: Buckets, share: Floats, version: int) -> Floats:
 
 
 def bucket_fractions(context: Context, lower: Floats, upper: Floats, vectors: Vectors) -> Vectors:
-    """``histogram_fraction``: the share of observations between the (times,) *lower* and *upper*."""
+    """Evaluate ``histogram_fraction``, the fraction of observations between *lower* and *upper*, each of shape
+    (times,).
+    """
 
     def fraction(buckets: Buckets) -> Floats:
         share = np.where(lower >= upper, 0, (_rank(buckets, upper) - _rank(buckets, lower)) / buckets.counts[-1])
@@ -111,7 +121,7 @@ def bucket_fractions(context: Context, lower: Floats, upper: Floats, vectors: Ve
 
 
 def _rank(buckets: Buckets, value: Floats) -> Floats:
-    """(histograms, times) how many observations are below *value*."""
+    """Estimate the number of observations below *value*, with shape (histograms, times)."""
     bounds, counts, size = buckets
     bucket = np.minimum((bounds <= value).sum(axis=0), size - 1)
     upper, count = _pick(bounds, bucket), _pick(counts, bucket)

@@ -1,6 +1,6 @@
-"""The functions of instant vectors and scalars. Source: prometheus/promql/functions.go.
+"""PromQL functions of instant vectors and scalars. Source: prometheus/promql/functions.go.
 
-Each takes the Context and its arguments: Vectors, a str, or for a scalar (times,) its values.
+Each takes the EvalContext followed by its arguments: Vectors, a str, or the values of a scalar with shape (times,).
 """
 
 import math
@@ -13,12 +13,11 @@ import numpy as np
 from gxsim.monitoring.promql.grouping import Context, Groups, in_order, scalar
 from gxsim.monitoring.promql.histograms import bucket_fractions, bucket_quantiles
 from gxsim.monitoring.promql.label_functions import check_label_name, joined, order_by_labels, replaced, with_label
-from gxsim.monitoring.promql.series import Floats
-from gxsim.monitoring.promql.vectors import Vectors
+from gxsim.monitoring.promql.series import Floats, Vectors
 
 
 def _date(seconds: Floats, unit: str) -> Any:
-    """The day (D), month (M) or year (Y) in UTC of *seconds* since 1970."""
+    """Truncate Unix timestamps in *seconds* to the UTC day (D), month (M) or year (Y)."""
     return seconds.astype(np.int64).astype("datetime64[s]").astype(f"datetime64[{unit}]")
 
 
@@ -59,13 +58,14 @@ _OF_VALUES: dict[str, Callable[..., Any]] = {
 
 
 def _of_values(function: Callable[..., Any], context: Context, vectors: Vectors, *scalars: Floats) -> Vectors:
+    """Apply *function* to every sample value and drop the metric name."""
     values = function(vectors.values, *scalars).astype(float, copy=False)
     return context.without_name(vectors.labels, values, vectors.present)
 
 
-def _clamp(context: Context, vectors: Vectors, least: Floats, most: Floats) -> Vectors:
-    values = np.maximum(least, np.minimum(most, vectors.values))
-    return context.without_name(vectors.labels, values, vectors.present & ~(most < least))
+def _clamp(context: Context, vectors: Vectors, lower: Floats, upper: Floats) -> Vectors:
+    values = np.maximum(lower, np.minimum(upper, vectors.values))
+    return context.without_name(vectors.labels, values, vectors.present & ~(upper < lower))
 
 
 def _scalar(context: Context, vectors: Vectors) -> Vectors:
@@ -73,6 +73,10 @@ def _scalar(context: Context, vectors: Vectors) -> Vectors:
 
 
 def _sort(sign: int, context: Context, vectors: Vectors) -> Vectors:
+    """Sort rows by value, ascending if *sign* is 1 and descending if it is -1.
+
+    Do nothing unless the query is ordered.
+    """
     return in_order(vectors, np.argsort(sign * vectors.values[:, 0], kind="stable")) if context.is_ordered else vectors
 
 
@@ -81,31 +85,32 @@ def _sort_by_label(sign: int, context: Context, vectors: Vectors, *names: str) -
 
 
 def _relabeled(function: Callable[..., Groups], context: Context, vectors: Vectors, *arguments: str) -> Vectors:
+    """Rewrite the labels of *vectors* with *function*, which is ``label_replace`` or ``label_join``."""
     return context.derived(function, vectors.labels, context.version, *arguments).merged(
         vectors.values, vectors.present
     )
 
 
-def _histogram_quantiles(context: Context, vectors: Vectors, name: str, *shares: Floats) -> Vectors:
-    """One ``histogram_quantile`` for each of *shares*, which is the value of the label *name*."""
+def _histogram_quantiles(context: Context, vectors: Vectors, name: str, *phis: Floats) -> Vectors:
+    """Evaluate ``histogram_quantile`` for each of *phis* and write the quantile to the label *name*."""
     check_label_name(name, context.version)
     labels, values, present = [], [], []
-    for share in shares:
-        result = bucket_quantiles(context, share, vectors)
-        texts = np.array([repr(one).replace("nan", "NaN") for one in share.tolist()])
+    for phi in phis:
+        result = bucket_quantiles(context, phi, vectors)
+        texts = np.array([repr(value).replace("nan", "NaN") for value in phi.tolist()])
         for text in dict.fromkeys(texts.tolist()):
-            labels += [with_label(one, name, text) for one in result.labels]
+            labels += [with_label(series_labels, name, text) for series_labels in result.labels]
             values.append(result.values)
             present.append(result.present & (texts == text))
     return Groups.of(labels).merged(np.vstack(values), np.vstack(present))
 
 
 def _of_native_histograms(context: Context, vectors: Vectors) -> Vectors:
-    """No series: these functions skip samples that are numbers, and a selector refuses others."""
+    """Return an empty vector. These functions skip float samples, and selectors reject native histograms."""
     return in_order(vectors, np.zeros(0, np.int64))
 
 
-OF_FLOATS = (*_OF_VALUES, "clamp", "scalar")  # which drop native histograms
+OF_FLOATS = (*_OF_VALUES, "clamp", "scalar")  # These drop native histograms.
 INSTANT_FUNCTIONS: dict[str, Callable[..., Vectors]] = {
     **{name: partial(_of_values, function) for name, function in _OF_VALUES.items()},
     **{f"histogram_{name}": _of_native_histograms for name in ("avg", "count", "sum", "stddev", "stdvar")},

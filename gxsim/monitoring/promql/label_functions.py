@@ -1,27 +1,27 @@
-"""The functions that make or compare labels. Source: prometheus/promql/functions.go."""
+"""PromQL functions that create or compare labels. Source: prometheus/promql/functions.go."""
 
 import re
 
 from gxsim.model.prometheus.labels import NAME, Labels, labels_of, pattern_of
 from gxsim.monitoring.promql.grouping import NAME_GOES, Groups
+from gxsim.monitoring.promql.series import QueryError
 from gxsim.monitoring.promql.syntax import Expression, Range, Selector
-from gxsim.monitoring.promql.vectors import QueryError
 from gxsim.util.re2 import expanded
 
 
 def check_label_name(name: str, version: int) -> None:
-    """Raise QueryError unless *name* may name a label; Prometheus 3 allows all UTF-8."""
+    """Raise QueryError if *name* is not a valid label name. Prometheus 3 allows any UTF-8."""
     if not re.fullmatch(r"[a-zA-Z_][a-zA-Z0-9_]*" if version == 2 else "[^\ufffd]+", name):
         raise QueryError(f'invalid label name "{name}"')
 
 
 def with_label(labels: Labels, name: str, value: str) -> Labels:
-    """*labels* with *name* set to *value*; a name of a metric that is set stays."""
+    """Set the label *name* to *value*. Setting the metric name cancels its delayed removal."""
     return labels_of({**dict(labels), name: value, **({NAME_GOES[0]: ""} if name == NAME else {})})
 
 
 def replaced(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
-    """The labels after ``label_replace`` with the strings *arguments*."""
+    """Apply ``label_replace`` with its four string *arguments* to each label set, and group equal results."""
     target, replacement, source, expression = arguments
     check_label_name(target, version)
     try:
@@ -35,7 +35,7 @@ def replaced(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
 
 
 def joined(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
-    """The labels after ``label_join`` with the strings *arguments*."""
+    """Apply ``label_join`` with its string *arguments* to each label set, and group equal results."""
     target, separator, *sources = arguments
     for name in (target, *sources):
         check_label_name(name, version)
@@ -46,7 +46,7 @@ def joined(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
 
 
 def absent_labels(argument: Expression) -> Labels:
-    """The labels of ``absent(argument)``: those that a selector fixes with ``=`` and does not match again."""
+    """Return the labels of ``absent(argument)``: those that its selector matches only once, with ``=``."""
     selector = argument.selector if isinstance(argument, Range) else argument
     labels: dict[str, str] = {}
     for name, operator, value in selector.matchers if isinstance(selector, Selector) else ():
@@ -58,7 +58,7 @@ def absent_labels(argument: Expression) -> Labels:
 
 
 def order_by_labels(all_labels: list[Labels], names: list[str]) -> list[int]:
-    """The rows in the order of ``sort_by_label``, in which ``a2`` comes before ``a10``."""
+    """Return the row indices in the natural order of ``sort_by_label``, in which ``a2`` precedes ``a10``."""
 
     def natural(value: str) -> list[str | int]:
         return [int(part) if index % 2 else part for index, part in enumerate(re.split("([0-9]+)", value))]

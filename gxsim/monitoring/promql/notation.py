@@ -1,4 +1,4 @@
-"""Series as promtool's test files write them: ``up{job="cart"}`` with the values ``1+2x5 _ stale``."""
+"""Parse the series notation of promtool test files: ``up{job="cart"}`` with the values ``1+2x5 _ stale``."""
 
 import re
 from itertools import accumulate, repeat
@@ -6,9 +6,8 @@ from itertools import accumulate, repeat
 import numpy as np
 
 from gxsim.model.prometheus.labels import Labels, labels_of
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import NotSupported, QueryError, Series
 from gxsim.monitoring.promql.syntax import Selector, parse
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
 
 _NUMBER = r"(?:(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|inf|nan)"
 _VALUES = re.compile(
@@ -16,14 +15,14 @@ _VALUES = re.compile(
     rf"|(?P<value>[-+]?{_NUMBER})(?:(?P<increment>[-+]{_NUMBER})?x(?P<more>\d+))?",
     re.IGNORECASE | re.ASCII,
 )
-_MOST_ROUNDED = 10_000_000  # samples of one term that are added up one by one
+_MOST_ROUNDED = 10_000_000  # Longer terms are not expanded by repeated addition.
 
 
 def labels_in(text: str) -> Labels:
-    """The labels of a series that is written ``up{job="cart"}``; raises QueryError."""
+    """Parse the labels of a series such as ``up{job="cart"}``. Raise QueryError if *text* is invalid."""
     if re.fullmatch(r"\s*(\{\s*\})?\s*", text):
         return ()
-    selector = parse(re.sub(r"\{", '{__series__="1",', text, count=1))  # a selector needs a label that is not empty
+    selector = parse(re.sub(r"\{", '{__series__="1",', text, count=1))  # A selector needs one non-empty matcher.
     if not isinstance(selector, Selector) or selector != Selector(selector.matchers):
         raise QueryError(f'{text} is no series; write name{{label="value"}}')
     if wrong := [matcher for matcher in selector.matchers if matcher.operator != "="]:
@@ -32,10 +31,10 @@ def labels_in(text: str) -> Labels:
 
 
 def series_of(labels_text: str, values_text: str, *, step_ms: int, start_ms: int = 0) -> Series:
-    """The series with a value each *step_ms* from *start_ms* on; raises QueryError.
+    """Parse a series that has a value every *step_ms* from *start_ms* on. Raise QueryError if it is invalid.
 
-    ``1+2x3`` is ``1 3 5 7``, ``1x2`` is ``1 1 1``, ``_x2`` leaves out two samples and ``stale`` is a staleness marker:
-    prometheus/docs/configuration/unit_testing_rules.md.
+    ``1+2x3`` is ``1 3 5 7``, ``1x2`` is ``1 1 1``, ``_x2`` skips two samples and ``stale`` is a staleness marker.
+    Source: prometheus/docs/configuration/unit_testing_rules.md.
     """
     if "{{" in values_text:
         raise NotSupported("gxsim does not evaluate native histograms")
@@ -66,7 +65,10 @@ def series_of(labels_text: str, values_text: str, *, step_ms: int, start_ms: int
 
 
 def _runs(position: int, count: int, value: float, increment: float) -> list[tuple[int, int, float, float, bool]]:
-    """One run, or one for each sample where promtool's repeated addition rounds otherwise than a product."""
+    """Expand one term into runs of (position, count, value, increment, is_stale).
+
+    A single run is enough unless promtool's repeated addition would round differently from a multiplication.
+    """
     is_exact = (value * 1024).is_integer() and (increment * 1024).is_integer()
     if not increment or (is_exact and abs(value) + count * abs(increment) < 2**43) or count > _MOST_ROUNDED:
         return [(position, count, value, increment, False)]

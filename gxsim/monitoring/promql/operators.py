@@ -1,4 +1,4 @@
-"""The binary operators and their vector matching. Source: ``VectorBinop`` in prometheus/promql/engine.go."""
+"""PromQL binary operators and vector matching. Source: ``VectorBinop`` in prometheus/promql/engine.go."""
 
 from collections import defaultdict
 from collections.abc import Callable
@@ -18,9 +18,8 @@ from gxsim.monitoring.promql.grouping import (
     signatures,
     without,
 )
-from gxsim.monitoring.promql.series import Bools, Floats, Ints
+from gxsim.monitoring.promql.series import Bools, Floats, Ints, Vectors
 from gxsim.monitoring.promql.syntax import COMPARISONS, SET_OPERATORS, Binary
-from gxsim.monitoring.promql.vectors import Vectors
 
 _SEVERAL = "multiple matches for labels {}: "
 _NOT_UNIQUE = _SEVERAL + "grouping labels must ensure unique matches"
@@ -42,7 +41,7 @@ OPERATORS: dict[str, Callable[[Floats, Floats], Any]] = {
 
 
 def combined(context: Context, node: Binary, left: Vectors, right: Vectors) -> Vectors:
-    """The result of the operator of *node* for *left* and *right*."""
+    """Apply the binary operator of *node* to *left* and *right*."""
     if node.operator in SET_OPERATORS:
         return _set_operation(context, node, left, right)
     if not left.is_scalar and not right.is_scalar:
@@ -57,10 +56,12 @@ def combined(context: Context, node: Binary, left: Vectors, right: Vectors) -> V
 
 
 def _is_filter(node: Binary) -> bool:
+    """Return True if *node* is a comparison without ``bool``, which filters series."""
     return node.operator in COMPARISONS and not node.is_bool
 
 
 def _set_operation(context: Context, node: Binary, left: Vectors, right: Vectors) -> Vectors:
+    """Evaluate ``and``, ``or`` or ``unless``."""
     tested, other = (right, left) if node.operator == "or" else (left, right)
     groups, partner = context.derived(_partners, node, tested.labels, other.labels)
     has_partner = np.vstack([groups.any(other.present), np.zeros(other.present.shape[1], bool)])[partner]
@@ -72,10 +73,10 @@ def _set_operation(context: Context, node: Binary, left: Vectors, right: Vectors
 
 
 def _partners(node: Binary, tested: list[Labels], other: list[Labels]) -> tuple[Groups, Ints]:
-    """The match groups of *other*, and for each of *tested* its group among them or -1."""
+    """Return the match groups of *other*, and the index of the matching group for each row of *tested* (-1 if none)."""
     groups = Groups.of(signatures(other, node.labels, node.is_on))
-    numbers = {labels: number for number, labels in enumerate(groups.labels)}
-    return groups, np.array([numbers.get(key, -1) for key in signatures(tested, node.labels, node.is_on)], np.int64)
+    indices = {labels: index for index, labels in enumerate(groups.labels)}
+    return groups, np.array([indices.get(key, -1) for key in signatures(tested, node.labels, node.is_on)], np.int64)
 
 
 def _union(left: list[Labels], right: list[Labels]) -> Groups:
@@ -83,10 +84,10 @@ def _union(left: list[Labels], right: list[Labels]) -> Groups:
 
 
 class _Matching(NamedTuple):
-    """Which rows of the "many" side and the "one" side match, if they are present at one time.
+    """The pairs of rows that match if both are present at the same time.
 
-    Rows of the "one" side that give the same labels to the result are one of the *partners*. The pairs are (pairs,)
-    *rows* of the "many" side and their *partner*.
+    *partners* groups the rows of the "one" side that contribute the same labels to the result. Each pair consists of an
+    entry of *rows*, a row of the "many" side, and an entry of *partner*, an index into *partners*.
     """
 
     match_groups: Groups
@@ -97,20 +98,21 @@ class _Matching(NamedTuple):
     results: Groups
 
 
-def _matching(node: Binary, many: list[Labels], one: list[Labels], delays_name_removal: bool) -> _Matching:
-    keys = signatures(one, node.labels, node.is_on)
-    copied = [only(labels, node.group_labels) for labels in one]
+def _matching(node: Binary, many_side: list[Labels], one_side: list[Labels], delays_name_removal: bool) -> _Matching:
+    """Pair the label sets of the "many" side with those of the "one" side."""
+    keys = signatures(one_side, node.labels, node.is_on)
+    copied = [only(labels, node.group_labels) for labels in one_side]
     partners = Groups.of(key + extra for key, extra in zip(keys, copied, strict=True))
     by_key: dict[Labels, dict[int, Labels]] = defaultdict(dict)
-    for key, number, extra in zip(keys, partners.group.tolist(), copied, strict=True):
-        by_key[key][number] = extra
+    for key, partner_index, extra in zip(keys, partners.group.tolist(), copied, strict=True):
+        by_key[key][partner_index] = extra
     rows, partner, pair_keys, results = [], [], [], []
-    for row, key in enumerate(signatures(many, node.labels, node.is_on)):
-        for number, extra in by_key.get(key, {}).items():
+    for row, key in enumerate(signatures(many_side, node.labels, node.is_on)):
+        for partner_index, extra in by_key.get(key, {}).items():
             rows.append(row)
-            partner.append(number)
+            partner.append(partner_index)
             pair_keys.append(key)
-            results.append(_result_labels(node, many[row], extra, delays_name_removal))
+            results.append(_result_labels(node, many_side[row], extra, delays_name_removal))
     return _Matching(
         match_groups=Groups.of(keys),
         partners=partners,
@@ -122,6 +124,7 @@ def _matching(node: Binary, many: list[Labels], one: list[Labels], delays_name_r
 
 
 def _result_labels(node: Binary, labels: Labels, copied: Labels, delays_name_removal: bool) -> Labels:
+    """Return the labels of a result series, from *labels* of the "many" side and those *copied* from the "one" side."""
     if node.operator not in COMPARISONS:
         labels = without(labels, (*METADATA, NAME_GOES[0]))
     if not node.group and (node.is_on or node.labels):
@@ -132,20 +135,26 @@ def _result_labels(node: Binary, labels: Labels, copied: Labels, delays_name_rem
 
 
 def _matched(context: Context, node: Binary, left: Vectors, right: Vectors) -> Vectors:
-    many, one, side = (right, left, "left") if node.group == "right" else (left, right, "right")
-    matching = context.derived(_matching, node, many.labels, one.labels, context.delays_name_removal)
-    one_present = one.present & many.present.any(axis=0)  # Prometheus looks for no duplicates beside an empty side
+    """Apply an arithmetic or comparison operator to two instant vectors."""
+    many_side, one_side, side = (right, left, "left") if node.group == "right" else (left, right, "right")
+    matching = context.derived(_matching, node, many_side.labels, one_side.labels, context.delays_name_removal)
+    one_present = one_side.present & many_side.present.any(
+        axis=0
+    )  # Prometheus ignores duplicates if the other side is empty.
     matching.match_groups.refuse_several(
         one_present,
         f"found duplicate series for the match group {{}} on the {side} hand-side of the operation; "
         "many-to-many matching not allowed: matching labels must be unique on one side",
     )
-    partners = matching.partners.merged(one.values, one_present)
-    present: Bools = many.present[matching.rows] & partners.present[matching.partner]
-    operands = [many.values[matching.rows], partners.values[matching.partner]][:: -1 if node.group == "right" else 1]
+    partners = matching.partners.merged(one_side.values, one_present)
+    present: Bools = many_side.present[matching.rows] & partners.present[matching.partner]
+    operands = [many_side.values[matching.rows], partners.values[matching.partner]]
+    if node.group == "right":
+        operands.reverse()
     result = OPERATORS[node.operator](*operands)
     values, kept = (operands[0], present & result) if _is_filter(node) else (result.astype(float, copy=False), present)
-    checked = kept if context.version == 2 else present  # until December 2025 only what a comparison kept
+    # Until December 2025, Prometheus checked only the pairs that a comparison kept.
+    checked = kept if context.version == 2 else present
     matching.pairs_by_partner.refuse_several(
         checked, _SEVERAL + "many-to-one matching must be explicit (group_left/group_right)"
     )

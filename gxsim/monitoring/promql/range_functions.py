@@ -1,4 +1,4 @@
-"""The functions of a range vector; each gives (windows,) values. Source: prometheus/promql/functions.go."""
+"""PromQL functions of range vectors. Each returns one value per window. Source: prometheus/promql/functions.go."""
 
 from collections.abc import Callable
 from functools import partial
@@ -8,14 +8,17 @@ import numpy as np
 
 from gxsim.monitoring.promql.arithmetic import SHRINK, corrected, quantile, rounding_error
 from gxsim.monitoring.promql.runs import Position, Runs, Summary, Windows
-from gxsim.monitoring.promql.series import Bools, Floats
-from gxsim.monitoring.promql.vectors import QueryError
+from gxsim.monitoring.promql.series import Bools, Floats, QueryError
 
-_EXTRAPOLATION_THRESHOLD = 1.1  # in mean distances between samples
+_EXTRAPOLATION_THRESHOLD = 1.1  # In multiples of the mean sample interval.
 
 
 class RangeFunction(NamedTuple):
-    """*values* takes the windows with at least *fewest* samples, and (times,) each scalar argument."""
+    """A function of a range vector.
+
+    *values* takes the windows that hold at least *min_samples* samples, followed by each scalar argument with shape
+    (times,).
+    """
 
     values: Callable[..., Floats]
     fewest: int = 1
@@ -23,53 +26,58 @@ class RangeFunction(NamedTuple):
 
 
 def _middle(runs: Runs, first: Position, count: Floats) -> Position:
+    """Return the position halfway through the *count* samples that start at *first*. It may lie between two samples."""
     return Position(first.run, first.k + (count - 1) / 2)
 
 
 def _sum_of_run(runs: Runs, first: Position, count: Floats, factor: float = 1) -> Floats:
+    """Return the sum of *count* samples from *first* on, times *factor*, and a rounding error of 0."""
     return np.stack([runs.values(_middle(runs, first, count)) * factor * count, np.zeros(len(count))])
 
 
 def _sum_of_both(left: Floats, right: Floats) -> Floats:
+    """Add two (sum, rounding error) summaries."""
     total = left[0] + right[0]
     return np.stack([total, left[1] + right[1] + rounding_error(left[0], right[0], total)])
 
 
 def _lost_in_run(runs: Runs, first: Position, count: Floats) -> Floats:
-    """The sum of the values that the counter had before those of the samples that are resets."""
+    """Sum the values that a counter had just before each reset among *count* samples from *first* on."""
     is_start = first.k == 0
     before = runs.value_before[first.run]
-    lost = _sum_of_run(runs, Position(first.run, first.k - 1 + is_start), count - is_start)
-    lost[0, (runs.increment[first.run] >= 0) | (count == is_start)] = 0
-    lost[0] += np.where(is_start & (runs.value[first.run] < before), before, 0)
-    return lost
+    correction = _sum_of_run(runs, Position(first.run, first.k - 1 + is_start), count - is_start)
+    correction[0, (runs.increment[first.run] >= 0) | (count == is_start)] = 0
+    correction[0] += np.where(is_start & (runs.value[first.run] < before), before, 0)
+    return correction
 
 
 def _extreme_of_run(runs: Runs, first: Position, count: Floats, sign: int) -> Floats:
-    """The greatest ``sign * value``, and the last time that has it."""
+    """Return the largest ``sign * value`` among *count* samples from *first* on, and its last timestamp."""
     sample = Position(first.run, first.k + (count - 1) * (sign * runs.increment[first.run] >= 0))
     return np.stack([sign * runs.values(sample), runs.times_ms(sample)])
 
 
 def _extreme_of_both(left: Floats, right: Floats) -> Floats:
+    """Keep the larger of two (value, time) summaries. The later one wins a tie, and NaN loses."""
     is_tie = (left[0] == right[0]) | (np.isnan(left[0]) & np.isnan(right[0]))
     return np.where(np.where(is_tie, left[1] > right[1], (left[0] > right[0]) | np.isnan(right[0])), left, right)
 
 
 def _moments_of_run(runs: Runs, first: Position, count: Floats) -> Floats:
-    """Count, mean time and value, and the sums of products of their deviations: time², time × value, value².
+    """Return the count, mean time, mean value and co-moments (time², time × value, value²) of samples in one run.
 
-    The mean time is an origin and a distance from it in ms, as a time since 1970 would be rounded coarsely.
+    The mean time is split into an origin and an offset in milliseconds, because a Unix timestamp would be rounded too
+    coarsely.
     """
     step_ms, increment = runs.step_ms[first.run], runs.increment[first.run]
     mean = runs.values(_middle(runs, first, count))
-    squares = count * (count * count - 1) / 12 + (mean - mean)  # NaN for a value that is not finite
+    squares = count * (count * count - 1) / 12 + (mean - mean)  # NaN if the value is not finite.
     products = (squares * step_ms * step_ms, squares * step_ms * increment, squares * increment * increment)
     return np.stack([count, runs.times_ms(first), (count - 1) / 2 * step_ms, mean, *products])
 
 
 def _moments_of_both(left: Floats, right: Floats) -> Floats:
-    """The update of Chan, Golub and LeVeque (1979); equal values give deviations of exactly 0."""
+    """Merge two moment summaries (Chan, Golub and LeVeque, 1979). Equal values give deviations of exactly 0."""
     count = left[0] + right[0]
     share = right[0] / count
     time_ms, value = (right[1] - left[1]) + (right[2] - left[2]), right[3] - left[3]
@@ -86,7 +94,10 @@ _MOMENTS = Summary(_moments_of_run, _moments_of_both)
 
 
 def _count_steps(windows: Windows, at_start: Bools, within: Bools) -> Floats:
-    """How many samples after the first are marked: the first of runs *at_start*, the others of runs *within*."""
+    """Count the flagged samples in each window, excluding its first sample.
+
+    *at_start* flags the first sample of each run, and *within* flags all its other samples.
+    """
     inner = within * windows.runs.last_k
     before = np.cumsum(at_start + inner) - inner
     first, last = windows.first, windows.last
@@ -105,7 +116,10 @@ def _changes(windows: Windows) -> Floats:
 
 
 def _difference(runs: Runs, first: Position, last: Position) -> Floats:
-    """The value of *last* less that of *first*; within a run it does not depend on how large they are."""
+    """Subtract the value at *first* from the value at *last*.
+
+    Within one run, large values cause no loss of precision.
+    """
     starts = runs.value[last.run] - runs.value[first.run]
     increment = runs.increment[last.run]
     difference = starts + (last.k - first.k) * increment
@@ -115,21 +129,22 @@ def _difference(runs: Runs, first: Position, last: Position) -> Floats:
 
 
 def _increase(windows: Windows) -> Floats:
-    """By how much the counter rises from the first to the last sample, across resets."""
+    """Return the increase of a counter from the first to the last sample of each window, corrected for resets."""
     runs, first, last = windows.runs, windows.first, windows.last
     increase = _difference(runs, first, last)
-    if (runs.increment < 0).any() or (
-        (runs.value < runs.value_before) & (np.roll(runs.count, 1) * runs.count > 0)
-    ).any():
+    follows_samples = np.roll(runs.count, 1) * runs.count > 0
+    if (runs.increment < 0).any() or ((runs.value < runs.value_before) & follows_samples).any():
         reset = np.flatnonzero(_resets(windows))
         increase[reset] += corrected(*runs.summary(_LOST, runs.following(first.at(reset)), last.at(reset)))
     return increase
 
 
 def _extrapolated(windows: Windows, *, is_counter: bool, is_rate: bool, version: int) -> Floats:
-    """The change over the whole range: up to each end that is near a sample, else by half a distance between samples.
+    """Evaluate ``rate``, ``increase`` or ``delta`` by extrapolating the sampled change to the whole range.
 
-    A counter is not extrapolated to below 0. Version 2 applies that limit first, as up to 2.50, and version 3 last.
+    The change extends to each end of the range that is close to a sample, and otherwise by half a sample interval. A
+    counter is never extrapolated below 0. Prometheus up to 2.50 applies that limit first, and version 3 applies it
+    last.
     """
     runs, first, last = windows.runs, windows.first, windows.last
     change = _increase(windows) if is_counter else _difference(runs, first, last)
@@ -138,17 +153,19 @@ def _extrapolated(windows: Windows, *, is_counter: bool, is_rate: bool, version:
     distance_s = sampled_s / (windows.count - 1)
     threshold_s, half_s = distance_s * _EXTRAPOLATION_THRESHOLD, distance_s / 2
 
-    def near(gap_s: Floats) -> Floats:
+    def extension_s(gap_s: Floats) -> Floats:
         return np.where(gap_s < threshold_s, gap_s, half_s)
 
     to_start_s = (first_ms - end_ms + windows.range_ms) / 1000
     if is_counter:
         value = runs.values(first)
         to_zero_s = np.where((change > 0) & (value >= 0), sampled_s * (value / change), np.inf)
-        to_start_s = near(np.fmin(to_start_s, to_zero_s)) if version == 2 else np.fmin(near(to_start_s), to_zero_s)
+        to_start_s = (
+            extension_s(np.fmin(to_start_s, to_zero_s)) if version == 2 else np.fmin(extension_s(to_start_s), to_zero_s)
+        )
     else:
-        to_start_s = near(to_start_s)
-    factor = (sampled_s + to_start_s + near((end_ms - last_ms) / 1000)) / sampled_s
+        to_start_s = extension_s(to_start_s)
+    factor = (sampled_s + to_start_s + extension_s((end_ms - last_ms) / 1000)) / sampled_s
     return change * (factor / (windows.range_ms / 1000) if is_rate else factor)
 
 
@@ -168,6 +185,7 @@ def _sum(windows: Windows) -> Floats:
 
 
 def _mean(windows: Windows) -> Floats:
+    """Average each window. Sums that overflow are repeated with scaled values."""
     runs, first, last = windows.runs, windows.first, windows.last
     mean = runs.values(_middle(runs, first, windows.count))
     split = np.flatnonzero(first.run != last.run)
@@ -193,11 +211,11 @@ def _predict_linear(windows: Windows, ahead_s: Floats, times_ms: Floats) -> Floa
     return slope * windows.of_times(ahead_s) + intercept
 
 
-def _quantile(windows: Windows, share: Floats) -> Floats:
-    runs, first, count, share = windows.runs, windows.first, windows.count, windows.of_times(share)
-    result = quantile(share, runs.values(first)[None], np.ones(len(count)))
+def _quantile(windows: Windows, phi: Floats) -> Floats:
+    runs, first, count, phi = windows.runs, windows.first, windows.count, windows.of_times(phi)
+    result = quantile(phi, runs.values(first)[None], np.ones(len(count)))
     for chunk, samples in windows.expanded(np.flatnonzero(_changes(windows))):
-        result[chunk] = quantile(share[chunk], runs.values(samples), count[chunk])
+        result[chunk] = quantile(phi[chunk], runs.values(samples), count[chunk])
     return result
 
 
@@ -211,7 +229,7 @@ def _median_deviation(windows: Windows) -> Floats:
 
 
 def _smoothed(windows: Windows, smoothing: Floats, trend: Floats) -> Floats:
-    """The last level of Holt's linear method."""
+    """Return the last level of Holt's linear method (double exponential smoothing) for each window."""
     for name, factor in (("smoothing", smoothing), ("trend", trend)):
         if (fails := ((factor <= 0) | (factor >= 1)) & windows.present.any(axis=0)).any():
             raise QueryError(f"invalid {name} factor {factor[fails][0]:g}; write one between 0 and 1", fails)
@@ -227,7 +245,10 @@ def _smoothed(windows: Windows, smoothing: Floats, trend: Floats) -> Floats:
 
 
 def range_functions(version: int) -> dict[str, RangeFunction]:
-    """The functions of Prometheus *version* by name; ``predict_linear`` also takes the times of evaluation."""
+    """Return the range functions of Prometheus *version* by name.
+
+    ``predict_linear`` also takes the evaluation times.
+    """
     extrapolated = partial(_extrapolated, version=version)
     return {
         "rate": RangeFunction(partial(extrapolated, is_counter=True, is_rate=True), 2),

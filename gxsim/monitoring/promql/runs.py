@@ -1,6 +1,6 @@
-"""The runs of many series in one table, and which of their samples are in a range.
+"""A table of the sample runs of many series, with lookups by time and by range.
 
-Times and counts are float64 here, which holds them exactly and divides faster than int64.
+Times and counts are float64, which represents them exactly and divides faster than int64.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -13,25 +13,25 @@ import numpy as np
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, Series
 
 _NEVER_MS = -(2.0**60)
-_CHUNK_SAMPLES = 1 << 20  # expanded at once
+_CHUNK_SAMPLES = 1 << 20  # The number of samples expanded per batch.
 
 
 class Position(NamedTuple):
-    """Sample *k* of *run*, for arrays of any one shape."""
+    """References to samples: sample *k* of the run with index *run*. Both arrays have the same shape."""
 
     run: Ints
     k: Floats
 
     def at(self, index: Ints | Bools) -> "Position":
-        """The positions that *index* selects."""
+        """Return the positions that *index* selects."""
         return Position(self.run[index], self.k[index])
 
 
 class Summary(NamedTuple):
-    """What a function needs to know of some samples, as an array (fields, n).
+    """A mergeable summary of samples, such as their sum, stored as an array of shape (fields, n).
 
-    *of_run* gives it for a number of samples from a position on, all in one run. *of_both* gives it for the samples of
-    two summaries, in any order.
+    *from_run* summarizes a number of samples from a position on, all within one run. *merge* combines two summaries in
+    any order.
     """
 
     of_run: Callable[["Runs", Position, Floats], Floats]
@@ -40,9 +40,9 @@ class Summary(NamedTuple):
 
 @dataclass(frozen=True, eq=False)
 class Runs:
-    """The columns of Series, all (runs,), by series and time.
+    """The columns of several Series, each of shape (runs,), sorted by series and time.
 
-    A run without samples stands before each series and after the last, so every time has a run at or before it.
+    An empty sentinel run precedes each series and follows the last one, so every time has a run at or before it.
     """
 
     series: Ints
@@ -56,7 +56,7 @@ class Runs:
 
     @classmethod
     def of_columns(cls, series_count: int, series: Ints, columns: Sequence[Floats | Ints | Bools]) -> "Runs":
-        """The table of runs that belong to *series*; *columns* are in the order of the fields, from ``start_ms`` on."""
+        """Build the table from each run's *series* index and its *columns*, in field order from ``start_ms`` on."""
         rows = np.arange(len(series)) + series + 1
         table = np.zeros((6, len(series) + series_count + 1))
         table[0], table[1] = _NEVER_MS, 1
@@ -69,16 +69,16 @@ class Runs:
 
     @classmethod
     def of_series(cls, all_series: Sequence[Series]) -> "Runs":
-        """The table of *all_series*."""
-        series = np.repeat(np.arange(len(all_series)), [len(one.count) for one in all_series])
+        """Build the table from a list of series."""
+        series = np.repeat(np.arange(len(all_series)), [len(entry.count) for entry in all_series])
         names = ("start_ms", "step_ms", "count", "value", "increment", "is_stale")
-        columns = [np.concatenate([getattr(one, name) for one in all_series] or [[]]) for name in names]
+        columns = [np.concatenate([getattr(entry, name) for entry in all_series] or [[]]) for name in names]
         has_samples = columns[2] > 0
         return cls.of_columns(len(all_series), series[has_samples], [column[has_samples] for column in columns])
 
     @classmethod
     def of_grid(cls, times_ms: Ints, step_ms: int, values: Floats, present: Bools) -> "Runs":
-        """The table of (series, times) *values*; equal values that follow each other by *step_ms* are one run."""
+        """Build the table from *values* of shape (series, times). Equal values *step_ms* apart become one run."""
         continues = np.zeros(present.shape, bool)
         continues[:, 1:] = present[:, 1:] & present[:, :-1] & (values[:, 1:] == values[:, :-1])
         continues[:, 1:] &= np.diff(times_ms) == step_ms
@@ -94,7 +94,7 @@ class Runs:
 
     @cached_property
     def without_stale(self) -> "Runs":
-        """The table without staleness markers, which ranges do not hold."""
+        """The table without staleness markers, which range vectors exclude."""
         if not self.is_stale.any():
             return self
         keep = (self.count > 0) & ~self.is_stale
@@ -103,26 +103,29 @@ class Runs:
 
     @cached_property
     def samples_before(self) -> Floats:
-        """(runs,) how many samples of the table precede each run."""
+        """The number of samples in the table before each run."""
         return np.cumsum(self.count) - self.count
 
     @cached_property
     def last_k(self) -> Floats:
+        """The index of the last sample in each run."""
         return self.count - 1
 
     @cached_property
     def value_before(self) -> Floats:
-        """(runs,) the last value of the run before."""
+        """The last value of the preceding run, for each run."""
         return np.roll(self.value + self.last_k * self.increment, 1)
 
     @cached_property
     def _keys(self) -> tuple[Ints, Floats]:
-        """The distinct starts, and (runs,) sorted numbers for the series and the rank of the start of each run."""
+        """A sorted search key per run (its series, then the rank of its start), and the distinct start times."""
         starts_ms, rank = np.unique(self.start_ms, return_inverse=True)
         return self.series * len(starts_ms) + rank, starts_ms
 
     def run_at(self, times_ms: Floats) -> Ints:
-        """(series, times) the last run that starts at or before each of the sorted *times_ms*."""
+        """Return the index of the last run that starts at or before each of the sorted *times_ms*, with shape (series,
+        times).
+        """
         shape = self.series_count, len(times_ms)
         if len(self.series) < 4 * shape[0] * shape[1]:
             first_cell = self.series * shape[1] + np.searchsorted(times_ms, self.start_ms)
@@ -132,20 +135,25 @@ class Runs:
         return np.searchsorted(keys, np.arange(shape[0])[:, None] * len(starts_ms) + rank, "right") - 1
 
     def sample_at(self, times_ms: Floats) -> Position:
-        """(series, times) the last sample at or before each time; ``k`` is -1 where there is none."""
+        """Return the last sample at or before each time, with shape (series, times).
+
+        ``k`` is -1 where there is none.
+        """
         run = self.run_at(times_ms)
         k = times_ms - self.start_ms[run]
         k /= self.step_ms[run]
         return Position(run, np.minimum(np.floor(k, out=k), self.last_k[run], out=k))
 
     def latest(self, times_ms: Floats, lookback_ms: int) -> tuple[Floats, Bools]:
-        """(series, times) the value of the last sample, and whether it is younger than *lookback_ms* and not stale."""
+        """Return the latest value at each time, and whether it is younger than *lookback_ms* and not stale.
+
+        Both arrays have shape (series, times).
+        """
         ends_ms = np.where(self.is_stale, _NEVER_MS, self.start_ms + self.last_k * self.step_ms + lookback_ms)
         if self.step_ms.max() > lookback_ms:
             sample = self.sample_at(times_ms)
-            return self.values(sample), (times_ms < ends_ms[sample.run]) & (
-                times_ms - self.times_ms(sample) < lookback_ms
-            )
+            is_recent = times_ms - self.times_ms(sample) < lookback_ms
+            return self.values(sample), (times_ms < ends_ms[sample.run]) & is_recent
         if self.increment.any():
             sample = self.sample_at(times_ms)
             return self.values(sample), times_ms < ends_ms[sample.run]
@@ -159,20 +167,20 @@ class Runs:
         return self.start_ms[sample.run] + sample.k * self.step_ms[sample.run]
 
     def following(self, sample: Position) -> Position:
-        """The sample after each *sample*."""
+        """Return the position after each *sample*."""
         is_last = sample.k == self.last_k[sample.run]
         return Position(sample.run + is_last, (sample.k + 1) * ~is_last)
 
     def preceding(self, sample: Position) -> Position:
-        """The sample before each *sample*."""
+        """Return the position before each *sample*."""
         run = sample.run - (sample.k == 0)
         return Position(run, np.where(sample.k == 0, self.last_k[run], sample.k - 1))
 
     def summary(self, summary: Summary, first: Position, last: Position) -> Floats:
-        """(fields, n) the *summary* of the samples from each *first* to its *last*.
+        """Summarize the samples from each *first* to its *last*, inclusive. The result has shape (fields, n).
 
-        The whole runs between them come from a segment tree. Differences of prefix sums would lose small values beside
-        large ones, and one NaN would spoil all later ranges.
+        Whole runs in between come from a segment tree. Differences of prefix sums would lose small values next to large
+        ones, and one NaN would corrupt all later ranges.
         """
         is_split = first.run < last.run
         result = summary.of_run(self, first, np.where(is_split, self.last_k[first.run], last.k) - first.k + 1)
@@ -189,7 +197,9 @@ class Runs:
         return result
 
     def _level(self, summary: Summary, depth: int) -> Floats:
-        """(fields, nodes) the *summary* of each ``2 ** depth`` runs."""
+        """Return the level of the segment tree whose nodes each summarize ``2 ** depth`` runs, with shape (fields,
+        nodes).
+        """
         levels = self._trees.setdefault(summary, [])
         if not levels:
             starts = Position(np.arange(len(self.count)), np.zeros(len(self.count)))
@@ -201,9 +211,10 @@ class Runs:
 
 @dataclass(frozen=True, eq=False)
 class Windows:
-    """The ranges that hold enough samples, out of those of all series at all times; the arrays are (windows,).
+    """The ranges of all series at all evaluation times that hold enough samples.
 
-    *present* is (series, times) and says which these are. *ends_ms* is (times,).
+    *present* marks them and has shape (series, times). *ends_ms* has shape (times,), and the other arrays have one
+    entry per window.
     """
 
     runs: Runs
@@ -216,7 +227,7 @@ class Windows:
 
     @classmethod
     def of(cls, runs: Runs, ends_ms: Floats, range_ms: int, *, is_left_open: bool, fewest: int) -> "Windows":
-        """The ranges of *range_ms* up to each of *ends_ms* that hold at least *fewest* samples."""
+        """Select the ranges of length *range_ms* that end at *ends_ms* and hold at least *min_samples* samples."""
         before, last = runs.sample_at(ends_ms - range_ms - (not is_left_open)), runs.sample_at(ends_ms)
         count = runs.samples_before[last.run] - runs.samples_before[before.run] + last.k - before.k
         present = count >= fewest
@@ -224,21 +235,25 @@ class Windows:
         return cls(runs, present, first, last.at(present), count[present], ends_ms, range_ms)
 
     def of_times(self, values: Floats) -> Floats:
-        """(windows,) of the (times,) *values* the one for each window."""
+        """Map *values*, with one entry per evaluation time, to one entry per window."""
         return np.broadcast_to(values, self.present.shape)[self.present]
 
     def summary(self, summary: Summary) -> Floats:
-        """(fields, windows) the *summary* of each window."""
+        """Summarize each window. The result has shape (fields, windows)."""
         return self.runs.summary(summary, self.first, self.last)
 
     def expanded(self, windows: Ints) -> Iterator[tuple[Ints, Position]]:
-        """In chunks of bounded size: some of *windows* that hold equally many samples, and (samples, windows) these."""
+        """Yield batches of *windows* that have equal sample counts, with their sample positions of shape (samples,
+        windows).
+
+        The size of a batch is bounded.
+        """
         before = self.runs.samples_before
         windows = windows[np.argsort(self.count[windows], kind="stable")]
-        for alike in np.split(windows, np.flatnonzero(np.diff(self.count[windows])) + 1) if len(windows) else ():
-            count = int(self.count[alike[0]])
+        for same_count in np.split(windows, np.flatnonzero(np.diff(self.count[windows])) + 1) if len(windows) else ():
+            count = int(self.count[same_count[0]])
             size = max(1, _CHUNK_SAMPLES // count)
-            for chunk in np.split(alike, range(size, len(alike), size)):
+            for chunk in np.split(same_count, range(size, len(same_count), size)):
                 index = (before[self.first.run[chunk]] + self.first.k[chunk])[:, None] + np.arange(count)
                 run = np.searchsorted(before, index, "right") - 1
                 yield chunk, Position(run.T, (index - before[run]).T)

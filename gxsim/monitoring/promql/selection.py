@@ -1,4 +1,4 @@
-"""The series that selectors select, kept as tables of runs until the store has others."""
+"""Resolve selectors to tables of sample runs, which are cached until the store's series change."""
 
 from collections.abc import Sequence
 from enum import Enum, auto
@@ -8,13 +8,12 @@ import numpy as np
 
 from gxsim.model.prometheus.labels import Labels, Matcher
 from gxsim.monitoring.promql.runs import Runs
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import NotSupported, Series
 from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.vectors import NotSupported
 
 
 class Histograms(Enum):
-    """What an operation does with the native histograms in its operand, whose values gxsim does not have."""
+    """How an operation treats native histograms in its operand. gxsim does not store their values."""
 
     DROP = auto()
     COUNT = auto()
@@ -22,21 +21,24 @@ class Histograms(Enum):
 
 
 class Selection(NamedTuple):
-    """Series with distinct *labels*, and their *runs*."""
+    """The distinct *labels* of the selected series, and their *runs*."""
 
     labels: list[Labels]
     runs: Runs
 
 
 class Selections:
-    """What the selectors select in *store*, as Prometheus *version* reads their patterns."""
+    """A cache of what selectors match in *store*, using the regular expression rules of Prometheus *version*."""
 
     def __init__(self, store: Store, version: int):
         self._store, self._version = store, version
         self._selections: dict[tuple[tuple[Matcher, ...], Histograms], tuple[list[Series], Selection]] = {}
 
     def of(self, matchers: tuple[Matcher, ...], histograms: Histograms = Histograms.REFUSE) -> Selection:
-        """The series that all *matchers* match, in the order of the store; raises NotSupported."""
+        """Return the series that satisfy all *matchers*, in store order.
+
+        Raise NotSupported for rejected native histograms.
+        """
         key, candidates = (matchers, histograms), self._store.candidates(matchers)
         if key not in self._selections or self._selections[key][0] != candidates:
             by_labels: dict[Labels, list[Series]] = {}
@@ -48,9 +50,9 @@ class Selections:
         return self._selections[key][1]
 
     def _as_floats(self, series: Series, histograms: Histograms) -> Series:
-        """What stands for a *series* of histograms; they are dropped only as Prometheus 3 does it.
+        """Return the float series that stands in for a native histogram *series*, or raise NotSupported.
 
-        A dropped one hides the float before it, as a staleness marker does.
+        Only Prometheus 3 drops histograms. A dropped sample hides the preceding float, like a staleness marker.
         """
         if histograms is Histograms.COUNT:
             return series
@@ -60,7 +62,7 @@ class Selections:
 
 
 def _united(parts: Sequence[Series]) -> Series:
-    """One series of *parts* with equal labels; of two samples at one time the first stays, as in Prometheus."""
+    """Merge series with equal labels. If two samples share a timestamp, the first wins, as in Prometheus."""
     if len(parts) == 1:
         return parts[0]
     names = ("start_ms", "step_ms", "count", "value", "increment", "is_stale")

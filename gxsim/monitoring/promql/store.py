@@ -1,4 +1,4 @@
-"""The series that a Prometheus has; those of a simulated cluster are made when an expression first names them."""
+"""The time series database of a simulated Prometheus. Series are built when a query first names their metric."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import chain
@@ -8,7 +8,7 @@ from gxsim.monitoring.promql.series import Series
 
 
 class Store:
-    """Series by their name: those that are added, and for each of *names* those that *source* gives."""
+    """Series by metric name. *source* is called once for each of *names*, on first use; other series can be added."""
 
     def __init__(self, names: Collection[str] = (), source: Callable[[str], Iterable[Series]] = lambda name: ()):
         self._unread, self._source = dict.fromkeys(names), source
@@ -17,39 +17,42 @@ class Store:
 
     @property
     def names(self) -> list[str]:
-        """Every name that may have series, sorted."""
+        """The sorted names of all metrics that may have series."""
         return sorted({*self._unread, *self._series, *self._recorded})
 
     def named(self, name: str) -> Sequence[Series]:
-        """The series of the metric *name*."""
+        """Return the ingested and recorded series of the metric *name*."""
         ingested = self.ingested(name)
         return [*ingested, *self._recorded[name]()] if name in self._recorded else ingested
 
     def record(self, name: str, source: Callable[[], Sequence[Series]]) -> None:
-        """Have the series that rules write under *name*, which *source* gives; the first source of a name stays."""
+        """Register *source* as the provider of the series that rules write under *name*.
+
+        The first registration wins.
+        """
         self._recorded.setdefault(name, source)
 
     def ingested(self, name: str) -> Sequence[Series]:
-        """The series of the metric *name* that no rule wrote."""
+        """Return the series of the metric *name*, excluding those that rules wrote."""
         if name in self._unread:
             del self._unread[name]
             self._series.setdefault(name, []).extend(self._source(name))
         return self._series.get(name, ())
 
     def add(self, series: Iterable[Series]) -> None:
-        """Keep *series*."""
-        for one in series:
-            self._series.setdefault(dict(one.labels).get(NAME, ""), []).append(one)
+        """Add *series* to the store."""
+        for entry in series:
+            self._series.setdefault(dict(entry.labels).get(NAME, ""), []).append(entry)
 
     def candidates(self, matchers: Sequence[Matcher]) -> list[Series]:
-        """The series whose name all *matchers* of the label ``__name__`` match."""
+        """Return the series whose metric name satisfies all ``__name__`` matchers. Other matchers are ignored."""
         exact = [matcher.value for matcher in matchers if matcher[:2] == (NAME, "=")]
-        of_name = [matcher for matcher in matchers if matcher.name == NAME]
-        names = [name for name in exact[:1] or self.names if all(matcher.matches(name) for matcher in of_name)]
+        name_matchers = [matcher for matcher in matchers if matcher.name == NAME]
+        names = [name for name in exact[:1] or self.names if all(matcher.matches(name) for matcher in name_matchers)]
         return list(chain.from_iterable(map(self.named, names)))
 
     def select(self, matchers: Sequence[Matcher], *, dot_matches_newline: bool = True) -> list[Series]:
-        """The series that all *matchers* match; the name is the label ``__name__``."""
+        """Return the series that satisfy all *matchers*. The metric name is the label ``__name__``."""
         selected = [(series, dict(series.labels)) for series in self.candidates(matchers)]
         for matcher in matchers:
             values = {labels.get(matcher.name, "") for _, labels in selected}

@@ -1,4 +1,4 @@
-"""The tree of a PromQL expression. ``str()`` of each node is PromQL that parses to the same node."""
+"""Parse PromQL into a syntax tree. ``str()`` of any node is PromQL that parses back to the same node."""
 
 import json
 import math
@@ -11,22 +11,22 @@ from typing import Any, Literal
 import promql_parser as parser
 
 from gxsim.model.prometheus.labels import NAME, Matcher, pattern_of
-from gxsim.monitoring.promql.durations import UNITS_MS
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
+from gxsim.monitoring.promql.go_time import UNITS_MS
+from gxsim.monitoring.promql.series import NotSupported, QueryError
 
-At = int | Literal["start", "end"] | None  # the @ modifier; a number is in ms since 1970
+At = int | Literal["start", "end"] | None  # The @ modifier. A number is a Unix timestamp in milliseconds.
 COMPARISONS = ("==", "!=", "<", "<=", ">", ">=")
 SET_OPERATORS = ("and", "or", "unless")
-# From the loosest to the tightest: prometheus/docs/querying/operators.md, "Binary operator precedence"
+# From lowest to highest precedence. Source: prometheus/docs/querying/operators.md, "Binary operator precedence".
 _LEVELS = (("or",), ("and", "unless"), COMPARISONS, ("+", "-"), ("*", "/", "%", "atan2"), ("^",))
 _PRECEDENCE = {operator: level for level, operators in enumerate(_LEVELS) for operator in operators}
 _KEYWORDS = {*_PRECEDENCE, "inf", "nan", "bool", "on", "ignoring", "group_left", "group_right"}
-_MOST_NESTED = 200  # Python's stack holds the evaluation of such a tree
+_MOST_NESTED = 200  # Evaluating a tree of this depth fits on Python's stack.
 
 
 @dataclass(frozen=True, slots=True)
 class Number:
-    """``0.5``"""
+    """A number literal, such as ``0.5``."""
 
     value: float
 
@@ -36,7 +36,7 @@ class Number:
 
 @dataclass(frozen=True, slots=True)
 class String:
-    """``"text"``"""
+    """A string literal, such as ``"text"``."""
 
     value: str
 
@@ -46,7 +46,7 @@ class String:
 
 @dataclass(frozen=True, slots=True)
 class Selector:
-    """``up{job="cart"} offset 5m``; the name of the metric is among the *matchers*."""
+    """An instant vector selector, such as ``up{job="cart"} offset 5m``. The metric name is one of the *matchers*."""
 
     matchers: tuple[Matcher, ...]
     offset_ms: int = 0
@@ -54,7 +54,7 @@ class Selector:
 
     @property
     def name(self) -> str:
-        """The name of the metric; empty if the selector does not fix one."""
+        """The metric name, or "" if the selector does not match exactly one."""
         return next((matcher.value for matcher in self.matchers if matcher[:2] == (NAME, "=")), "")
 
     def __str__(self) -> str:
@@ -63,7 +63,7 @@ class Selector:
 
 @dataclass(frozen=True, slots=True)
 class Range:
-    """``up[5m]``; ``offset`` and ``@`` are those of the *selector*."""
+    """A range vector selector, such as ``up[5m]``. ``offset`` and ``@`` are stored in *selector*."""
 
     selector: Selector
     range_ms: int
@@ -74,7 +74,7 @@ class Range:
 
 @dataclass(frozen=True, slots=True)
 class Subquery:
-    """``sum(up)[1h:1m]``; without *step_ms* the step is the global evaluation interval."""
+    """A subquery, such as ``sum(up)[1h:1m]``. If *step_ms* is None, the step is the global evaluation interval."""
 
     expression: "Expression"
     range_ms: int
@@ -91,7 +91,7 @@ class Subquery:
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """``rate(requests_total[5m])``"""
+    """A function call, such as ``rate(requests_total[5m])``."""
 
     function: str
     arguments: tuple["Expression", ...]
@@ -102,7 +102,10 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Aggregation:
-    """``topk by (job) (3, up)``; *labels* are those of ``by``, or of ``without`` if *is_without*."""
+    """An aggregation, such as ``topk by (job) (3, up)``.
+
+    *labels* belong to ``by``, or to ``without`` if *is_without*.
+    """
 
     operator: str
     expression: "Expression"
@@ -118,7 +121,10 @@ class Aggregation:
 
 @dataclass(frozen=True, slots=True)
 class Binary:
-    """``a * on (pod) group_left (node) b``; *labels* are those of ``ignoring``, or of ``on`` if *is_on*."""
+    """A binary operation, such as ``a * on (pod) group_left (node) b``.
+
+    *labels* belong to ``ignoring``, or to ``on`` if *is_on*.
+    """
 
     operator: str
     left: "Expression"
@@ -130,8 +136,10 @@ class Binary:
     group_labels: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        level, is_power = _PRECEDENCE[self.operator], self.operator == "^"  # only ^ binds to the right
-        words = [_operand_text(self.left, level + is_power), self.operator, *["bool"] * self.is_bool]
+        level, is_power = _PRECEDENCE[self.operator], self.operator == "^"  # Only ^ is right-associative.
+        words = [_operand_text(self.left, level + is_power), self.operator]
+        if self.is_bool:
+            words.append("bool")
         if self.labels or self.is_on or self.group:
             words += ["on" if self.is_on else "ignoring", _names_text(self.labels)]
         if self.group:
@@ -141,7 +149,7 @@ class Binary:
 
 @dataclass(frozen=True, slots=True)
 class Unary:
-    """``-up``"""
+    """A negation, such as ``-up``."""
 
     expression: "Expression"
 
@@ -153,7 +161,7 @@ Expression = Number | String | Selector | Range | Subquery | Call | Aggregation 
 
 
 def children(expression: Expression) -> tuple[Expression, ...]:
-    """The expressions directly inside *expression*, as they are written from left to right."""
+    """Return the direct subexpressions of *expression* from left to right."""
     match expression:
         case Range():
             return (expression.selector,)
@@ -169,7 +177,7 @@ def children(expression: Expression) -> tuple[Expression, ...]:
 
 
 def with_selectors(expression: Expression, change: Callable[[Selector], Selector]) -> Expression:
-    """*expression* with what *change* makes of each of its selectors."""
+    """Return a copy of *expression* in which every selector is replaced by ``change(selector)``."""
     inner = [with_selectors(child, change) for child in children(expression) if not isinstance(expression, Range)]
     match expression:
         case Selector():
@@ -188,24 +196,24 @@ def with_selectors(expression: Expression, change: Callable[[Selector], Selector
 
 
 def walk(expression: Expression) -> Iterator[Expression]:
-    """*expression* and all expressions inside it, each before its children."""
+    """Yield *expression* and all its subexpressions, parents first."""
     yield expression
     for child in children(expression):
         yield from walk(child)
 
 
 def selectors(expression: Expression) -> list[Selector]:
-    """The selectors in *expression* from left to right, those of ranges too."""
+    """Return the selectors in *expression* from left to right, including those inside range selectors."""
     return [node for node in walk(expression) if isinstance(node, Selector)]
 
 
 def duration_text(duration_ms: int) -> str:
-    """``1h30m``, as PromQL writes a duration."""
+    """Format a duration as PromQL does, such as ``1h30m``."""
     text, rest_ms = "", abs(duration_ms)
     for unit in ("d", "h", "m", "s", "ms"):
         count, rest_ms = divmod(rest_ms, UNITS_MS[unit])
         text += f"{count}{unit}" if count else ""
-    return "-" * (duration_ms < 0) + (text or "0s")
+    return ("-" if duration_ms < 0 else "") + (text or "0s")
 
 
 def _quoted(text: str) -> str:
@@ -221,6 +229,7 @@ def _names_text(names: tuple[str, ...]) -> str:
 
 
 def _matchers_text(selector: Selector) -> str:
+    """Format the metric name and label matchers of *selector*, without its modifiers."""
     name = selector.name
     is_plain = re.fullmatch(r"[a-zA-Z_:][\w:]*", name, re.ASCII) and name.lower() not in _KEYWORDS
     others = [matcher for matcher in selector.matchers if matcher.name != NAME]
@@ -231,14 +240,23 @@ def _matchers_text(selector: Selector) -> str:
 
 
 def _modifiers_text(node: Selector | Subquery) -> str:
-    at = "" if node.at is None else f" @ {node.at}()" if isinstance(node.at, str) else f" @ {Number(node.at / 1000)}"
+    """Format the ``@`` and ``offset`` modifiers of *node*, each with a leading space."""
+    if node.at is None:
+        at = ""
+    elif isinstance(node.at, str):
+        at = f" @ {node.at}()"
+    else:
+        at = f" @ {Number(node.at / 1000)}"
     return at + (f" offset {duration_text(node.offset_ms)}" if node.offset_ms else "")
 
 
 def _operand_text(operand: Expression, lowest_level: int) -> str:
-    """*operand*, in parentheses if it binds more loosely than *lowest_level*; a sign binds as ``*`` does."""
+    """Format *operand*, in parentheses if its precedence is below *lowest_level*. A minus sign binds like ``*``."""
     text = str(operand)
-    operator = operand.operator if isinstance(operand, Binary) else "*" if text.startswith("-") else None
+    if isinstance(operand, Binary):
+        operator = operand.operator
+    else:
+        operator = "*" if text.startswith("-") else ""
     return f"({text})" if operator and _PRECEDENCE[operator] < lowest_level else text
 
 
@@ -249,7 +267,7 @@ _TOKEN = re.compile(
     r"|@\s*(?P<at>[-+]?\s*[\d.](?:[eE][-+]|[\w.])*)"
     r"|(?P<no_offset>\b(?i:offset)\s+-?0+(?:ms|[smhdwy])?(?![\w.]))|(?<![\w.:])(?P<zero>0+)(?:ms|[smhdwy])(?![\w.])"
 )
-# What Prometheus 3 reads behind feature flags and promql-parser refuses, in a text without its strings
+# Syntax behind Prometheus 3 feature flags, which promql-parser rejects. Matched with string literals removed.
 _NEWER_SYNTAX = {
     "the modifier anchored": r"[\w\]})]\s*\banchored\b",
     "the modifier smoothed": r"[\w\]})]\s*\bsmoothed\b",
@@ -269,7 +287,7 @@ parser.register_extra_functions(_OTHER_FUNCTIONS)
 
 @cache
 def parse(text: str) -> Expression:
-    """The tree of the PromQL *text*; raises QueryError, or NotSupported for a feature that gxsim lacks."""
+    """Parse PromQL *text*. Raise QueryError if it is invalid, or NotSupported if gxsim lacks a feature that it uses."""
     reader = _Reader()
     try:
         return reader.tree(parser.parse(_TOKEN.sub(reader.token, text)), 0)
@@ -282,15 +300,15 @@ def parse(text: str) -> Expression:
 
 
 def _unquoted(literal: str) -> str:
-    """The value of a string *literal*, whose escapes are those of Go."""
+    """Return the value of a string *literal* with Go escape sequences."""
 
-    def unescaped(escape: re.Match[bytes]) -> bytes:
+    def unescape(escape: re.Match[bytes]) -> bytes:
         if escape["unknown"]:
             raise ValueError(f"unknown escape sequence in {literal}; write \\\\ for a backslash")
         return escape[0].decode("unicode_escape").encode("utf-8" if escape[0][1:2] in b"uU" else "latin-1")
 
     inner = literal[1:-1]
-    return inner if literal[0] == "`" else _ESCAPE.sub(unescaped, inner.encode()).decode(errors="replace")
+    return inner if literal[0] == "`" else _ESCAPE.sub(unescape, inner.encode()).decode(errors="replace")
 
 
 def _ms(duration: Any) -> int:
@@ -298,10 +316,10 @@ def _ms(duration: Any) -> int:
 
 
 class _Reader:
-    """Hands a text to promql-parser and takes its tree back.
+    """Prepares text for promql-parser and converts the tree that it returns.
 
-    The library reads regular expressions as Rust does, escapes in raw strings, no time before 1970 and no ``0s``. So
-    patterns and times are kept here, and the library gets their positions.
+    The library uses Rust's regular expressions, interprets escapes in raw strings, and rejects ``0s`` and times before
+    1970. Patterns and timestamps are therefore kept here, and the library sees only their indices.
     """
 
     def __init__(self) -> None:
@@ -309,11 +327,12 @@ class _Reader:
         self._times_ms: list[int] = []
 
     def token(self, token: re.Match[str]) -> str:
-        """What the library reads in place of *token*."""
+        """Return the text that promql-parser reads in place of *token*."""
         if token["pattern"]:
             self._patterns.append(pattern := _unquoted(token["pattern"]))
             try:
-                matches_empty = pattern_of(pattern).fullmatch("")  # the library refuses a selector that matches all
+                # The library rejects a selector that matches everything.
+                matches_empty = pattern_of(pattern).fullmatch("")
             except re.error as error:
                 raise QueryError(f"invalid regular expression {_quoted(pattern)}: {error.msg}") from None
             return f'{token["operator"]}"{len(self._patterns) - 1}{"|" if matches_empty else ""}"'
@@ -326,7 +345,7 @@ class _Reader:
         return _quoted(_unquoted(token["string"])) if token["string"] else token["zero"] or ""
 
     def tree(self, node: Any, depth: int) -> Any:
-        """The Expression for the library's *node*."""
+        """Convert a promql-parser *node* at nesting *depth* to an Expression."""
         if depth > _MOST_NESTED:
             raise NotSupported(f"gxsim does not evaluate expressions that are nested more than {_MOST_NESTED} deep")
         depth += 1
@@ -359,6 +378,7 @@ class _Reader:
         return _binary(node, self.tree(node.lhs, depth), self.tree(node.rhs, depth))
 
     def _matchers(self, selector: Any) -> tuple[Matcher, ...]:
+        """Convert the matchers of a promql-parser selector, with the metric name first."""
         if selector.matchers.or_matchers:
             raise QueryError('unexpected "or" between label matchers; write "," or two selectors')
         matchers = [Matcher(NAME, "=", selector.name)] if selector.name else []
@@ -377,13 +397,18 @@ class _Reader:
 
 
 def _binary(node: Any, left: Expression, right: Expression) -> Binary:
+    """Convert a promql-parser binary expression whose operands are already converted."""
     modifier = node.modifier
     if modifier is None:
         return Binary(str(node.op), left, right)
     if modifier.fill_values.lhs is not None or modifier.fill_values.rhs is not None:
         raise NotSupported("gxsim does not evaluate the modifiers fill, fill_left and fill_right")
     matching, cardinality = modifier.matching, parser.VectorMatchCardinality
-    is_left, is_right = modifier.card == cardinality.ManyToOne, modifier.card == cardinality.OneToMany
+    group: Literal["left", "right"] | None = None
+    if modifier.card == cardinality.ManyToOne:
+        group = "left"
+    elif modifier.card == cardinality.OneToMany:
+        group = "right"
     return Binary(
         str(node.op),
         left,
@@ -391,6 +416,6 @@ def _binary(node: Any, left: Expression, right: Expression) -> Binary:
         is_bool=modifier.return_bool,
         labels=tuple(matching.labels) if matching else (),
         is_on=matching is not None and matching.type == parser.LabelModifierType.Include,
-        group="left" if is_left else "right" if is_right else None,
+        group=group,
         group_labels=tuple(modifier.group_labels or ()),
     )

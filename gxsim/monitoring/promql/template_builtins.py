@@ -1,6 +1,6 @@
-"""The functions that every template of Go has (https://pkg.go.dev/text/template#hdr-Functions).
+"""The built-in functions of Go templates (https://pkg.go.dev/text/template#hdr-Functions).
 
-The annotations of a function's parameters are the types that a template has to give it.
+The parameter annotations of each function are the types that a template must pass to it.
 """
 
 from collections.abc import Callable
@@ -19,6 +19,7 @@ INCOMPATIBLE = "incompatible types for comparison"
 
 
 def _equal(left: object, *others: object) -> bool:
+    """Implement ``eq``: return True if *left* equals any of *others*."""
     if not others:
         raise TemplateError("missing argument for comparison")
     for other in others:
@@ -44,20 +45,22 @@ def _length(value: object) -> int:
 
 
 def _index(value: Any, *keys: object) -> object:
+    """Implement ``index``: look up each of *keys* in turn. Strings are indexed by byte."""
     for key in keys:
         if isinstance(value, dict):
             if not isinstance(key, str):
                 raise TemplateError(f"value has type {type_name(key)}; should be string")
             value = value[key] if isinstance(value, StringMap) else value.get(key)
         elif isinstance(value, str | list):
-            items = value.encode() if isinstance(value, str) else value
-            value = items[_position(key, len(items) - 1)]
+            elements = value.encode() if isinstance(value, str) else value
+            value = elements[_position(key, len(elements) - 1)]
         else:
             raise TemplateError(f"can't index item of type {type_name(value)}")
     return value
 
 
 def _slice(value: object, *bounds: object) -> object:
+    """Implement ``slice``: return ``value[start:stop]`` for up to two *bounds*. Strings are sliced by byte."""
     if not isinstance(value, str | list):
         raise TemplateError(f"can't slice item of type {type_name(value)}")
     positions = [_position(bound, _length(value)) for bound in bounds]
@@ -67,10 +70,11 @@ def _slice(value: object, *bounds: object) -> object:
     return value.encode()[start:stop].decode(errors="replace") if isinstance(value, str) else value[start:stop]
 
 
-def _position(index: object, most: int) -> int:
+def _position(index: object, max_index: int) -> int:
+    """Return *index* if it is an int from 0 to *max_index*. Raise TemplateError otherwise."""
     if type(index) is not int:
         raise TemplateError(f"cannot index slice/array with type {type_name(index)}")
-    if not 0 <= index <= most:
+    if not 0 <= index <= max_index:
         raise TemplateError(f"index out of range: {index}")
     return index
 

@@ -1,4 +1,4 @@
-"""What a parsed template of Go writes; errors have the words of text/template."""
+"""Execute a parsed Go template. Error messages match those of text/template."""
 
 import inspect
 from collections import ChainMap
@@ -8,21 +8,21 @@ from typing import Any, cast
 from gxsim.monitoring.promql.go_format import StringMap, sprint, type_name
 from gxsim.monitoring.promql.template_syntax import Action, Body, Command, Pipeline, Template, TemplateError, Term
 
-MOST_NESTED = 150  # bodies within each other, through calls of templates too
-MOST_STEPS = 10**6  # bodies that one expansion may execute
+MOST_NESTED = 150  # Nested bodies, including template calls.
+MOST_STEPS = 10**6  # Bodies executed per expansion.
 Variables = ChainMap[str, object]
 _TYPE_NAMES = {str: "string", list: "template.queryResult"}
 
 
 def executed(template: Template, data: object, functions: Mapping[str, Callable[..., object]]) -> str:
-    """The text of *template* with *data* as its dot; raises TemplateError."""
+    """Execute *template* with *data* as its dot and return the output. Raise TemplateError if it fails."""
     execution = _Execution(template.definitions, functions)
     execution.write(template.body, data, ChainMap({"$": data}))
     return "".join(execution.output)
 
 
 class _Execution:
-    """One walk through a template."""
+    """The state of one execution of a template."""
 
     def __init__(self, definitions: Mapping[str, Body], functions: Mapping[str, Callable[..., object]]):
         self.output: list[str] = []
@@ -30,7 +30,10 @@ class _Execution:
         self._depth = self._steps = 0
 
     def write(self, body: Body, dot: object, variables: Variables) -> str:
-        """Write *body*; returns ``break`` or ``continue`` if such an action ended it."""
+        """Append the output of *body*.
+
+        Return ``break`` or ``continue`` if such an action ended it, and "" otherwise.
+        """
         self._depth, self._steps, jump = self._depth + 1, self._steps + 1, ""
         if self._depth > MOST_NESTED or self._steps > MOST_STEPS:
             raise TemplateError(f"exceeded the {MOST_NESTED} levels or {MOST_STEPS} steps that gxsim allows")
@@ -44,6 +47,10 @@ class _Execution:
         return jump
 
     def _act(self, action: Action, dot: object, variables: Variables) -> str:
+        """Execute one action.
+
+        Return ``break`` or ``continue`` to pass it to the enclosing ``range``, and "" otherwise.
+        """
         if action.keyword in ("break", "continue"):
             return action.keyword
         scope = variables.new_child() if action.keyword else variables
@@ -51,10 +58,10 @@ class _Execution:
         match action.keyword:
             case "if" | "with" if value:
                 return self.write(action.body, value if action.keyword == "with" else dot, scope)
-            case "range" if items := _items(value, action.pipeline.commands[-1].terms[-1]):
-                for key, item in items:
-                    _bind(action.pipeline, (key, item), scope)
-                    if self.write(action.body, item, scope) == "break":
+            case "range" if elements := _items(value, action.pipeline.commands[-1].terms[-1]):
+                for key, element in elements:
+                    _bind(action.pipeline, (key, element), scope)
+                    if self.write(action.body, element, scope) == "break":
                         break
             case "if" | "with" | "range":
                 return self.write(action.otherwise, dot, scope)
@@ -67,6 +74,7 @@ class _Execution:
         return ""
 
     def _pipeline(self, pipeline: Pipeline, dot: object, variables: Variables) -> object:
+        """Evaluate *pipeline*, assign its variables and return its value."""
         piped: tuple[object, ...] = ()
         for command in pipeline.commands:
             piped = (self._command(command, piped, dot, variables),)
@@ -75,6 +83,7 @@ class _Execution:
         return value
 
     def _command(self, command: Command, piped: tuple[object, ...], dot: object, variables: Variables) -> object:
+        """Evaluate *command*. *piped* holds the value of the previous pipeline stage, if there is one."""
         first, *others = command.terms
         value = self._member(first, dot, variables)
         if not callable(value):
@@ -89,7 +98,7 @@ class _Execution:
         return _call(value, [*arguments, *piped], command)
 
     def _member(self, term: Term, dot: object, variables: Variables) -> object:
-        """The value of *term*; a function or method at its end is not yet called."""
+        """Evaluate *term*. A function or method at its end is returned without being called."""
         match term.kind:
             case "dot":
                 value = dot
@@ -107,14 +116,14 @@ class _Execution:
 
 
 def _bind(pipeline: Pipeline, values: tuple[object, object], variables: Variables) -> None:
-    """Give the last of *values* to the last variable of *pipeline*, and the first to the one before it."""
+    """Assign the last of *values* to the last variable of *pipeline*, and the first to the variable before it."""
     for name, value in zip(pipeline.variables[::-1], values[::-1], strict=False):
         scopes = [scope for scope in variables.maps if pipeline.assigns and name in scope]
         (scopes or variables.maps)[0][name] = value
 
 
 def _items(value: object, term: Term) -> Sequence[tuple[object, object]]:
-    """The keys and elements that ``range`` visits."""
+    """Return the (key, element) pairs that ``range`` iterates over."""
     if isinstance(value, dict):
         return [(key, value[key]) for key in sorted(value)]
     if isinstance(value, list | None):
@@ -125,6 +134,7 @@ def _items(value: object, term: Term) -> Sequence[tuple[object, object]]:
 
 
 def _field(value: Any, name: str, term: Term) -> object:
+    """Look up the map key, field or method *name* of *value*. *term* locates an error."""
     if isinstance(value, dict | None):
         return value[name] if isinstance(value, StringMap) else (value or {}).get(name)
     if name not in (members := value.members() if hasattr(value, "members") else {}):
@@ -133,11 +143,12 @@ def _field(value: Any, name: str, term: Term) -> object:
 
 
 def _call(function: Callable[..., object], arguments: list[object], command: Command) -> object:
+    """Call *function* after checking the number and types of *arguments*. *command* locates an error."""
     name = command.terms[0].text.rpartition(".")[2]
     parameters = inspect.signature(function).parameters.values()
     fixed = [parameter.annotation for parameter in parameters if parameter.kind != parameter.VAR_POSITIONAL]
     if len(arguments) < len(fixed) or len(arguments) > len(fixed) == len(parameters):
-        want = f"{'at least ' * (len(fixed) < len(parameters))}{len(fixed)}"
+        want = f"at least {len(fixed)}" if len(fixed) < len(parameters) else str(len(fixed))
         raise TemplateError(f"wrong number of args for {name}: want {want} got {len(arguments)}", command.terms[0])
     for index, (kind, argument) in enumerate(zip(fixed, arguments, strict=False)):
         expected = _TYPE_NAMES.get(kind) or getattr(kind, "go_type", "")
@@ -146,5 +157,6 @@ def _call(function: Callable[..., object], arguments: list[object], command: Com
             raise TemplateError(f"wrong type for value; expected {expected}; got {type_name(argument)}", term)
     try:
         return function(*arguments)
-    except (TemplateError, ValueError, OverflowError, AttributeError) as error:  # the last: a method's wrong argument
+    # AttributeError: a method got an argument of the wrong type.
+    except (TemplateError, ValueError, OverflowError, AttributeError) as error:
         raise TemplateError(f"error calling {name}: {error}", command) from None

@@ -1,7 +1,8 @@
-"""The functions that Prometheus adds to templates.
+"""The functions that Prometheus adds to Go templates.
 
-Sources: https://prometheus.io/docs/prometheus/latest/configuration/template_reference/, template/template.go of
-Prometheus and helpers/templates of prometheus/common. The annotations of parameters are checked at each call.
+Parameter annotations are checked on each call. Sources:
+https://prometheus.io/docs/prometheus/latest/configuration/template_reference/, template/template.go in Prometheus and
+helpers/templates in prometheus/common.
 """
 
 import ipaddress
@@ -13,14 +14,13 @@ from typing import Any, ClassVar
 from urllib.parse import quote_plus, urlsplit
 
 from gxsim.model.prometheus.labels import pattern_of
-from gxsim.monitoring.promql.durations import duration_ms
 from gxsim.monitoring.promql.go_format import StringMap, quoted, sprint, sprintf, type_name
-from gxsim.monitoring.promql.go_time import NANOS, Duration, Time
+from gxsim.monitoring.promql.go_time import NANOS, Duration, Time, duration_ms
+from gxsim.monitoring.promql.series import NotSupported, QueryError, Vectors
 from gxsim.monitoring.promql.template_syntax import TemplateError
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError, Vectors
 from gxsim.util.re2 import expanded
 
-Query = Callable[[str], Vectors]  # evaluates an expression at the one time of the expansion
+Query = Callable[[str], Vectors]  # Evaluates an expression at the time of the expansion.
 LARGE, SMALL = "kMGTPEZY", "munpfazy"
 BINARY = ("ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi")
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^\[\]:]*)):([^\[\]:]*)")
@@ -29,7 +29,7 @@ _WORD = {2: re.compile(r"(?<!\w)\w"), 3: re.compile(r"(?<![^\W_])(?<![^\W_]_)(?<
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """One element of what ``query`` gives."""
+    """One element of the result of ``query``."""
 
     go_type: ClassVar[str] = "*template.sample"
     labels: StringMap
@@ -39,13 +39,13 @@ class Sample:
         return f"{{{sprint(self.labels, self.value)}}}"
 
     def members(self) -> Mapping[str, Any]:
-        """Its fields by their names in Go."""
+        """Return the fields by their Go names."""
         return {"Labels": self.labels, "Value": self.value}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evaluation:
-    """What the functions know of the evaluation in which a template is expanded."""
+    """The rule evaluation in which a template is expanded."""
 
     query: Query | None = None
     external_url: str = ""
@@ -53,7 +53,7 @@ class Evaluation:
     version: int = 3
 
     def functions(self) -> dict[str, Callable[..., object]]:
-        """All functions of Prometheus by name."""
+        """Return all Prometheus template functions by name, bound to this evaluation."""
         return _FUNCTIONS | {
             "query": self._samples,
             "title": self._title,
@@ -63,6 +63,7 @@ class Evaluation:
         }
 
     def _samples(self, expression: str) -> list[Sample]:
+        """Implement ``query``: evaluate *expression* and return its samples."""
         if self.query is None:
             raise TemplateError("gxsim runs no queries in this template")
         try:
@@ -71,10 +72,14 @@ class Evaluation:
             raise
         except QueryError as error:
             raise TemplateError(str(error)) from None
-        return [Sample(StringMap(one), float(values[row, 0])) for row, one in enumerate(labels) if present[row, 0]]
+        return [
+            Sample(StringMap(series_labels), float(values[row, 0]))
+            for row, series_labels in enumerate(labels)
+            if present[row, 0]
+        ]
 
     def _title(self, text: str) -> str:
-        """*text* with a capital at the start of each word; from version 3 on ``a.b`` and ``it's`` are one word."""
+        """Capitalize each word of *text*. From Prometheus 3 on, ``a.b`` and ``it's`` count as one word."""
         return _WORD[self.version].sub(lambda letter: letter[0].upper(), text)
 
 
@@ -101,7 +106,7 @@ def _sorted_by_label(name: str, samples: list) -> object:
 
 
 def _pattern(expression: str) -> re.Pattern[str]:
-    """The regular expression, in which unlike in a matcher the dot matches no line end."""
+    """Compile a regular expression. Unlike in a label matcher, the dot does not match a newline."""
     try:
         return pattern_of(expression, dot_matches_newline=False)
     except re.error as error:
@@ -113,13 +118,13 @@ def _matches(expression: str, text: str) -> bool:
 
 
 def _replace_all(expression: str, replacement: str, text: str) -> str:
-    """*text* with each match replaced; Go finds no empty match right behind another match."""
+    """Replace every match in *text*. As in Go, an empty match directly after another match is ignored."""
     last_end = -1
 
-    def replace(found: re.Match[str]) -> str:
+    def replace(match: re.Match[str]) -> str:
         nonlocal last_end
-        is_adjacent, last_end = found.end() == last_end, found.end()
-        return "" if is_adjacent else expanded(replacement, found)
+        is_adjacent, last_end = match.end() == last_end, match.end()
+        return "" if is_adjacent else expanded(replacement, match)
 
     return _pattern(expression).sub(replace, text)
 
@@ -138,11 +143,12 @@ def _without_domain(address: str) -> str:
     try:
         ipaddress.ip_address(host)
     except ValueError:
-        return host.partition(".")[0] + f":{port}" * bool(port)
+        return host.partition(".")[0] + (f":{port}" if port else "")
     return address
 
 
 def _number(value: object) -> float:
+    """Convert a template value to a float. A duration gives seconds."""
     if isinstance(value, Duration):
         return value.nanos / NANOS
     if isinstance(value, bool) or not isinstance(value, int | float | str):
@@ -154,7 +160,7 @@ def _number(value: object) -> float:
 
 
 def _with_prefix(number: float, base: int, large: Sequence[str], small: Sequence[str] = ()) -> str:
-    """Four digits of *number*, and the prefix that brings it between 1 and *base*."""
+    """Format *number* with four significant digits and the unit prefix that scales it to between 1 and *base*."""
     prefix = ""
     if number and math.isfinite(number):
         is_small = abs(number) < 1
@@ -173,11 +179,11 @@ def _human_duration(value: object) -> str:
         return f"{_with_prefix(seconds, 1000, '', SMALL)}s"
     whole = int(abs(seconds))
     parts = f"{whole // 86400}d {whole // 3600 % 24}h {whole // 60 % 60}m {whole % 60}s"
-    return "-" * (seconds < 0) + parts.removeprefix("0d 0h ").removeprefix("0d ")
+    return ("-" if seconds < 0 else "") + parts.removeprefix("0d 0h ").removeprefix("0d ")
 
 
 def _time(value: object) -> Time:
-    """The time at *value* seconds since 1970, cut to milliseconds."""
+    """Convert a Unix timestamp in seconds to a Go time, truncated to milliseconds."""
     seconds = _number(value)
     if not math.isfinite(seconds):
         raise TemplateError("value is NaN or Inf")
@@ -190,6 +196,7 @@ def _time(value: object) -> Time:
 
 
 def _parsed_duration(text: str) -> float:
+    """Parse a duration with an optional minus sign into seconds."""
     unsigned = text.removeprefix("-")
     try:
         return duration_ms(unsigned) * (1 if unsigned == text else -1) / 1000
@@ -200,7 +207,7 @@ def _parsed_duration(text: str) -> float:
 
 
 def _on_text(function: Callable[[str], str]) -> Callable[[str], str]:
-    """*function* with a parameter that has to be a string."""
+    """Wrap *function* so that its parameter is annotated, and therefore checked, as a string."""
 
     def call(text: str) -> str:
         return function(text)

@@ -1,4 +1,4 @@
-"""Go's text/template as a tree; the grammar is that of https://pkg.go.dev/text/template."""
+"""Parse Go's text/template into a tree. The grammar is that of https://pkg.go.dev/text/template."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 BLANKS = " \t\r\n"
-MOST_NESTED = 50  # actions and parentheses within each other
+MOST_NESTED = 50  # Nested actions and parentheses.
 _OPENING = re.compile(r"\{\{(-[ \t\r\n])?")
 _COMMENT = re.compile(r"/\*.*?\*/([ \t\r\n]-)?\}\}", re.DOTALL)
 _TOKEN = re.compile(
@@ -23,7 +23,7 @@ _CONSTANTS = {"true": True, "false": False, "nil": None}
 
 
 class TemplateError(Exception):
-    """A template that Go refuses or cannot execute; *at* is the part of it that is meant."""
+    """A template that Go rejects or cannot execute. *at* is the offending part."""
 
     def __init__(self, problem: str, at: Term | Command | Token | None = None):
         super().__init__(problem)
@@ -31,7 +31,10 @@ class TemplateError(Exception):
 
 
 class Token(NamedTuple):
-    """*kind* is ``text``, ``begin``, or a group of the pattern for tokens; *start* is its index in the template."""
+    """A token at index *start* of the template.
+
+    *kind* is ``text``, ``begin``, ``eof`` or a group name of ``_TOKEN``.
+    """
 
     kind: str
     text: str
@@ -40,7 +43,7 @@ class Token(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Term:
-    """A constant, dot, variable, function or pipeline in parentheses, by *kind*, and the *fields* that follow it."""
+    """An operand and the *fields* accessed on it. *kind* is constant, dot, variable, function or pipeline."""
 
     kind: str
     value: object
@@ -66,7 +69,10 @@ class Command:
 
 @dataclass(frozen=True, slots=True)
 class Pipeline:
-    """*commands* joined by ``|``; their value goes to *variables*, which are new unless it *assigns*."""
+    """Commands joined by ``|``.
+
+    The result goes to *variables*, which are declared (``:=``) unless *assigns* is set (``=``).
+    """
 
     commands: tuple[Command, ...]
     variables: tuple[str, ...] = ()
@@ -75,7 +81,11 @@ class Pipeline:
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """*keyword* is ``if``, ``with``, ``range``, ``template`` (with a *name*), ``break``, ``continue`` or empty."""
+    """A ``{{ }}`` action.
+
+    *keyword* is ``if``, ``with``, ``range``, ``template`` (with a *name*), ``break``, ``continue``, or empty for a
+    plain pipeline.
+    """
 
     keyword: str
     pipeline: Pipeline = Pipeline(())
@@ -88,14 +98,14 @@ Body = tuple[str | Action, ...]
 
 
 class Template(NamedTuple):
-    """The *body* of a template, and the templates that it defines."""
+    """The *body* of a template and the named templates that it defines."""
 
     body: Body
     definitions: Mapping[str, Body]
 
 
 def parse_template(text: str, functions: Collection[str]) -> Template:
-    """The tree of *text*, which may call *functions*; raises TemplateError."""
+    """Parse *text*, which may call the named *functions*. Raise TemplateError if it is invalid."""
     parser = _Parser([*tokens(text), Token("eof", "EOF", len(text))], functions)
     body, closing = parser.body()
     if closing.kind != "eof":
@@ -104,7 +114,10 @@ def parse_template(text: str, functions: Collection[str]) -> Template:
 
 
 def tokens(text: str) -> Iterator[Token]:
-    """The tokens of *text*, without blanks and comments and with the trim markers applied; raises TemplateError."""
+    """Yield the tokens of *text*, skipping whitespace and comments and applying trim markers.
+
+    Raise TemplateError if invalid.
+    """
     start, is_trimmed = 0, False
     while True:
         opening = _OPENING.search(text, start)
@@ -122,20 +135,20 @@ def tokens(text: str) -> Iterator[Token]:
 
 
 def _action_tokens(text: str, start: int) -> Iterator[Token]:
-    """The tokens from *start* to the end of the action, which is the last."""
-    while found := _TOKEN.match(text, start):
-        if found.lastgroup != "blank":
-            yield Token(str(found.lastgroup), found[0], start)
-        if found.lastgroup == "end":
+    """Yield the tokens from index *start* up to and including the closing braces of the action."""
+    while match := _TOKEN.match(text, start):
+        if match.lastgroup != "blank":
+            yield Token(str(match.lastgroup), match[0], start)
+        if match.lastgroup == "end":
             return
-        start = found.end()
+        start = match.end()
     letter = text[start : start + 1]
     problems = {"": "unclosed action", '"': "unterminated quoted string", "`": "unterminated raw quoted string"}
     raise TemplateError(problems.get(letter, f"bad character {letter!r}"), Token("sign", letter, start))
 
 
 class _Parser:
-    """Reads tokens from left to right, and knows the variables that are in scope."""
+    """A recursive descent parser that tracks the variables in scope."""
 
     def __init__(self, all_tokens: list[Token], functions: Collection[str]):
         self.definitions: dict[str, Body] = {}
@@ -143,7 +156,10 @@ class _Parser:
         self._variables, self._open = ["$"], list[str]()
 
     def body(self) -> tuple[Body, Token]:
-        """Text and actions up to an ``end``, an ``else`` or the end of the template, and that token."""
+        """Parse text and actions up to ``end``, ``else`` or the end of the template.
+
+        Return them and that closing token.
+        """
         parts: list[str | Action] = []
         while (token := self._unread.pop()).kind != "eof":
             if token.kind == "text":
@@ -167,6 +183,7 @@ class _Parser:
         return Action("", self._closed_pipeline("command"))
 
     def _control(self, keyword: str) -> Action:
+        """Parse an ``if``, ``with`` or ``range`` action up to its ``end``."""
         declared = len(self._variables)
         pipeline = self._closed_pipeline(keyword)
         self._enter(keyword)
@@ -185,7 +202,7 @@ class _Parser:
         return Action(keyword, pipeline, body, otherwise)
 
     def _named(self, keyword: str) -> str | Action:
-        """A call of a template, its definition, or a ``block``, which is both."""
+        """Parse a ``template`` call, a ``define``, or a ``block``, which is both."""
         name = _unquoted(self._expect("string", f"{keyword} clause"))
         has_argument = keyword != "define" and self._unread[-1].kind != "end"
         call = Action("template", self._pipeline(keyword) if has_argument else Pipeline(()), name=name)
@@ -200,11 +217,13 @@ class _Parser:
         return "" if keyword == "define" else call
 
     def _closed_pipeline(self, context: str) -> Pipeline:
+        """Parse a pipeline and the closing braces. *context* names the construct in error messages."""
         pipeline = self._pipeline(context)
         self._expect("end", context)
         return pipeline
 
     def _pipeline(self, context: str) -> Pipeline:
+        """Parse optional variable declarations and the commands after them. *context* names the construct in errors."""
         ahead = self._unread[:-5:-1]
         count = 2 if context == "range" and [token.text for token in ahead[1:2]] == [","] else 1
         sign = "".join(token.text for token in ahead[2 * count - 1 : 2 * count])
@@ -249,7 +268,7 @@ class _Parser:
         return term
 
     def _meaning(self, token: Token) -> tuple[str, object]:
-        """The kind and the value of the term that is one *token*."""
+        """Return the kind and value of a term that consists of a single *token*."""
         match token.kind:
             case "variable" if token.text in self._variables:
                 return "variable", token.text
@@ -270,21 +289,24 @@ class _Parser:
         raise TemplateError(f'unexpected "{token.text}" in operand', token)
 
     def _take(self, *texts: str) -> str:
-        """The next token if it is one of *texts*, else nothing is read."""
+        """Consume and return the next token's text if it is one of *texts*. Otherwise consume nothing and return ""."""
         return self._unread.pop().text if self._unread[-1].text in texts else ""
 
     def _expect(self, kind: str, context: str) -> Token:
+        """Consume the next token. Raise TemplateError unless it is of *kind*."""
         token = self._unread.pop()
         if token.kind != kind:
             raise TemplateError(f'unexpected "{token.text}" in {context}', token)
         return token
 
     def _enter(self, keyword: str) -> None:
+        """Open a nested construct. Raise TemplateError if the nesting is too deep."""
         self._open.append(keyword)
         if len(self._open) > MOST_NESTED:
             raise TemplateError("max expression depth exceeded", self._unread[-1])
 
     def _close(self, closing: Token) -> None:
+        """Check that the token *closing* is ``end``, and consume its closing braces."""
         if closing.text != "end":
             raise TemplateError(f"unexpected {closing.text}", closing)
         self._expect("end", "end")

@@ -1,4 +1,4 @@
-"""The labels and annotations of an alert, expanded as rules/alerting.go of Prometheus does."""
+"""Expand the templates in the labels and annotations of an alert, as rules/alerting.go in Prometheus does."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -12,14 +12,14 @@ from gxsim.monitoring.promql.template_execution import executed
 from gxsim.monitoring.promql.template_functions import Evaluation, Query
 from gxsim.monitoring.promql.template_syntax import Template, TemplateError, parse_template, tokens
 
-VARIABLES = (  # what Prometheus puts before each template; the columns in its errors count them
+VARIABLES = (  # Prometheus prepends this to each template, and error columns include it.
     "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}"
 )
 
 
 @dataclass(frozen=True, slots=True)
 class _Alert:
-    """The dot of a template."""
+    """The data (dot) of an alert template."""
 
     go_type: ClassVar[str] = (
         "struct { Labels map[string]string; ExternalLabels map[string]string; ExternalURL string; Value interface {} }"
@@ -30,7 +30,7 @@ class _Alert:
         return f"{{{' '.join(map(sprint, self.fields.values()))}}}"
 
     def members(self) -> Mapping[str, Any]:
-        """Its fields by their names in Go."""
+        """Return the fields by their Go names."""
         return self.fields
 
 
@@ -46,9 +46,10 @@ def render(
     time_ms: int = 0,
     version: int = 3,
 ) -> str:
-    """*text* expanded for the series with *labels* and *value*, or else ``<error expanding template: …>``.
+    """Expand *text* for the series with *labels* and *value*. On failure, return ``<error expanding template: …>``.
 
-    *query* evaluates an expression at *time_ms*; its NotSupported is passed on. An error names the *alert*.
+    *query* evaluates an expression at *time_ms*; NotSupported from it propagates. *alert* is the name used in error
+    messages.
     """
     if "{{" not in text:
         return text
@@ -69,7 +70,7 @@ def render(
 
 
 def template_problem(text: str) -> str:
-    """Why Prometheus refuses to load a rule with the template *text*; empty if it does not."""
+    """Return the parse error with which Prometheus would reject the template *text*, or "" if it is valid."""
     try:
         _parsed(text)
     except TemplateError as error:
@@ -78,7 +79,7 @@ def template_problem(text: str) -> str:
 
 
 def uses_value(text: str) -> bool:
-    """Whether the template *text* reads ``$value`` or a field ``.Value``."""
+    """Return True if the template *text* reads ``$value`` or a ``.Value`` field."""
     if "{{" not in text or template_problem(text):
         return False
     return any(token.kind != "text" and token.text in ("$value", ".Value") for token in tokens(text))
@@ -90,7 +91,7 @@ def _parsed(text: str) -> Template:
 
 
 def _located(error: TemplateError, text: str, name: str) -> str:
-    """*error* with the line, the column in bytes and the part of the template that it is about."""
+    """Format *error* with the line, the byte column and the part of the template *text* where it occurred."""
     if error.at is None:
         return f"{name}: {error}"
     lines = (VARIABLES + text)[: error.at.start].encode().split(b"\n")

@@ -1,1 +1,1 @@
-"""Evaluate recording and alerting rules. Start with ``manager``."""
+"""Evaluate recording and alerting rules over a run. Start with ``manager``."""

@@ -1,7 +1,10 @@
-"""When alerts are pending and firing, given when their expression has a result; as ``rules/alerting.go`` has it."""
+"""Derive the pending and firing periods of alerts from the results of their expression.
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+Source: rules/alerting.go in Prometheus.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import groupby
 from typing import NamedTuple
 
@@ -13,23 +16,61 @@ from gxsim.monitoring.promql.series import Ints
 from gxsim.monitoring.rules.results import Results, Runs, rows_of
 from gxsim.monitoring.rules.schedule import Schedule
 
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Activation:
+    """One alert, from the evaluation that made it pending until it ended. Times are Unix milliseconds.
+
+    *labels* are the alert's labels, including ``alertname``. *series* and *value* are the result of the expression when
+    the alert started firing or, if it never fired, when it became pending. *firing_ms* is None if it never fired, and
+    *ended_ms* is None if it is still active at the end. *is_cut_off* means that it was forgotten, as when Prometheus
+    stops, so no resolution is sent.
+    """
+
+    rule: Rule
+    labels: Labels
+    series: Labels
+    value: float
+    pending_ms: int
+    firing_ms: int | None
+    ended_ms: int | None
+    interval_ms: int
+    is_cut_off: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Evaluated:
+    """The result of evaluating all rules of one Prometheus replica.
+
+    *activations* is sorted by rule and time. *errors* holds the first error of each rule that failed. *unsupported*
+    maps the rules that gxsim cannot evaluate to the missing feature; whether they fire is unknown. *over_limit_ms*
+    holds the evaluation times at which a rule exceeded its group's ``limit``.
+    """
+
+    activations: tuple[Activation, ...]
+    errors: Mapping[Rule, str] = field(default_factory=dict)
+    unsupported: Mapping[Rule, str] = field(default_factory=dict)
+    crowded_ms: Mapping[Rule, Ints] = field(default_factory=dict)
+
+
 ALERTS, ALERTS_FOR_STATE = "ALERTS", "ALERTS_FOR_STATE"
-EVALUATIONS_BEFORE_RESTORE = 2  # Group.run of rules/group.go; these write neither of the two series
+EVALUATIONS_BEFORE_RESTORE = 2  # Group.run in rules/group.go. These evaluations write neither series.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restore:
-    """How a Prometheus that starts restores ``for``; the defaults are those of ``--rules.alert.for-*``."""
+    """How Prometheus restores ``for`` timers after a restart. The defaults are those of ``--rules.alert.for-*``."""
 
     outage_tolerance_ms: int = 3_600_000
     grace_period_ms: int = 600_000
 
 
 class Episode(NamedTuple):
-    """The alert *row* is active at the evaluations from *first* to before *stop*, and fires from *firing* on.
+    """One active period of the alert in *row*, as indices into the schedule.
 
-    All three are indices of the schedule; *firing* is *stop* if it never fires. ``for`` counts from *active_ms*.
-    At *cut_off_ms* it is forgotten without being resolved.
+    The alert is active from *first* up to but excluding *stop*, and fires from *firing* on. *firing* equals *stop* if
+    it never fires. ``for`` counts from *active_ms*. If *cut_off_ms* is set, the alert is forgotten then without being
+    resolved.
     """
 
     row: int
@@ -41,7 +82,7 @@ class Episode(NamedTuple):
 
 
 class AlertStates:
-    """The episodes of the alerts of *rule*, which has *results*; at *cleared_ms* it exceeds its limit and loses all."""
+    """The episodes of all alerts of *rule*. At *cleared_ms* the rule exceeds its limit and loses all alerts."""
 
     def __init__(self, rule: Rule, results: Results, *, cleared_ms: Ints, restore: Restore | None):
         self._results, self._restore = results, restore
@@ -54,13 +95,16 @@ class AlertStates:
         spans = sorted(zip(results.runs.row.tolist(), first.tolist(), results.runs.count.tolist(), strict=True))
         self.episodes = [
             episode
-            for row, own in groupby(spans, key=lambda span: span[0])
-            for episode in self._episodes(row, [(first, first + count) for _, first, count in own])
+            for row, row_spans in groupby(spans, key=lambda span: span[0])
+            for episode in self._episodes(row, [(first, first + count) for _, first, count in row_spans])
         ]
 
     def _episodes(self, row: int, spans: Sequence[tuple[int, int]]) -> Iterator[Episode]:
-        """The episodes of one alert, whose expression has a result at the evaluations of *spans*."""
-        stored: Episode | None = None  # the last one that wrote ALERTS_FOR_STATE
+        """Yield the episodes of the alert in *row*.
+
+        *spans* are the index ranges in which its expression has a result.
+        """
+        stored: Episode | None = None  # The last episode that wrote ALERTS_FOR_STATE.
         position = 0
         while position < len(spans):
             first = spans[position][0]
@@ -79,7 +123,10 @@ class AlertStates:
             yield episode
 
     def _firing(self, first: int, stop: int, stored: Episode | None) -> tuple[int, int]:
-        """When an alert that is active from *first* to *stop* fires, and from when its ``for`` counts."""
+        """Return the index at which an alert active from *first* to *stop* fires, and the start of its ``for`` timer.
+
+        *stored* is the episode from which the timer may be restored after a restart.
+        """
         active_ms = int(self._times_ms[first])
         firing, written = self._first_from(active_ms + self._for_ms), self._first_written(first)
         if stored and first < written <= min(stop, firing):
@@ -89,7 +136,10 @@ class AlertStates:
         return min(firing, stop), active_ms
 
     def _restored_ms(self, stored: Episode, now_ms: int) -> int | None:
-        """From when ``for`` counts after a start, as ``RestoreForState`` of rules/group.go sets it; None: anew."""
+        """Return the restored start of the ``for`` timer after a restart, or None if it starts over.
+
+        Source: ``RestoreForState`` in rules/group.go.
+        """
         restore, down_ms = self._restore, int(self._times_ms[stored.stop - 1])
         if not restore or stored.cut_off_ms is None or self._for_ms < restore.grace_period_ms:
             return None
@@ -102,17 +152,18 @@ class AlertStates:
         return now_ms + max(remaining_ms, restore.grace_period_ms) - self._for_ms
 
     def _first_from(self, time_ms: int) -> int:
+        """Return the index of the first evaluation at or after *time_ms*."""
         return int(np.searchsorted(self._times_ms, time_ms))
 
     def _first_written(self, index: int) -> int:
-        """The first evaluation from *index* on that writes ALERTS."""
+        """Return the first evaluation from *index* on that writes the ALERTS series."""
         if not self._restore:
             return index
-        life_first = int(self._life_firsts[np.searchsorted(self._life_firsts, index, side="right") - 1])
-        return max(index, life_first + EVALUATIONS_BEFORE_RESTORE)
+        process_start = int(self._life_firsts[np.searchsorted(self._life_firsts, index, side="right") - 1])
+        return max(index, process_start + EVALUATIONS_BEFORE_RESTORE)
 
     def results(self, name: str) -> Results:
-        """The samples of ALERTS or of ALERTS_FOR_STATE, as *name* says."""
+        """Return the samples of the metric *name*, which is ALERTS or ALERTS_FOR_STATE."""
         labels, spans = [], []
         for row, first, firing, stop, active_ms, _ in self.episodes:
             written = self._first_written(first)
@@ -121,15 +172,15 @@ class AlertStates:
                 if begin < end:
                     labels.append(labels_of({**dict(self._results.labels[row]), NAME: name, "alertstate": state}))
                     spans.append((self._times_ms[begin], self._times_ms[end - 1], value))
-        known: dict[Labels, int] = {}
+        row_index: dict[Labels, int] = {}
         schedule, (start_ms, last_ms, values) = self._results.schedule, np.array(spans, np.int64).reshape(-1, 3).T
         count = (last_ms - start_ms) // schedule.interval_ms + 1
-        runs = Runs(rows_of(labels, known), start_ms, count, values.astype(float), np.zeros(len(count)))
-        return Results([*known], runs, schedule)
+        runs = Runs(rows_of(labels, row_index), start_ms, count, values.astype(float), np.zeros(len(count)))
+        return Results([*row_index], runs, schedule)
 
 
 def _cuts(schedule: Schedule, cleared_ms: Ints) -> dict[int, int]:
-    """For each evaluation before which all alerts were forgotten, when that first happened."""
+    """Map the index of each evaluation before which all alerts were forgotten to the earliest such time."""
     ends_ms = np.array([end for _, end in schedule.lives_ms[:-1]], np.int64)
     cuts = [
         *zip(schedule.firsts_of_lives()[1:-1].tolist(), ends_ms.tolist(), strict=True),
@@ -139,7 +190,10 @@ def _cuts(schedule: Schedule, cleared_ms: Ints) -> dict[int, int]:
 
 
 def _unbroken(spans: Sequence[tuple[int, int]], position: int, bound: int) -> tuple[int, int]:
-    """The position after the *spans* that follow the one at *position* without a gap before *bound*, and their stop."""
+    """Join the adjacent *spans* from *position* on, up to the index *bound*.
+
+    Return the position of the next span and the end of the joined one.
+    """
     stop = spans[position][1]
     position += 1
     while position < len(spans) and spans[position][0] == stop < bound:

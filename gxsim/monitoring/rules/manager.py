@@ -1,4 +1,4 @@
-"""Rule groups evaluated as the package ``rules`` of Prometheus does, each rule at all its times at once."""
+"""Evaluate rule groups as the ``rules`` package of Prometheus does, but each rule at all its times at once."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -11,13 +11,11 @@ from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.monitoring.base.run import Run
 from gxsim.monitoring.base.signals import HISTORY_S
 from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.series import Ints, Series
+from gxsim.monitoring.promql.series import Ints, NotSupported, QueryError, Series
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.promql.syntax import parse
 from gxsim.monitoring.promql.templates import render
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
-from gxsim.monitoring.rules.activation import Evaluated
-from gxsim.monitoring.rules.alert_states import Restore
+from gxsim.monitoring.rules.alert_states import Evaluated, Restore
 from gxsim.monitoring.rules.order import PlacedRule, reach_ms, upstream, writers_of
 from gxsim.monitoring.rules.outcome import Expand, Outcome
 from gxsim.monitoring.rules.sampling import Sampler
@@ -25,12 +23,12 @@ from gxsim.monitoring.rules.schedule import Lives, Schedule
 from gxsim.monitoring.scrape.scraped import Scraped
 from gxsim.util.rng import object_key
 
-MOST_ROUNDS = 400  # of rules that read their own series; each round gets at least one more evaluation right
+MOST_ROUNDS = 400  # For rules that read their own series. Each round fixes at least one more evaluation.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Settings:
-    """*engine* makes the Engine for a store; the others are the arguments of ``evaluate_groups``."""
+    """The arguments of ``evaluate_groups``, and a factory that creates the *engine* for a store."""
 
     engine: Callable[[Store], Engine]
     expand: Expand
@@ -42,13 +40,14 @@ class _Settings:
 
 
 def evaluate_run(run: Run, scraped: Scraped, *, every_rule: bool = False, step_by_step: bool = False) -> Evaluated:
-    """What the rules of the replica *scraped* make of *run*; an alert that holds without a fault fires before 0.
+    """Evaluate the rules of the Prometheus replica *scraped* over *run*.
 
-    A recording rule that no alert reads is evaluated when the store is asked for its series, unless *every_rule*.
+    An alert that also fires without a fault starts before t = 0. Unless *every_rule* is set, a recording rule that no
+    alert reads is evaluated only when its series are requested from the store.
     """
     prometheus, horizon_s = scraped.prometheus, run.timeline.horizon_s
     lives_ms = [(run.unix_ms(start), run.unix_ms(min(end, horizon_s))) for start, end in scraped.lives_s]
-    if scraped.lives_s and scraped.lives_s[-1][1] <= horizon_s:  # a life without evaluations cuts the alerts off
+    if scraped.lives_s and scraped.lives_s[-1][1] <= horizon_s:  # An empty final lifetime cuts the alerts off.
         lives_ms.append((lives_ms[-1][1] + 1, lives_ms[-1][1]))
     evaluated = evaluate_groups(
         prometheus.groups,
@@ -66,8 +65,10 @@ def evaluate_run(run: Run, scraped: Scraped, *, every_rule: bool = False, step_b
         every_rule=every_rule,
         step_by_step=step_by_step,
     )
-    lasting = (alert for alert in evaluated.activations if alert.ended_ms is None or alert.ended_ms >= run.unix_ms(0))
-    return replace(evaluated, activations=tuple(lasting))
+    active_in_run = (
+        alert for alert in evaluated.activations if alert.ended_ms is None or alert.ended_ms >= run.unix_ms(0)
+    )
+    return replace(evaluated, activations=tuple(active_in_run))
 
 
 def evaluate_groups(
@@ -86,16 +87,23 @@ def evaluate_groups(
     every_rule: bool = True,
     step_by_step: bool = False,
 ) -> Evaluated:
-    """The alerts of *groups* on the series of *store*, which gets the series that the rules write.
+    """Evaluate *groups* on *store*, return their alerts, and add the series that they write to *store*.
 
-    A group is evaluated at the multiples of its interval plus its phase within each of *lives_ms*, ends included.
-    Alerts are cut off at the end of each life but the last. With *is_steady_before* the first life, and the series that
-    begin with it, reach back as far as the rules read. With *step_by_step* no evaluation is inferred from others.
+    A group is evaluated at its phase plus multiples of its interval, within each inclusive process lifetime in
+    *lives_ms*. Alerts are cut off at the end of every lifetime but the last. With *is_steady_before*, the first
+    lifetime and the series that start with it are extended as far back as the rules read. With *step_by_step*, every
+    evaluation is computed and none is inferred.
     """
 
     def expand(text: str, labels: Mapping[str, str], value: float) -> str:
-        outside = {"external_labels": external_labels, "external_url": external_url, "version": version}
-        return render(text, labels=labels, value=value, **outside)  # type: ignore[arg-type]
+        return render(
+            text,
+            labels=labels,
+            value=value,
+            external_labels=external_labels,
+            external_url=external_url,
+            version=version,
+        )
 
     engine = partial(Engine, version=version, lookback_ms=lookback_ms, subquery_step_ms=interval_ms)
     settings = _Settings(
@@ -107,13 +115,13 @@ def evaluate_groups(
         is_steady_before=is_steady_before,
         step_by_step=step_by_step,
     )
-    rules, refusals = _placed(groups, interval_ms, phase_ms)
-    evaluation = _Evaluation(rules, refusals, store, settings)
-    outcomes = [evaluation.outcome(placed) for placed in rules if every_rule or placed.rule.is_alert]
+    rules, rejections = _placed(groups, interval_ms, phase_ms)
+    evaluation = _Evaluation(rules, rejections, store, settings)
+    outcomes = [evaluation.outcome(scheduled) for scheduled in rules if every_rule or scheduled.rule.is_alert]
     for name in evaluation.names:
         store.record(name, cache(partial(evaluation.written, name)))
     activations = tuple(alert for outcome in outcomes if outcome for alert in outcome.activations())
-    problems = [(placed.rule, problem) for placed in rules if (problem := evaluation.problem(placed))]
+    problems = [(scheduled.rule, problem) for scheduled in rules if (problem := evaluation.problem(scheduled))]
     return Evaluated(
         activations=activations,
         errors={rule: str(problem) for rule, problem in problems if not isinstance(problem, NotSupported)},
@@ -125,107 +133,118 @@ def evaluate_groups(
 def _placed(
     groups: Sequence[RuleGroup], interval_ms: int, phase_ms: Callable[[RuleGroup], int]
 ) -> tuple[list[PlacedRule], dict[Rule, QueryError]]:
-    """The rules of *groups* in their order, and why some of their expressions cannot be read."""
+    """Return the rules of *groups* in order, with their group settings, and the error of each that does not parse."""
     rules: list[PlacedRule] = []
-    refusals: dict[Rule, QueryError] = {}
+    rejections: dict[Rule, QueryError] = {}
     for group in groups:
-        own_interval_ms = _ms(group.interval_s or 0) or interval_ms
+        group_interval_ms = _ms(group.interval_s or 0) or interval_ms
         for rule in group.rules:
             try:
                 expression = parse(rule.expr)
             except QueryError as error:
-                expression, refusals[rule] = parse("0"), error
+                expression, rejections[rule] = parse("0"), error
             rules.append(
                 PlacedRule(
                     rule=rule,
                     expression=expression,
                     position=len(rules),
-                    interval_ms=own_interval_ms,
-                    phase_ms=phase_ms(group) % own_interval_ms,
+                    interval_ms=group_interval_ms,
+                    phase_ms=phase_ms(group) % group_interval_ms,
                     query_offset_ms=_ms(group.query_offset_s),
                     limit=group.limit,
                 )
             )
-    return rules, refusals
+    return rules, rejections
 
 
 class _Evaluation:
-    """Evaluates each of *rules* when it is first asked for, after those that it reads."""
+    """Evaluates each of *rules* on first use, after the rules whose series it reads."""
 
-    def __init__(self, rules: list[PlacedRule], refusals: dict[Rule, QueryError], store: Store, settings: _Settings):
-        self._rules, self._refusals, self._store, self._settings = rules, refusals, store, settings
-        self.names = dict.fromkeys(name for placed in rules for name in placed.names)
+    def __init__(self, rules: list[PlacedRule], rejections: dict[Rule, QueryError], store: Store, settings: _Settings):
+        self._rules, self._refusals, self._store, self._settings = rules, rejections, store, settings
+        self.names = dict.fromkeys(name for scheduled in rules for name in scheduled.names)
         self._all_names = sorted({*store.names, *self.names})
         self._writers = writers_of(rules)
-        self._upstream = {placed: upstream([placed], self._writers) for placed in rules}
+        self._upstream = {scheduled: upstream([scheduled], self._writers) for scheduled in rules}
         self._outcomes: dict[PlacedRule, Outcome | None] = {}
         self._lead_ms = self._leads_ms()
         self._ingested, self._schedule = cache(self._read), cache(self._schedule_of)
         self._plain_engine = settings.engine(Store(self._all_names, self._ingested))
 
-    def outcome(self, placed: PlacedRule) -> Outcome | None:
-        """What the rule gives; None if it cannot be evaluated, or has no series to read."""
-        if placed not in self._outcomes:
-            reached = sorted(self._upstream[placed], key=lambda rule: (len(self._upstream[rule]), rule.position))
-            cycle = [rule for rule in reached if placed in self._upstream[rule]]
+    def outcome(self, scheduled: PlacedRule) -> Outcome | None:
+        """Return the outcome of a rule, or None if it cannot be evaluated or has no series to read."""
+        if scheduled not in self._outcomes:
+            reached = sorted(self._upstream[scheduled], key=lambda rule: (len(self._upstream[rule]), rule.position))
+            cycle = [rule for rule in reached if scheduled in self._upstream[rule]]
             for writer in reached:
                 if writer not in cycle:
                     self.outcome(writer)
             if cycle:
                 self._settle(cycle)
             else:
-                self._outcomes[placed] = self._evaluate(placed)
-        return self._outcomes[placed]
+                self._outcomes[scheduled] = self._evaluate(scheduled)
+        return self._outcomes[scheduled]
 
-    def problem(self, placed: PlacedRule) -> QueryError | None:
-        """Why the rule cannot be evaluated, or failed at some evaluation so far."""
-        outcome = self._outcomes.get(placed)
-        return QueryError(outcome.error) if outcome and outcome.error else self._refusals.get(placed.rule)
+    def problem(self, scheduled: PlacedRule) -> QueryError | None:
+        """Return the error that prevents the evaluation of a rule or has failed it so far, or None."""
+        outcome = self._outcomes.get(scheduled)
+        return QueryError(outcome.error) if outcome and outcome.error else self._refusals.get(scheduled.rule)
 
     def crowded_ms(self) -> dict[Rule, Ints]:
-        """The evaluations at which a rule exceeds its limit, of the rules so far that have any."""
-        return {placed.rule: one.crowded_ms for placed, one in self._outcomes.items() if one and len(one.crowded_ms)}
+        """Return the times at which each rule evaluated so far exceeded its limit, omitting rules that never did."""
+        return {
+            scheduled.rule: outcome.crowded_ms
+            for scheduled, outcome in self._outcomes.items()
+            if outcome and len(outcome.crowded_ms)
+        }
 
     def written(self, name: str) -> list[Series]:
-        """The series that all rules write under *name*."""
-        outcomes = [self.outcome(placed) for placed in self._rules if name in placed.names]
+        """Return the series that all rules write under the metric *name*."""
+        outcomes = [self.outcome(scheduled) for scheduled in self._rules if name in scheduled.names]
         return [series for outcome in outcomes if outcome for series in outcome.series(name)]
 
     def _settle(self, cycle: list[PlacedRule]) -> None:
-        """Evaluate rules that read each other until nothing changes; a sample depends on earlier ones only."""
+        """Evaluate a *cycle* of rules repeatedly until their results stop changing.
+
+        This converges because a sample depends only on earlier samples.
+        """
         for _ in range(MOST_ROUNDS):
-            before = [self._outcomes.get(placed) for placed in cycle]
-            for placed in cycle:
-                self._outcomes[placed] = self._evaluate(placed)
+            before = [self._outcomes.get(scheduled) for scheduled in cycle]
+            for scheduled in cycle:
+                self._outcomes[scheduled] = self._evaluate(scheduled)
             if all(map(_are_equal, before, map(self._outcomes.get, cycle))):
                 return
         problem = f"gxsim follows a rule that reads its own series for at most {MOST_ROUNDS} evaluations in a row"
-        for placed in cycle:
-            self._outcomes[placed], self._refusals[placed.rule] = None, NotSupported(problem)
+        for scheduled in cycle:
+            self._outcomes[scheduled], self._refusals[scheduled.rule] = None, NotSupported(problem)
 
-    def _evaluate(self, placed: PlacedRule) -> Outcome | None:
-        for writer in self._writers[placed]:
-            if isinstance(refusal := self._refusals.get(writer.rule), NotSupported):
-                self._refusals.setdefault(placed.rule, NotSupported(f"it reads {writer.rule.name}: {refusal}"))
-        if placed.rule in self._refusals:
+    def _evaluate(self, scheduled: PlacedRule) -> Outcome | None:
+        """Evaluate one rule against the current outcomes of the rules that it reads.
+
+        Record the error if it is rejected.
+        """
+        for writer in self._writers[scheduled]:
+            if isinstance(rejection := self._refusals.get(writer.rule), NotSupported):
+                self._refusals.setdefault(scheduled.rule, NotSupported(f"it reads {writer.rule.name}: {rejection}"))
+        if scheduled.rule in self._refusals:
             return None
         settings, engine = self._settings, self._plain_engine
-        if self._writers[placed]:
-            engine = settings.engine(Store(self._all_names, partial(self._seen_by, placed)))
-        if engine.gives_nothing(placed.expression):
+        if self._writers[scheduled]:
+            engine = settings.engine(Store(self._all_names, partial(self._seen_by, scheduled)))
+        if engine.gives_nothing(scheduled.expression):
             return None
-        schedule = self._schedule(placed.interval_ms, placed.phase_ms, self._lead_ms[placed])
+        schedule = self._schedule(scheduled.interval_ms, scheduled.phase_ms, self._lead_ms[scheduled])
         try:
-            sampler = Sampler(engine, engine.checked(placed.expression), schedule, placed.query_offset_ms)
+            sampler = Sampler(engine, engine.checked(scheduled.expression), schedule, scheduled.query_offset_ms)
             return Outcome(
-                placed, sampler, expand=settings.expand, restore=settings.restore, step_by_step=settings.step_by_step
+                scheduled, sampler, expand=settings.expand, restore=settings.restore, step_by_step=settings.step_by_step
             )
         except QueryError as error:
-            self._refusals[placed.rule] = error
+            self._refusals[scheduled.rule] = error
             return None
 
     def _seen_by(self, reader: PlacedRule, name: str) -> list[Series]:
-        """The series of *name*, with each sample of a rule at the first time at which *reader* can see it."""
+        """Return the series of the metric *name*, with recorded samples delayed until *reader* can first see them."""
         seen = list(self._ingested(name))
         for writer in self._writers[reader]:
             if name in writer.names and (outcome := self._outcomes.get(writer)):
@@ -234,34 +253,39 @@ class _Evaluation:
         return seen
 
     def _read(self, name: str) -> Sequence[Series]:
-        """The series of *name* that are there without these rules."""
+        """Return the series of the metric *name* that exist independently of these rules."""
         all_series = self._store.ingested(name) if name in self.names else self._store.named(name)
         if not self._settings.is_steady_before:
             return all_series
         return [_begun_earlier(series, self._settings.lives_ms[0][0], self._lead_ms[None]) for series in all_series]
 
     def _leads_ms(self) -> dict[PlacedRule | None, int]:
-        """How long before the first life each rule begins, so that its ``for`` is over and its readers have samples.
+        """Return how long before the first lifetime each rule must start to reach its steady state.
 
-        None stands for the series that no rule writes.
+        By then its ``for`` has elapsed and its readers have samples. The key None stands for the series that no rule
+        writes.
         """
         leads_ms = dict.fromkeys([None, *self._rules], 0)
         if self._settings.is_steady_before:
-            for placed in sorted(self._rules, key=lambda rule: -len(self._upstream[rule])):
-                leads_ms[placed] += _ms(placed.rule.for_s) + 3 * placed.interval_ms
-                read_ms = reach_ms(placed.expression) + placed.query_offset_ms + self._settings.lookback_ms
-                for writer in (None, *(rule for rule in self._writers[placed] if placed not in self._upstream[rule])):
-                    leads_ms[writer] = max(leads_ms[writer], leads_ms[placed] + read_ms)
+            for scheduled in sorted(self._rules, key=lambda rule: -len(self._upstream[rule])):
+                leads_ms[scheduled] += _ms(scheduled.rule.for_s) + 3 * scheduled.interval_ms
+                read_ms = reach_ms(scheduled.expression) + scheduled.query_offset_ms + self._settings.lookback_ms
+                for writer in (
+                    None,
+                    *(rule for rule in self._writers[scheduled] if scheduled not in self._upstream[rule]),
+                ):
+                    leads_ms[writer] = max(leads_ms[writer], leads_ms[scheduled] + read_ms)
         return leads_ms
 
-    def _schedule_of(self, interval_ms: int, phase_ms: int, lead_ms: int) -> Schedule:
+    def _schedule_of(self, interval_ms: int, phase_ms: int, warm_up_ms: int) -> Schedule:
+        """Build a schedule whose first lifetime starts *warm_up_ms* earlier."""
         lives_ms = self._settings.lives_ms
-        first = [(start_ms - lead_ms, end_ms) for start_ms, end_ms in lives_ms[:1]]
+        first = [(start_ms - warm_up_ms, end_ms) for start_ms, end_ms in lives_ms[:1]]
         return Schedule.of([*first, *lives_ms[1:]], interval_ms, phase_ms)
 
 
 def _begun_earlier(series: Series, begin_ms: int, by_ms: int) -> Series:
-    """*series* with its first run longer by *by_ms* towards the past, if that began with the scrapes at *begin_ms*."""
+    """Extend the first run of *series* back by *by_ms* if it starts with the first scrapes at *begin_ms*."""
     if not len(series.count) or series.count[0] < 2 or series.start_ms[0] > begin_ms + series.step_ms[0]:
         return series
     start_ms, count, value = series.start_ms.copy(), series.count.copy(), series.value.copy()

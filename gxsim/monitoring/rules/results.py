@@ -1,4 +1,4 @@
-"""What a rule gave at all its evaluations, as runs, and the series that Prometheus stores of it."""
+"""The results of a rule at all its evaluations, stored as runs, and the series that Prometheus writes from them."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -11,47 +11,51 @@ from gxsim.monitoring.rules.schedule import Schedule
 
 
 class Runs(NamedTuple):
-    """All are (runs,). The label set *row* has ``value + k * increment`` at *count* evaluations from *start_ms* on."""
+    """Runs of results. All arrays have shape (runs,).
+
+    The label set with index *row* has the value ``value + k * increment`` at *count* consecutive evaluations from
+    *start_ms* on.
+    """
 
     row: Ints
     start_ms: Ints
-    count: Ints  # type: ignore[assignment]  # hides a method of tuple
+    count: Ints  # type: ignore[assignment]  # Shadows tuple.count.
     value: Floats
     increment: Floats
 
     @classmethod
     def joined(cls, parts: Sequence["Runs"], interval_ms: int) -> "Runs":
-        """All *parts* by row and time, with one run for those that follow each other at one value."""
+        """Concatenate *parts*, sort them by row and time, and merge adjacent runs that have the same constant value."""
         runs = cls(*map(np.concatenate, zip(NO_RUNS, *parts, strict=True)))
         runs = runs.take(np.lexsort((runs.start_ms, runs.row)))
         if not len(runs.row):
             return runs
-        goes_on = (np.diff(runs.row) == 0) & (runs.start_ms[1:] == runs.last_ms(interval_ms)[:-1] + interval_ms)
-        goes_on &= is_same(runs.value[1:], runs.value[:-1]) & (runs.increment[1:] == 0) & (runs.increment[:-1] == 0)
-        firsts = np.flatnonzero(np.append(True, ~goes_on))
+        continues = (np.diff(runs.row) == 0) & (runs.start_ms[1:] == runs.last_ms(interval_ms)[:-1] + interval_ms)
+        continues &= is_same(runs.value[1:], runs.value[:-1]) & (runs.increment[1:] == 0) & (runs.increment[:-1] == 0)
+        firsts = np.flatnonzero(np.append(True, ~continues))
         return runs.take(firsts)._replace(count=np.add.reduceat(runs.count, firsts))
 
     @classmethod
     def of_samples(cls, times_ms: Ints, values: Floats, present: Bools, interval_ms: int) -> "Runs":
-        """The runs of equal *values*, which are (rows, times) as *present* is."""
-        goes_on = present[:, 1:] & present[:, :-1] & is_same(values[:, 1:], values[:, :-1])
-        goes_on &= np.diff(times_ms) == interval_ms
+        """Compress *values* and their presence mask, both of shape (rows, times), into constant runs."""
+        continues = present[:, 1:] & present[:, :-1] & is_same(values[:, 1:], values[:, :-1])
+        continues &= np.diff(times_ms) == interval_ms
         begins, ends = present.copy(), present.copy()
-        begins[:, 1:] &= ~goes_on
-        ends[:, :-1] &= ~goes_on
+        begins[:, 1:] &= ~continues
+        ends[:, :-1] &= ~continues
         row, first = np.nonzero(begins)
         return cls(row, times_ms[first], np.nonzero(ends)[1] - first + 1, values[row, first], np.zeros(len(row)))
 
     def take(self, which: Ints | Bools) -> "Runs":
-        """Some of the runs."""
+        """Return the runs that the indices or mask *which* select."""
         return Runs(*(column[which] for column in self))  # type: ignore[arg-type]
 
     def last_ms(self, interval_ms: int) -> Ints:
-        """The last evaluation of each run."""
+        """Return the time of the last evaluation of each run."""
         return self.start_ms + (self.count - 1) * interval_ms
 
     def within(self, schedule: Schedule) -> "Runs":
-        """The parts of the runs that lie in the unbroken rows of evaluations of *schedule*."""
+        """Clip and split the runs so that they cover only the evaluations in *schedule*."""
         if not len(self.row):
             return self
         breaks, interval_ms = schedule.breaks, schedule.interval_ms
@@ -64,14 +68,14 @@ class Runs(NamedTuple):
         value = runs.value + (start_ms - runs.start_ms) // interval_ms * runs.increment
         return Runs(runs.row, start_ms, count, value, runs.increment)
 
-    def crowded_ms(self, schedule: Schedule, most: int) -> Ints:
-        """The evaluations of *schedule* that more than *most* runs cover."""
+    def crowded_ms(self, schedule: Schedule, limit: int) -> Ints:
+        """Return the evaluation times of *schedule* that have more than *limit* results."""
         first, size = np.searchsorted(schedule.times_ms, self.start_ms), len(schedule.times_ms) + 1
         covering = np.cumsum(np.bincount(first, minlength=size) - np.bincount(first + self.count, minlength=size))
-        return schedule.times_ms[covering[:-1] > most]
+        return schedule.times_ms[covering[:-1] > limit]
 
     def overlaps_ms(self, interval_ms: int) -> Ints:
-        """The evaluations at which a row has two runs."""
+        """Return the evaluation times at which two runs have the same row."""
         times_ms = np.concatenate([self.start_ms, self.start_ms + self.count * interval_ms])
         change = np.repeat([1, -1], len(self.row))
         order = np.lexsort((change, times_ms, np.tile(self.row, 2)))
@@ -84,7 +88,7 @@ NO_RUNS = Runs(np.empty(0, np.int64), np.empty(0, np.int64), np.empty(0, np.int6
 
 
 class Results(NamedTuple):
-    """The *runs* of the label sets *labels* at the evaluations that succeeded, and the first *error* of the others."""
+    """The *runs* of each label set in *labels* at the successful evaluations, and the first *error* of the others."""
 
     labels: list[Labels]
     runs: Runs
@@ -92,14 +96,17 @@ class Results(NamedTuple):
     error: str = ""
 
     def failing(self, times_ms: Ints, error: str) -> "Results":
-        """The results if the evaluations at *times_ms* fail with *error*."""
+        """Return the results after failing the evaluations at *times_ms* with *error*."""
         if not len(times_ms):
             return self
         schedule = self.schedule.without(times_ms)
         return Results(self.labels, self.runs.within(schedule), schedule, self.error or error)
 
     def series(self, query_offset_ms: int) -> list[Series]:
-        """What is stored: the samples, and a staleness marker at the next evaluation of the process that lacks them."""
+        """Return the series that Prometheus stores.
+
+        A series gets a staleness marker at the next evaluation by the same process that has no result for it.
+        """
         schedule = self.schedule
         runs = Runs.joined([self.runs], schedule.interval_ms).within(schedule)
         if not len(runs.row):
@@ -113,6 +120,7 @@ class Results(NamedTuple):
         return self._split(runs.take(run), next_ms[run], is_stale > 0, query_offset_ms)
 
     def _split(self, runs: Runs, marker_ms: Ints, is_stale: Bools, query_offset_ms: int) -> list[Series]:
+        """Build one series per row. A run flagged in *is_stale* becomes a staleness marker at *marker_ms*."""
         start_ms = np.where(is_stale, marker_ms, runs.start_ms) - query_offset_ms
         step_ms = np.full(len(start_ms), self.schedule.interval_ms)
         count, increment = np.where(is_stale, 1, runs.count), np.where(is_stale, 0.0, runs.increment)
@@ -121,28 +129,30 @@ class Results(NamedTuple):
         return [
             Series(
                 labels=self.labels[row],
-                start_ms=start_ms[own],
-                step_ms=step_ms[own],
-                count=count[own],
-                value=value[own],
-                increment=increment[own],
-                is_stale=is_stale[own],
+                start_ms=start_ms[part],
+                step_ms=step_ms[part],
+                count=count[part],
+                value=value[part],
+                increment=increment[part],
+                is_stale=is_stale[part],
             )
-            for row, own in zip(rows.tolist(), map(slice, firsts, [*firsts[1:], None]), strict=True)
+            for row, part in zip(rows.tolist(), map(slice, firsts, [*firsts[1:], None]), strict=True)
         ]
 
 
 def ranks(counts: Ints) -> tuple[Ints, Ints]:
-    """For ``counts[i]`` items of each i, one after the other: i, and the rank of the item among them."""
+    """Expand *counts* into one entry per item: the index ``i`` of its count, and its rank among those ``counts[i]``
+    items.
+    """
     owner = np.repeat(np.arange(len(counts)), counts)
     return owner, np.arange(len(owner)) - (np.cumsum(counts) - counts)[owner]
 
 
 def is_same(left: Floats | Bools, right: Floats | Bools) -> Bools:
-    """Where both are equal, or both NaN."""
+    """Compare elementwise, treating two NaNs as equal."""
     return (left == right) | ((left != left) & (right != right))
 
 
-def rows_of(labels: Sequence[Labels], known: dict[Labels, int]) -> Ints:
-    """The row of each of *labels* in *known*, which gets those that are new."""
-    return np.array([known.setdefault(label_set, len(known)) for label_set in labels], np.int64)
+def rows_of(labels: Sequence[Labels], row_index: dict[Labels, int]) -> Ints:
+    """Return the row of each label set in *row_index*, adding new label sets to it."""
+    return np.array([row_index.setdefault(label_set, len(row_index)) for label_set in labels], np.int64)

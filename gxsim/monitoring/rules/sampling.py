@@ -1,8 +1,9 @@
-"""The results of an expression at all evaluations of a schedule, from as few of them as decide the others.
+"""Compute the results of an expression on a whole schedule from as few evaluations as possible.
 
-A *stretch* is a row of evaluations in which no run of a selected series enters or leaves a range. In a long one the
-expression is evaluated at some probes. It is settled if the probes have the same series, no comparison comes near to
-turning, and the values that matter are on a straight line. Any other is cut into parts; a short one is evaluated whole.
+A segment is a sequence of evaluations during which no run of a selected series enters or leaves a range. A long segment
+is evaluated only at a few probes. Its results are interpolated if all probes give the same series, no comparison comes
+close to flipping, and the relevant values lie on a straight line. Otherwise it is split. Short segments are evaluated
+in full. A month without changes therefore costs little more than an hour.
 """
 
 import math
@@ -16,7 +17,7 @@ import numpy as np
 from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.promql.engine import Engine
 from gxsim.monitoring.promql.instant_functions import DATE_FUNCTIONS
-from gxsim.monitoring.promql.series import Bools, Floats, Ints
+from gxsim.monitoring.promql.series import Bools, Floats, Ints, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import (
     COMPARISONS,
     Aggregation,
@@ -29,21 +30,21 @@ from gxsim.monitoring.promql.syntax import (
     children,
     walk,
 )
-from gxsim.monitoring.promql.vectors import QueryError, Vectors
 from gxsim.monitoring.rules.results import Results, Runs, is_same, ranks, rows_of
 from gxsim.monitoring.rules.schedule import Schedule
 
-SHORT_STRETCH = 48  # evaluations
+SHORT_STRETCH = 48  # In evaluations.
 PARTS = 8
-PROBE_SHARES = np.array([0.0, 0.137, 0.382, 0.618, 0.854, 1.0])  # uneven, so that no period hides between them
-LONGEST_PERIOD = 20  # evaluations after which scrapes and evaluations have the same phase again
-TOLERANCE = 1e-9  # above the rounding errors of a rate over a counter of a month
-CHUNK_CELLS = 1 << 20  # series times evaluations in one query
+# Uneven, so that a periodic pattern cannot hide between them.
+PROBE_SHARES = np.array([0.0, 0.137, 0.382, 0.618, 0.854, 1.0])
+LONGEST_PERIOD = 20  # Evaluations until scrapes and evaluations are in phase again.
+TOLERANCE = 1e-9  # Larger than the rounding error of a rate over a month-old counter.
+CHUNK_CELLS = 1 << 20  # Series times evaluations per query.
 _PERIODIC_FUNCTIONS = (*DATE_FUNCTIONS, "sin", "cos", "tan")
 
 
 class _Probed(NamedTuple):
-    """*values* and *present* are (series, times); nothing is present at the times that *failed*."""
+    """A query result with shape (series, times). Nothing is present at the times that *failed* with *error*."""
 
     labels: list[Labels]
     values: Floats
@@ -53,7 +54,10 @@ class _Probed(NamedTuple):
 
 
 class Sampler:
-    """Evaluates *expression* at the times of *schedule* less *query_offset_ms*; raises QueryError if it never can."""
+    """Evaluates *expression* at the times of *schedule* minus *query_offset_ms*.
+
+    QueryError is raised only if the expression fails regardless of the time.
+    """
 
     def __init__(self, engine: Engine, expression: Expression, schedule: Schedule, query_offset_ms: int):
         self._engine, self._expression, self._schedule = engine, expression, schedule
@@ -66,12 +70,12 @@ class Sampler:
         self._error = ""
 
     def results(self, *, needs_values: bool, step_by_step: bool) -> Results:
-        """What the expression gives; without *needs_values* all values are 0."""
+        """Return the results at all evaluations. Unless *needs_values* is set, all values are 0."""
         schedule, parts = self._schedule, list[Runs]()
-        whole = np.ones(len(schedule.times_ms), bool)
+        is_pending = np.ones(len(schedule.times_ms), bool)
         if not step_by_step and self._period <= LONGEST_PERIOD and all(map(_is_regular, walk(self._expression))):
-            parts += self._settled_runs(whole, needs_values)
-        for indices in self._chunks(np.flatnonzero(whole), 1):
+            parts += self._settled_runs(is_pending, needs_values)
+        for indices in self._chunks(np.flatnonzero(is_pending), 1):
             labels, values, present, failed, error = self._probe(self._expression, indices)
             values = values if needs_values else np.broadcast_to(0.0, present.shape)
             runs = Runs.of_samples(schedule.times_ms[indices], values, present, schedule.interval_ms)
@@ -81,57 +85,59 @@ class Sampler:
         return Results([*self._rows], Runs.joined(parts, schedule.interval_ms).within(schedule), schedule, self._error)
 
     def values_at(self, labels: list[Labels], times_ms: Ints) -> Floats:
-        """The value of each of *labels* at its one of *times_ms*."""
+        """Return the value of each series in *labels* at the matching one of *times_ms*."""
         indices = np.searchsorted(self._schedule.times_ms, times_ms)
         values = np.zeros(len(labels))
         for chunk in self._chunks(np.unique(indices), 1):
             probed = self._probe(self._expression, chunk)
             rows = {label_set: row for row, label_set in enumerate(probed.labels)}
-            own = np.flatnonzero((chunk[0] <= indices) & (indices <= chunk[-1]))
-            values[own] = probed.values[[rows[labels[k]] for k in own], np.searchsorted(chunk, indices[own])]
+            in_chunk = np.flatnonzero((chunk[0] <= indices) & (indices <= chunk[-1]))
+            values[in_chunk] = probed.values[
+                [rows[labels[k]] for k in in_chunk], np.searchsorted(chunk, indices[in_chunk])
+            ]
         return values
 
-    def _settled_runs(self, whole: Bools, needs_values: bool) -> Iterator[Runs]:
-        """The runs of the stretches that probes settle, whose evaluations are cleared in *whole*."""
+    def _settled_runs(self, is_pending: Bools, needs_values: bool) -> Iterator[Runs]:
+        """Yield the runs of the segments that can be interpolated, and clear their evaluations in *is_pending*."""
         breaks = self._breaks()
         first, count = breaks[:-1], np.diff(breaks)
-        in_a_row = np.arange(1, self._period)
+        consecutive = np.arange(1, self._period)
         while (is_long := count > SHORT_STRETCH).any():
             first, count = first[is_long], count[is_long]
-            offsets = (np.outer(count - 1, PROBE_SHARES).astype(np.int64), np.tile(in_a_row, (len(first), 1)))
+            offsets = (np.outer(count - 1, PROBE_SHARES).astype(np.int64), np.tile(consecutive, (len(first), 1)))
             probes = first[:, None] + np.sort(np.hstack(offsets))
-            is_settled = np.zeros(len(first), bool)
+            is_interpolated = np.zeros(len(first), bool)
             for chunk in self._chunks(np.arange(len(first)), probes.shape[1]):
-                is_settled[chunk], runs = self._settle(probes[chunk], needs_values)
+                is_interpolated[chunk], runs = self._settle(probes[chunk], needs_values)
                 yield runs
-            for begin, length in zip(first[is_settled].tolist(), count[is_settled].tolist(), strict=True):
-                whole[begin : begin + length] = False
-            bounds = first[~is_settled, None] + np.outer(count[~is_settled], np.arange(PARTS + 1)) // PARTS
+            for begin, length in zip(first[is_interpolated].tolist(), count[is_interpolated].tolist(), strict=True):
+                is_pending[begin : begin + length] = False
+            bounds = first[~is_interpolated, None] + np.outer(count[~is_interpolated], np.arange(PARTS + 1)) // PARTS
             first, count = bounds[:, :-1].ravel(), np.diff(bounds).ravel()
 
     def _settle(self, probes: Ints, needs_values: bool) -> tuple[Bools, Runs]:
-        """Which of the stretches with (stretches, probes) *probes* are settled, and their runs."""
+        """Evaluate *probes*, of shape (segments, probes). Return which segments can be interpolated, and their runs."""
         probed = self._probe(self._expression, probes.ravel())
         values, present, failed = _by_stretch(probed, probes)
-        is_settled = _is_uniform(failed) & _is_uniform(present).all(axis=0)
+        is_interpolated = _is_uniform(failed) & _is_uniform(present).all(axis=0)
         value = increment = np.zeros(present.shape[:2])
         if needs_values:
             value, increment, is_straight = _lines(values, probes)
-            is_settled &= (is_straight | ~present[..., 0]).all(axis=0)
+            is_interpolated &= (is_straight | ~present[..., 0]).all(axis=0)
         for margin in self._margins:
-            if is_settled.any():
-                is_settled[is_settled] = self._keeps_sign(margin, probes[is_settled])
+            if is_interpolated.any():
+                is_interpolated[is_interpolated] = self._keeps_sign(margin, probes[is_interpolated])
         first, count = probes[:, 0], probes[:, -1] - probes[:, 0] + 1
-        stretch, k = ranks(count * (is_settled & failed[:, 0]))
-        self._note_failure(first[stretch] + k, probed.error)
-        row, stretch = cells = np.nonzero(present[..., 0] & is_settled)
-        start_ms = self._schedule.times_ms[first[stretch]]
+        segment, k = ranks(count * (is_interpolated & failed[:, 0]))
+        self._note_failure(first[segment] + k, probed.error)
+        row, segment = cells = np.nonzero(present[..., 0] & is_interpolated)
+        start_ms = self._schedule.times_ms[first[segment]]
         rows = rows_of(probed.labels, self._rows)[row]
-        return is_settled, Runs(rows, start_ms, count[stretch], value[cells], increment[cells])
+        return is_interpolated, Runs(rows, start_ms, count[segment], value[cells], increment[cells])
 
     @cached_property
     def _margins(self) -> list[Binary]:
-        """For each comparison that can turn within a stretch, the difference of its operands."""
+        """The difference of the operands of each comparison that can flip within a segment."""
         moving = {selector for selector, range_ms, runs in self._selected if range_ms or runs.increment.any()}
 
         def moves(node: Expression) -> bool:
@@ -146,7 +152,7 @@ class Sampler:
         ]
 
     def _keeps_sign(self, margin: Binary, probes: Ints) -> Bools:
-        """In which stretches *margin* is constant, or on one side of 0 and straight or far from it."""
+        """Return, per segment, whether *margin* is constant, or stays on one side of 0 and is linear or far from 0."""
         probed = self._probe(margin, probes.ravel())
         values, present, failed = _by_stretch(probed, probes)
         with np.errstate(all="ignore"):
@@ -157,13 +163,13 @@ class Sampler:
         return is_safe.all(axis=0) & ~failed.any(axis=-1)
 
     def _breaks(self) -> Ints:
-        """The sorted indices at which a stretch begins, and the number of evaluations."""
+        """Return the sorted indices at which segments start, followed by the number of evaluations."""
         times_ms = [np.empty(0)]
         for selector, range_ms, runs in self._selected:
             reach_ms, has_samples = range_ms or self._engine.lookback_ms, runs.count > 0
             last_ms = runs.start_ms + runs.last_k * runs.step_ms
-            goes_on = has_samples[1:] & (runs.start_ms[1:] - last_ms[:-1] < reach_ms)
-            ends_ms = last_ms[:-1][has_samples[:-1] & ~goes_on] + selector.offset_ms
+            continues = has_samples[1:] & (runs.start_ms[1:] - last_ms[:-1] < reach_ms)
+            ends_ms = last_ms[:-1][has_samples[:-1] & ~continues] + selector.offset_ms
             edges_ms = np.concatenate([runs.start_ms[has_samples] + selector.offset_ms, ends_ms])
             times_ms += [edges_ms, (edges_ms if range_ms else ends_ms) + reach_ms]
         distinct_ms = np.unique(np.concatenate(times_ms)).astype(np.int64)
@@ -171,13 +177,14 @@ class Sampler:
 
     @cached_property
     def _period(self) -> int:
-        """After how many evaluations the samples of all runs have the same phase to them again."""
+        """The number of evaluations after which all selected samples are in the same phase again."""
         steps_ms = {int(step) for _, _, runs in self._selected for step in np.unique(runs.step_ms)}
         return math.lcm(self._schedule.interval_ms, *steps_ms) // self._schedule.interval_ms
 
-    def _chunks(self, items: Ints, evaluations_each: int) -> Iterator[Ints]:
+    def _chunks(self, indices: Ints, evaluations_each: int) -> Iterator[Ints]:
+        """Split *indices* into batches that are small enough for one query."""
         size = max(self._chunk // evaluations_each, 1)
-        return (items[begin : begin + size] for begin in range(0, len(items), size))
+        return (indices[begin : begin + size] for begin in range(0, len(indices), size))
 
     def _note_failure(self, indices: Ints, error: str) -> None:
         if len(indices):
@@ -185,7 +192,7 @@ class Sampler:
             self._error = self._error or error
 
     def _probe(self, expression: Expression, indices: Ints) -> _Probed:
-        """*expression* at the evaluations *indices*."""
+        """Evaluate *expression* at the schedule *indices*, retrying without the times at which it fails."""
         failed, error, result = np.zeros(len(indices), bool), "", None
         while result is None and not failed.all():
             try:
@@ -200,7 +207,7 @@ class Sampler:
 
 
 def _readings(node: Expression) -> list[tuple[Selector, int]]:
-    """Each selector in *node* with its range, which is 0 for an instant selector."""
+    """Return each selector in *node* with its range in milliseconds, which is 0 for an instant selector."""
     match node:
         case Range():
             return [(node.selector, node.range_ms)]
@@ -210,7 +217,7 @@ def _readings(node: Expression) -> list[tuple[Selector, int]]:
 
 
 def _is_regular(node: Expression) -> bool:
-    """Whether probes can tell what *node* gives between them."""
+    """Return True if the results of *node* between probes can be inferred from the probes."""
     match node:
         case Subquery():
             return False
@@ -224,7 +231,7 @@ def _is_regular(node: Expression) -> bool:
 
 
 def _widened(result: Vectors | None, is_evaluated: Bools) -> Vectors:
-    """*result* with a column without series for each time that is not evaluated."""
+    """Pad *result* with an empty column for each time at which *is_evaluated* is False."""
     labels = result.labels if result else []
     values, present = np.zeros((len(labels), len(is_evaluated))), np.zeros((len(labels), len(is_evaluated)), bool)
     if result:
@@ -233,20 +240,26 @@ def _widened(result: Vectors | None, is_evaluated: Bools) -> Vectors:
 
 
 def _by_stretch(probed: _Probed, probes: Ints) -> tuple[Floats, Bools, Bools]:
+    """Reshape the values, presence mask and failure mask of *probed* to end in the axes (segments, probes)."""
     shape = (len(probed.labels), *probes.shape)
     return probed.values.reshape(shape), probed.present.reshape(shape), probed.failed.reshape(probes.shape)
 
 
 def _is_uniform(array: Floats | Bools) -> Bools:
+    """Return where all entries along the last axis are equal."""
     return np.asarray(is_same(array, array[..., :1]).all(axis=-1))
 
 
 def _lines(values: Floats, probes: Ints) -> tuple[Floats, Floats, Bools]:
-    """(series, stretches) the first value and the increment of the line through the ends, and whether all are on it."""
+    """Fit a line through the first and last probe of each series and segment.
+
+    Return its first value, its increment per evaluation, and whether all probes lie on it.
+    """
     with np.errstate(all="ignore"):
         first, k = values[..., 0], probes - probes[:, :1]
         size, rise, is_constant = np.abs(values).max(axis=-1), values[..., -1] - first, _is_uniform(values)
-        tolerance = TOLERANCE * np.where(size < TOLERANCE, 1, size)  # what is left of a difference of equal rates
+        # Tiny values are the residue of subtracting equal rates.
+        tolerance = TOLERANCE * np.where(size < TOLERANCE, 1, size)
         increment = np.where(is_constant | (np.abs(rise) <= tolerance), 0.0, rise / k[:, -1])
         deviation = np.abs(values - first[..., None] - increment[..., None] * k).max(axis=-1)
         value = np.where(is_constant | (size >= TOLERANCE), first, 0.0)

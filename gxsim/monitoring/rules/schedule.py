@@ -1,4 +1,4 @@
-"""When a rule is evaluated."""
+"""The times at which a rule is evaluated."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -9,12 +9,15 @@ import numpy as np
 
 from gxsim.monitoring.promql.series import Ints
 
-Lives = Sequence[tuple[int, int]]  # from when to when each process of a Prometheus runs, in milliseconds since 1970
+Lives = Sequence[tuple[int, int]]  # Start and end of each Prometheus process, in Unix milliseconds.
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Schedule:
-    """The sorted *times_ms* of the evaluations, *interval_ms* apart but where one failed or no process ran."""
+    """Sorted evaluation times.
+
+    They are *interval_ms* apart, except where an evaluation failed or Prometheus was down.
+    """
 
     times_ms: Ints
     interval_ms: int
@@ -22,7 +25,10 @@ class Schedule:
 
     @classmethod
     def of(cls, lives_ms: Lives, interval_ms: int, phase_ms: int) -> "Schedule":
-        """The multiples of *interval_ms* plus *phase_ms* within each life; a time in two lives is the later one's."""
+        """Schedule *phase_ms* plus each multiple of *interval_ms* within the process lifetimes *lives_ms*.
+
+        A time that lies in two lifetimes belongs to the later one.
+        """
         stops = [min(end + 1, next_start) for (_, end), (next_start, _) in pairwise(lives_ms)]
         stops += [end + 1 for _, end in lives_ms[-1:]]
         times_ms = [
@@ -34,21 +40,21 @@ class Schedule:
         )
 
     def without(self, times_ms: Ints) -> "Schedule":
-        """The schedule of the evaluations that are not at *times_ms*, which are some of its own."""
+        """Return the schedule without the evaluations at *times_ms*, all of which must be in it."""
         if not len(times_ms):
             return self
         return replace(self, times_ms=np.delete(self.times_ms, np.searchsorted(self.times_ms, times_ms)))
 
     def life_of(self, times_ms: Ints) -> Ints:
-        """In which life each of *times_ms* is."""
+        """Return the index of the process lifetime that contains each of *times_ms*."""
         return np.searchsorted([start for start, _ in self.lives_ms[1:]], times_ms, side="right")
 
     def firsts_of_lives(self) -> Ints:
-        """(lives + 1,) the index of the first evaluation of each life, and the number of evaluations."""
+        """Return the index of the first evaluation of each lifetime, followed by the number of evaluations."""
         later_starts_ms = np.array([start for start, _ in self.lives_ms[1:]], np.int64)
         return np.concatenate([[0], np.searchsorted(self.times_ms, later_starts_ms), [len(self.times_ms)]])
 
     @cached_property
     def breaks(self) -> Ints:
-        """The sorted indices at which an unbroken row of evaluations begins, and the number of evaluations."""
+        """The index at which each gap-free sequence of evaluations starts, followed by the number of evaluations."""
         return np.union1d(np.flatnonzero(np.diff(self.times_ms) != self.interval_ms) + 1, self.firsts_of_lives())

@@ -1,1 +1,1 @@
-"""Service discovery, relabelling and scraping. Start with ``targets``."""
+"""Service discovery, relabeling, network reachability and the sampling of signals. Start with ``targets``."""

@@ -1,7 +1,7 @@
-"""Service discovery over a run: the labels of each target before relabeling, and when it is listed with them.
+"""Service discovery over a run: the labels of each target before relabeling, and when it is listed.
 
-The labels are those of https://prometheus.io/docs/prometheus/latest/configuration/configuration/#kubernetes_sd_config,
-as prometheus discovery/kubernetes builds them.
+Discovery has no delay of its own. The labels follow prometheus discovery/kubernetes and
+https://prometheus.io/docs/prometheus/latest/configuration/configuration/#kubernetes_sd_config.
 """
 
 import re
@@ -34,7 +34,7 @@ from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of
 from gxsim.monitoring.scrape.reachability import API_SERVICE
 
 ADDRESS, META = "__address__", "__meta_kubernetes_"
-Pairs = tuple[tuple[str, str], ...]  # labels in any order; of two with one name the later holds
+Pairs = tuple[tuple[str, str], ...]  # Unsorted labels. If a name repeats, the last value wins.
 OF_SERVICE = (f"{META}namespace", f"{META}service_", f"{META}endpoints_", f"{META}endpointslice_label")
 OF_TEMPLATE = (f"{META}namespace", f"{META}pod_label", f"{META}pod_annotation")
 CONDITIONS = {  # ready, serving, terminating
@@ -44,7 +44,8 @@ CONDITIONS = {  # ready, serving, terminating
     ENDPOINT_TERMINATING: ("false", "false", "true"),
 }
 
-# Each cluster has it (CreateOrUpdateMasterServiceIfNeeded in kubernetes pkg/controlplane/controller/kubernetesservice).
+# Present in every cluster: CreateOrUpdateMasterServiceIfNeeded in kubernetes
+# pkg/controlplane/controller/kubernetesservice.
 OF_API = Service(
     namespace=API_SERVICE[0], name=API_SERVICE[1], ports=(ServicePort(name="https", port=443, target_port=6443),)
 )
@@ -52,7 +53,10 @@ LABELS_OF_API = {"component": "apiserver", "provider": "kubernetes"}
 
 
 class Discovered(NamedTuple):
-    """A target that has *labels* while *listed* is 1; its address is that of *pod*, or of *endpoint*, if any."""
+    """A target that has *labels* while *listed* is 1.
+
+    Its address belongs to the pod row *pod* or to *endpoint*, if set.
+    """
 
     labels: Pairs
     listed: Signal
@@ -61,7 +65,11 @@ class Discovered(NamedTuple):
 
 
 class Group(NamedTuple):
-    """Targets that share *labels*, and have no others with the prefixes *known*; they are made when asked for."""
+    """Targets that share *labels*. *targets* builds them on demand.
+
+    No target has further labels that start with one of *complete_prefixes*, so relabeling can drop the whole group
+    early.
+    """
 
     labels: Pairs
     known: tuple[str, ...]
@@ -69,10 +77,13 @@ class Group(NamedTuple):
 
 
 def discovered(run: Run, discovery: Discovery) -> Iterator[Group]:
-    """The groups that *discovery* lists at any time of *run*; its role is ``static``, ``process`` or in ``ROLES``."""
+    """Yield the target groups that *discovery* lists at any time during *run*.
+
+    Its role must be ``static``, ``process`` or a key of ``ROLES``.
+    """
     labels = tuple(discovery.labels.items())
     if discovery.role == "static":
-        yield Group(labels, (), lambda: (Discovered(((ADDRESS, one),), ALWAYS) for one in discovery.targets))
+        yield Group(labels, (), lambda: (Discovered(((ADDRESS, address),), ALWAYS) for address in discovery.targets))
         return
     if discovery.role == "process":
         groups = [("", Group((), (), partial(_of_process, run, discovery)))]
@@ -80,38 +91,42 @@ def discovered(run: Run, discovery: Discovery) -> Iterator[Group]:
         groups = run.once(ROLES[discovery.role])
     for namespace, group in groups:
         if not namespace or not discovery.namespaces or namespace in discovery.namespaces:
-            own = group._replace(targets=partial(_until_deleted, run, group)) if discovery.as_endpoints else group
-            yield own._replace(targets=partial(_with_nodes, run, own)) if discovery.with_node else own
+            selected = group
+            if discovery.as_endpoints:
+                selected = selected._replace(targets=partial(_until_deleted, run, selected))
+            if discovery.with_node:
+                selected = selected._replace(targets=partial(_with_nodes, run, selected))
+            yield selected
 
 
 def _until_deleted(run: Run, group: Group) -> Iterator[Discovered]:
-    """The targets of *group*, which are pods, while these do not terminate."""
+    """Yield the pod targets of *group*, listed only until their pod starts terminating."""
     for target in group.targets():
         yield target._replace(listed=all_of(target.listed, run.column_in("pod_terminating", target.pod, 0)))
 
 
 def _with_nodes(run: Run, group: Group) -> Iterator[Discovered]:
-    """The targets of *group*, each with the name and the labels of its node."""
+    """Yield the targets of *group* with the name, labels and annotations of their node attached."""
     for target in group.targets():
-        row = (
-            target.endpoint.node if target.endpoint else NONE if target.pod == NONE else run.state.pod_node[target.pod]
-        )
+        if target.endpoint:
+            row = target.endpoint.node
+        else:
+            row = NONE if target.pod == NONE else run.state.pod_node[target.pod]
         if row == NONE:
             yield target
         else:
             node = run.state.nodes[row]
-            labels = _meta(node_name=node.name) + _of_object(
-                "node", {"labels": node.labels, "annotations": node.annotations}
-            )
-            yield target._replace(labels=target.labels + labels)
+            metadata = {"labels": node.labels, "annotations": node.annotations}
+            yield target._replace(labels=target.labels + _meta(node_name=node.name) + _of_object("node", metadata))
 
 
 def _meta(prefix: str = "", **values: object) -> Pairs:
+    """Build a ``__meta_kubernetes_<prefix><name>`` label for each keyword argument."""
     return tuple([(f"{META}{prefix}{name}", str(value)) for name, value in values.items()])
 
 
 def _of_object(role: str, metadata: Mapping[str, Any]) -> Pairs:
-    """The labels and annotations in *metadata*."""
+    """Build the meta labels for the labels and annotations in the *metadata* of an object of *role*."""
     return tuple(
         pair
         for part in ("label", "annotation")
@@ -122,6 +137,7 @@ def _of_object(role: str, metadata: Mapping[str, Any]) -> Pairs:
 
 @lru_cache(maxsize=4096)
 def _label_names(role: str, part: str, key: str) -> tuple[str, str]:
+    """Return the names of the value label and the ``present`` label for one label or annotation *key*."""
     name = re.sub(r"[^a-zA-Z0-9_]", "_", key)
     return f"{META}{role}_{part}_{name}", f"{META}{role}_{part}present_{name}"
 
@@ -130,6 +146,7 @@ def _label_names(role: str, part: str, key: str) -> tuple[str, str]:
 
 
 def _pods(run: Run) -> list[tuple[str, Group]]:
+    """Return the namespace and target group of each pod template, for the role ``pod``."""
     pods = defaultdict[PodTemplate, list[int]](list)
     for pod in range(len(run.state.pod_names)):
         pods[template_of(run, pod)].append(pod)
@@ -140,23 +157,26 @@ def _pods(run: Run) -> list[tuple[str, Group]]:
 
 
 def _of_pods(run: Run, pods: tuple[int, ...]) -> list[Discovered]:
-    """One target for each port of *pods*, which have one template, and for each container without a port."""
+    """Return a target for each port of *pods*, which share a template, and for each container without ports."""
     template = template_of(run, pods[0])
     ports = [(port.number, _of_port(template, port)) for port in ports_of(template)]
     with_ports = {port.container.name for port in ports_of(template)}
     containers = (*template.containers, *template.init_containers)
-    ports += [(0, _of_container(template, one)) for one in containers if one.name not in with_ports]
+    ports += [(0, _of_container(template, container)) for container in containers if container.name not in with_ports]
     return [
-        Discovered(((ADDRESS, with_port(ip, number) if number else ip), *of_port, *of_pod), listed, pod)
+        Discovered(((ADDRESS, with_port(ip, number) if number else ip), *port_labels, *pod_labels), listed, pod)
         for pod in pods
         if (ip := pod_ip(run, pod))
-        for of_pod, listed in run.once(_states_of_pod, pod)
-        for number, of_port in ports
+        for pod_labels, listed in run.once(_states_of_pod, pod)
+        for number, port_labels in ports
     ]
 
 
 def _states_of_pod(run: Run, pod: int) -> list[tuple[Pairs, Signal]]:
-    """Each set of labels that *pod* has beside those of its template while it has an address, and when."""
+    """Return each set of pod-specific meta labels that *pod* has, with a signal that is 1 meanwhile.
+
+    There is one set per combination of phase and readiness. A Pending pod has no address and is not listed.
+    """
     state, node = run.state, int(run.state.pod_node[pod])
     labels = _meta(
         "pod_",
@@ -204,6 +224,7 @@ def _of_port(template: PodTemplate, port: Port) -> Pairs:
 
 
 def _all_services(run: Run) -> tuple[Service, ...]:
+    """Return the Services of the cluster, adding ``default/kubernetes`` if the input lacks it."""
     services = run.state.cluster.services
     return services if any(service.key == OF_API.key for service in services) else (*services, OF_API)
 
@@ -221,6 +242,7 @@ def _of_service(run: Run, service: Service) -> Pairs:
 
 
 def _services(run: Run) -> list[tuple[str, Group]]:
+    """Return the namespace and target group of each Service, for the role ``service``."""
     return [
         (service.namespace, Group(_of_service(run, service), (), partial(_ports_of_service, run, service)))
         for service in run.once(_all_services)
@@ -232,72 +254,84 @@ def _ports_of_service(run: Run, service: Service) -> Iterator[Discovered]:
     cluster_ip = spec.get("clusterIP") or ""
     labels = _meta("service_", type=service.type, external_name=service.external_name, cluster_ip=cluster_ip)
     for port in service.ports:
-        of_port = _meta("service_port_", name=port.name, number=port.port, protocol=port.protocol)
-        yield Discovered(((ADDRESS, f"{service.name}.{service.namespace}.svc:{port.port}"), *labels, *of_port), ALWAYS)
+        port_labels = _meta("service_port_", name=port.name, number=port.port, protocol=port.protocol)
+        yield Discovered(
+            ((ADDRESS, f"{service.name}.{service.namespace}.svc:{port.port}"), *labels, *port_labels), ALWAYS
+        )
 
 
 def _endpoints(run: Run, role: str = "endpoints") -> list[tuple[str, Group]]:
-    """The controllers copy the labels of a Service to its Endpoints and EndpointSlices."""
+    """Return the namespace and target group of each Service, for the role ``endpoints`` or ``endpointslice``.
+
+    The controllers copy the labels of a Service to its Endpoints and EndpointSlices.
+    """
     groups = []
-    for number, service in enumerate(run.once(_all_services)):
+    for index, service in enumerate(run.once(_all_services)):
         copied = dict(_metadata(run, service).get("labels") or {})
-        copied |= {"kubernetes.io/service-name": service.name} if role == "endpointslice" else {}
+        if role == "endpointslice":
+            copied["kubernetes.io/service-name"] = service.name
         labels = _of_service(run, service) + _meta(f"{role}_", name=service.name) + _of_object(role, {"labels": copied})
-        groups.append((service.namespace, Group(labels, OF_SERVICE, partial(run.once, _of_endpoints, number, role))))
+        groups.append((service.namespace, Group(labels, OF_SERVICE, partial(run.once, _of_endpoints, index, role))))
     return groups
 
 
-def _of_endpoints(run: Run, number: int, role: str) -> list[Discovered]:
-    """Endpoints leave out a pod once it terminates; EndpointSlices keep it until it is gone."""
-    service = run.once(_all_services)[number]
+def _of_endpoints(run: Run, service_index: int, role: str) -> list[Discovered]:
+    """Return the endpoint targets of the Service at *service_index*.
+
+    Endpoints drop a pod as soon as it terminates. EndpointSlices keep it until it is deleted.
+    """
+    service = run.once(_all_services)[service_index]
     if service.key == OF_API.key and not service.outside_endpoints:
         return list(_of_api_servers(run, role))
     targets, versions = list(_outside_of_pods(run, service, role)), with_each_ports(run, service)
     for condition in CONDITIONS if role == "endpointslice" else (ENDPOINT_READY, ENDPOINT_NOT_READY):
         for pod, listed in listed_pods(run, service, (condition,)).items():
-            for version, holds in versions:
-                if not (both := all_of(listed, holds)).is_never:
-                    targets += _of_endpoint(run, version, pod, role=role, condition=condition, listed=both)
+            for version, is_current in versions:
+                if not (is_listed := all_of(listed, is_current)).is_never:
+                    targets += _of_endpoint(run, version, pod, role=role, condition=condition, listed=is_listed)
     return targets
 
 
 def _of_endpoint(
     run: Run, service: Service, pod: int, *, role: str, condition: int, listed: Signal
 ) -> Iterator[Discovered]:
-    """One target for each port of *service*, and one for each other port of *pod*."""
+    """Yield a target for each port of *service* on *pod*, and for each other port that the pod declares."""
     template, node = template_of(run, pod), run.state.nodes[run.state.pod_node[pod]].name
-    of_address = _of_address(role, condition, kind="Pod", name=run.state.pod_names[pod], node=node)
+    address_labels = _of_address(role, condition, kind="Pod", name=run.state.pod_names[pod], node=node)
     declared = {port.number: _of_port(template, port) for port in ports_of(template)}
     served = [(number, port) for port in service.ports if (number := target_port(template, port))]
     ports = [
-        (number, of_address + _of_endpoint_port(role, port.name, number, port.protocol) + declared.get(number, ()))
+        (number, address_labels + _of_endpoint_port(role, port.name, number, port.protocol) + declared.get(number, ()))
         for number, port in served
     ]
     ports += [(number, labels) for number, labels in declared.items() if served and number not in dict(served)]
-    for of_pod, in_state in run.once(_states_of_pod, pod):
-        if not (both := all_of(listed, in_state)).is_never:
-            for number, of_port in ports:
+    for pod_labels, in_state in run.once(_states_of_pod, pod):
+        if not (is_listed := all_of(listed, in_state)).is_never:
+            for number, port_labels in ports:
                 address = ADDRESS, with_port(pod_ip(run, pod), number)
-                yield Discovered((address, *of_port, *_of_template(template), *of_pod), both, pod)
+                yield Discovered((address, *port_labels, *_of_template(template), *pod_labels), is_listed, pod)
 
 
 def _outside_of_pods(run: Run, service: Service, role: str) -> Iterator[Discovered]:
-    """The addresses of no pod: of kubelets, which the operator writes, of API servers, or outside the cluster."""
+    """Yield the endpoints of *service* that are not pods.
+
+    These are kubelets (written by the operator), API servers or external hosts.
+    """
     nodes = {ip: row for row, node in enumerate(run.state.nodes) for ip in (*node.addresses, node_ip(run, row))}
     is_api = (service.namespace, service.name) == API_SERVICE
     for ip in service.outside_endpoints:
         node = nodes.get(ip, NONE)
         name = "" if node == NONE or is_api else run.state.nodes[node].name
-        of_address = _of_address(role, ENDPOINT_READY, kind="Node" if name else "", name=name, node=name)
+        address_labels = _of_address(role, ENDPOINT_READY, kind="Node" if name else "", name=name, node=name)
         for port in service.ports:
             number = port.target_port if isinstance(port.target_port, int) and port.target_port else port.port
             labels = (ADDRESS, with_port(ip, number)), *_of_endpoint_port(role, port.name, number, port.protocol)
             endpoint = Endpoint(process=API_SERVER if is_api else "", node=node, port=number)
-            yield Discovered(labels + of_address, _is_listed(run, endpoint), NONE, endpoint if is_api else None)
+            yield Discovered(labels + address_labels, _is_listed(run, endpoint), NONE, endpoint if is_api else None)
 
 
 def _of_api_servers(run: Run, role: str) -> Iterator[Discovered]:
-    """The endpoints of the API's Service where the input does not list them."""
+    """Yield the endpoints of ``default/kubernetes`` for an input that does not list them."""
     (port,) = OF_API.ports
     labels = _of_address(role, ENDPOINT_READY, kind="", name="", node="")
     labels += _of_endpoint_port(role, port.name, PORTS[API_SERVER][0], port.protocol)
@@ -325,6 +359,7 @@ def _of_endpoint_port(role: str, name: str, number: int, protocol: str) -> Pairs
 
 
 def _nodes(run: Run) -> list[tuple[str, Group]]:
+    """Return one cluster-scoped group with the kubelet of each node, for the role ``node``."""
     targets = []
     for row, node in enumerate(run.state.nodes):
         ip = node_ip(run, row)
@@ -340,6 +375,7 @@ def _nodes(run: Run) -> list[tuple[str, Group]]:
 
 
 def _ingresses(run: Run) -> list[tuple[str, Group]]:
+    """Return the namespace and target group of each Ingress, for the role ``ingress``."""
     groups = []
     for key, ingress in documents_of(run, "Ingress").items():
         namespace, name = split_key(key)
@@ -360,25 +396,34 @@ def _paths_of_ingress(spec: Mapping[str, Any]) -> Iterator[Discovered]:
 
 
 def _of_process(run: Run, discovery: Discovery) -> Iterator[Discovered]:
-    """API servers write their own addresses into their Service, which therefore does not name their pods."""
+    """Yield a target for each instance of the well-known process that *discovery* names.
+
+    API servers get no pod labels, because they write their own addresses into their Service.
+    """
     process, labels = discovery.process, tuple(discovery.labels.items())
     for name in discovery.targets:
-        lacking = Endpoint(process=process, port=PORTS[process][0])
-        yield Discovered(((ADDRESS, with_port(name, lacking.port)), *labels), ALWAYS, NONE, lacking)
+        assumed = Endpoint(process=process, port=PORTS[process][0])
+        yield Discovered(((ADDRESS, with_port(name, assumed.port)), *labels), ALWAYS, NONE, assumed)
     for endpoint in () if discovery.targets else endpoints_of(run, process):
         pod, node = endpoint.pod, endpoint.node
-        host = pod_ip(run, pod) if pod != NONE else node_ip(run, node) if node != NONE else process
-        own: Pairs = ((ADDRESS, with_port(host, endpoint.port)),)
+        if pod != NONE:
+            host = pod_ip(run, pod)
+        else:
+            host = node_ip(run, node) if node != NONE else process
+        target_labels: Pairs = ((ADDRESS, with_port(host, endpoint.port)),)
         if node != NONE:
-            own += _meta(node_name=run.state.nodes[node].name)
+            target_labels += _meta(node_name=run.state.nodes[node].name)
         if pod != NONE and process != API_SERVER:
-            own += _meta("pod_", name=run.state.pod_names[pod], container_name=endpoint.container)
-            own += _of_template(template_of(run, pod))
-        yield Discovered(own + labels, _is_listed(run, endpoint), NONE, endpoint)
+            target_labels += _meta("pod_", name=run.state.pod_names[pod], container_name=endpoint.container)
+            target_labels += _of_template(template_of(run, pod))
+        yield Discovered(target_labels + labels, _is_listed(run, endpoint), NONE, endpoint)
 
 
 def _is_listed(run: Run, endpoint: Endpoint) -> Signal:
-    """1 while *endpoint* would be in the Endpoints of its Service; API servers take out one whose lease has run out."""
+    """Return a signal that is 1 while *endpoint* would be in the Endpoints of its Service.
+
+    API servers remove a peer whose lease has expired.
+    """
     pod, node = endpoint.pod, endpoint.node
     if endpoint.process == API_SERVER and node != NONE:
         return run.column_in("node_down", node, 0)

@@ -1,6 +1,7 @@
-"""Series in the text format OpenMetrics 1.0 (https://prometheus.io/docs/specs/om/open_metrics_spec/).
+"""Write series in the OpenMetrics 1.0 text format (https://prometheus.io/docs/specs/om/open_metrics_spec/).
 
-The format has no staleness markers, so they are left out.
+The format has no staleness markers. After an import, a series that ended therefore stays visible for the lookback
+delta.
 """
 
 import math
@@ -14,12 +15,12 @@ import numpy as np
 from gxsim.model.prometheus.labels import ESCAPES, NAME, Labels
 from gxsim.monitoring.promql.series import Series
 
-PIECE = 4096  # samples that are text at a time
+PIECE = 4096  # The number of samples formatted at a time.
 _PLAIN_METRIC, _PLAIN_LABEL = re.compile(r"[a-zA-Z_:][a-zA-Z0-9_:]*"), re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 def samples_from(series: Series, from_ms: int) -> Series:
-    """The samples of *series* at *from_ms* and later, without staleness markers."""
+    """Return the samples of *series* from *from_ms* on, without staleness markers."""
     skipped = np.maximum(-((series.start_ms - from_ms) // series.step_ms), 0)
     kept = (skipped < series.count) & ~series.is_stale
     return Series(
@@ -34,7 +35,10 @@ def samples_from(series: Series, from_ms: int) -> Series:
 
 
 def exposition(all_series: Iterable[Series], help_of: Callable[[str], str] = lambda metric: "") -> Iterator[bytes]:
-    """The text of *all_series*, in pieces; they have no staleness markers, and those of a metric follow each other."""
+    """Yield the OpenMetrics text of *all_series* in chunks. *help_of* gives the HELP text of a metric.
+
+    The series must have no staleness markers, and those of one metric must be adjacent.
+    """
     for metric, family in groupby(all_series, lambda series: dict(series.labels)[NAME]):
         if text := help_of(metric):
             yield f"# HELP {metric} {text.translate(ESCAPES)}\n".encode()
@@ -48,18 +52,18 @@ def _lines(series: Series) -> Iterator[bytes]:
     columns = (series.start_ms, series.step_ms, series.count, series.value, series.increment)
     for start_ms, step_ms, count, value, increment in zip(*(column.tolist() for column in columns), strict=True):
         for first in range(0, count, PIECE):
-            past = min(first + PIECE, count)
-            ends = _timestamps(range(start_ms + first * step_ms, start_ms + past * step_ms, step_ms))
+            stop = min(first + PIECE, count)
+            ends = _timestamps(range(start_ms + first * step_ms, start_ms + stop * step_ms, step_ms))
             if increment:
-                values = (_number(value + k * increment) for k in range(first, past))
+                values = (_number(value + k * increment) for k in range(first, stop))
                 yield b"".join([b"%b %b%b" % (name, number, end) for number, end in zip(values, ends, strict=True)])
             else:
-                beginning = b"%b %b" % (name, _number(value))
-                yield beginning + beginning.join(ends)
+                prefix = b"%b %b" % (name, _number(value))
+                yield prefix + prefix.join(ends)
 
 
 def _name(labels: Labels) -> str:
-    """``up{job="cart"}``; a name that only Prometheus 3 allows is in quotes, as that reads it."""
+    """Format a series name such as ``up{job="cart"}``. Names that only Prometheus 3 allows are quoted."""
     metric = dict(labels)[NAME]
     pairs = [
         f"{name if _PLAIN_LABEL.fullmatch(name) else _quoted(name)}={_quoted(value)}"
@@ -76,13 +80,15 @@ def _quoted(text: str) -> str:
 
 
 def _number(value: float) -> bytes:
-    """*value* without its last digits, whose rounding could make a counter fall."""
+    """Format *value* with 15 significant digits. Rounding in further digits could make a counter decrease."""
     if math.isfinite(value):
         return b"%.15g" % value
-    return b"NaN" if math.isnan(value) else b"+Inf" if value > 0 else b"-Inf"
+    if math.isnan(value):
+        return b"NaN"
+    return b"+Inf" if value > 0 else b"-Inf"
 
 
 @lru_cache(maxsize=128)
 def _timestamps(times_ms: range) -> list[bytes]:
-    """The ends of the lines at *times_ms*, which all series of a target share."""
+    """Format the line ending for each of *times_ms*. All series of a target share them."""
     return [b" %.3f\n" % (time_ms / 1000) for time_ms in times_ms]

@@ -1,6 +1,7 @@
-"""What network policies refuse of the requests of a pod of the monitoring: to a target, to DNS, to the API server.
+"""Find the connections of monitoring pods that NetworkPolicies deny: to targets, DNS and the API server.
 
-A caller or a target whose pods the input lacks is not judged. What only may be refused is taken to pass.
+Callers and targets whose pods the input lacks are not checked. A connection that is only possibly denied is assumed to
+be allowed.
 """
 
 from collections.abc import Iterable, Sequence
@@ -24,7 +25,7 @@ from gxsim.simulation.dependencies.refusals import DNS_PORT, Port, Refusal
 
 
 class Block(NamedTuple):
-    """A *refusal* of the connections of the pod in row *caller* to *port* of *endpoint*."""
+    """A period (*refusal*) in which policies deny connections from pod row *caller* to *port* of *endpoint*."""
 
     caller: int
     endpoint: Endpoint
@@ -32,7 +33,7 @@ class Block(NamedTuple):
     refusal: Refusal
 
     def target(self, run: Run) -> str:
-        """The workload of the endpoint, else its process or its node; no address, as those are often secret."""
+        """Describe the endpoint by its workload, process or node. Addresses are omitted as they are often secret."""
         pod, process, node = self.endpoint.pod, self.endpoint.process, self.endpoint.node
         if pod != NONE:
             return workload_of(run.state, pod)
@@ -40,51 +41,64 @@ class Block(NamedTuple):
 
 
 def blocks_to(run: Run, pod: int, endpoint: Endpoint) -> tuple[Block, ...]:
-    """The refusals of requests of *pod* to *endpoint*."""
+    """Return the denials of connections from *pod* to *endpoint*, on the candidate port that is denied least."""
     if pod in (NONE, endpoint.pod) or not run.health.refusals or (end := _end_of(run, endpoint)) is None:
         return ()
     refusals = run.health.refusals
-    each = [(port, refusals.between_ends(refusals.end_of(pod), end, *port)) for port in _ports(run, endpoint)]
-    port, fewest = min(each, key=lambda pair: _refused_s(run, pair[1]))
-    return tuple(Block(pod, endpoint, port, refusal) for refusal in fewest)
+    denials_by_port = [
+        (port, refusals.between_ends(refusals.end_of(pod), end, *port)) for port in _ports(run, endpoint)
+    ]
+    port, denials = min(denials_by_port, key=lambda pair: _refused_s(run, pair[1]))
+    return tuple(Block(pod, endpoint, port, denial) for denial in denials)
 
 
 def blocks_to_api_server(run: Run, pod: int) -> tuple[Block, ...]:
-    """The refusals of the requests of *pod* to the API server that it is kept from for the shortest time."""
+    """Return the denials of connections from *pod* to the API server that it is denied least."""
     servers = endpoints_of(run, API_SERVER) if pod != NONE and run.health.refusals else ()
     return _fewest(run, [blocks_to(run, pod, server) for server in servers])
 
 
 def blocks_to_dns(run: Run, pod: int) -> tuple[Block, ...]:
-    """The refusals of the lookups of *pod*, at the pod of the cluster's DNS that it is kept from the shortest."""
+    """Return the denials of DNS lookups by *pod*, at the cluster DNS pod that it is denied least."""
     refusals = run.health.refusals
     if pod == NONE or not refusals or not asks_cluster_dns(template_of(run, pod)):
         return ()
     service, _ = run.health.graph.called(Dependency(source=DNS, target=DNS))
-    each = []
+    blocks_by_server = []
     for server in run.health.own.pods(service):
-        declared = [one.number for one in ports_of(template_of(run, server)) if one.protocol == "UDP"]
+        declared = [
+            declared_port.number
+            for declared_port in ports_of(template_of(run, server))
+            if declared_port.protocol == "UDP"
+        ]
         port = DNS_PORT if DNS_PORT in declared or not declared else declared[0], "UDP"
-        each.append(tuple(Block(pod, Endpoint(pod=server), port, one) for one in refusals.between(pod, server, *port)))
-    return _fewest(run, each)
+        blocks_by_server.append(
+            tuple(Block(pod, Endpoint(pod=server), port, denial) for denial in refusals.between(pod, server, *port))
+        )
+    return _fewest(run, blocks_by_server)
 
 
 def while_offered(run: Run, blocks: Sequence[Block], offered: Signal) -> Sequence[Block]:
-    """*blocks* without the periods in which their target is never *offered*, where Services change in the run."""
+    """Clip *blocks* to the policy periods in which *offered* is 1 at some time.
+
+    This matters only if Services change during the run.
+    """
     if not blocks or not (periods := run.health.refusals.periods)[0].services:
         return blocks
     spans_s = [period[:2] for period in periods if not all_of(offered, within([period[:2]])).is_never]
-    return [one._replace(refusal=part) for one in blocks for span in spans_s for part in clipped([one.refusal], *span)]
+    return [
+        block._replace(refusal=part) for block in blocks for span in spans_s for part in clipped([block.refusal], *span)
+    ]
 
 
 def unblocked(blocks: Iterable[Block]) -> Signal:
-    """1 while none of *blocks* holds for certain."""
+    """Return a signal that is 1 while none of *blocks* definitely denies the connection."""
     certain = [block.refusal[:2] for block in blocks if not block.refusal.verdict.allowed]
     return combined(np.logical_not, within(certain)) if certain else ALWAYS
 
 
 def why_blocked(run: Run, blocks: Iterable[Block], time_s: float) -> str:
-    """``may not connect to shop/cart: …`` for the first of *blocks* that holds at *time_s*; empty for none."""
+    """Explain the first of *blocks* that applies at *time_s* (``may not connect to shop/cart: …``), or return ""."""
     for block in blocks:
         from_s, to_s, verdict = block.refusal
         if not verdict.allowed and from_s <= max(time_s, 0.0) < to_s:
@@ -93,17 +107,20 @@ def why_blocked(run: Run, blocks: Iterable[Block], time_s: float) -> str:
 
 
 def _fewest(run: Run, choices: Sequence[tuple[Block, ...]]) -> tuple[Block, ...]:
+    """Return the entry of *choices* that is denied for the shortest time."""
     return min(choices, key=lambda blocks: _refused_s(run, [block.refusal for block in blocks]), default=())
 
 
-def _refused_s(run: Run, refusals: Sequence[Refusal]) -> tuple[float, int]:
-    """For how long *refusals* hold for certain, and how many they are."""
+def _refused_s(run: Run, denials: Sequence[Refusal]) -> tuple[float, int]:
+    """Return a sort key: the seconds for which *denials* definitely apply, then their number."""
     horizon_s = run.timeline.horizon_s
-    return sum(min(one.to_s, horizon_s) - one.from_s for one in refusals if not one.verdict.allowed), len(refusals)
+    return sum(min(denial.to_s, horizon_s) - denial.from_s for denial in denials if not denial.verdict.allowed), len(
+        denials
+    )
 
 
 def _end_of(run: Run, endpoint: Endpoint) -> End | None:
-    """*endpoint* as policies see it; None for one that may be a pod which the input lacks."""
+    """Return *endpoint* as NetworkPolicies see it, or None if it may be a pod that the input lacks."""
     if endpoint.pod != NONE or endpoint.node != NONE:
         return run.health.refusals.end_of(endpoint.pod, endpoint.node)
     if endpoint.host is not None:
@@ -112,10 +129,17 @@ def _end_of(run: Run, endpoint: Endpoint) -> End | None:
 
 
 def _ports(run: Run, endpoint: Endpoint) -> list[Port]:
-    """Where *endpoint* may listen. The usual port of a process is a guess where its pod declares others only."""
+    """Return the ports on which *endpoint* may listen.
+
+    The default port of a process is only a guess if its pod declares other ports instead.
+    """
     if endpoint.port != PORTS.get(endpoint.process, (None,))[0]:
         return [(endpoint.port or None, "TCP")]
     if endpoint.process == API_SERVER:
         return [(port, "TCP") for port in PORTS[API_SERVER]]
-    declared = [one.number for one in ports_of(template_of(run, endpoint.pod))] if endpoint.pod != NONE else []
+    declared = (
+        [declared_port.number for declared_port in ports_of(template_of(run, endpoint.pod))]
+        if endpoint.pod != NONE
+        else []
+    )
     return [(port, "TCP") for port in ([endpoint.port] if endpoint.port in declared else declared or [endpoint.port])]

@@ -1,4 +1,4 @@
-"""What a request from a pod reaches over a run: where a host name or IP address leads, and whether it is answered."""
+"""Resolve a host name or IP address as a pod would, and find when requests to it are answered."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -40,17 +40,17 @@ OUTSIDE = "it matches nothing in the input and is assumed to be an external host
 
 
 class Route(NamedTuple):
-    """*answered* is 1 while a request arrives at *endpoint* and is answered there."""
+    """An *endpoint* behind an address. *answered* is 1 while requests arrive there and are answered."""
 
     endpoint: Endpoint
     answered: Signal
 
 
 class Destination(NamedTuple):
-    """Where an address leads; at most one of the *routes* is answered at a time.
+    """The endpoints behind an address. At most one of the *routes* is answered at a time.
 
-    *doubt* is a clause that says what the input leaves open about the address, and what is taken instead. *blocks* are
-    what network policies refuse on the way.
+    *assumption* is a clause that says what the input leaves open about the address and what is assumed instead.
+    *blocks* are the NetworkPolicy denials along the way.
     """
 
     routes: tuple[Route, ...] = ()
@@ -59,20 +59,23 @@ class Destination(NamedTuple):
 
     @property
     def answered(self) -> Signal:
-        """1 while a request is answered."""
+        """A signal that is 1 while any route is answered."""
         return any_of(*(route.answered for route in self.routes))
 
 
 def runs(run: Run, pod: int) -> Signal:
-    """1 while the application of the pod in row *pod* runs, has started up and does not hang; always for ``NONE``."""
+    """Return a signal that is 1 while the application in *pod* is running, started and not hung.
+
+    It is always 1 for ``NONE``.
+    """
     return ALWAYS if pod == NONE else run.once(_runs, pod)
 
 
 def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
-    """1 while *pod* and *endpoint* both run, and neither a partition nor a network policy is between them.
+    """Return a signal that is 1 while *pod* and *endpoint* run and no partition or NetworkPolicy separates them.
 
-    *pod* ``NONE`` is a caller that always runs, on the side of the control plane. A pod with an exporter as a
-    sidecar can call while that runs; its application needs ``runs`` as well.
+    A *pod* of ``NONE`` is a caller that always runs, on the control plane's side of any partition. A pod with an
+    exporter sidecar can call while the sidecar runs; combine with ``pod_responds`` for calls by its application.
     """
     caller = Endpoint(pod=pod, node=NONE if pod == NONE else int(run.state.pod_node[pod]))
     if endpoint.pod != NONE and endpoint.node == NONE:
@@ -83,30 +86,30 @@ def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
 
 
 def reaches_api_server(run: Run, pod: int) -> Signal:
-    """1 while the API server answers, and no partition or network policy keeps *pod* from it."""
+    """Return a signal that is 1 while the API server is up and *pod* can connect to it."""
     return run.once(_reaches_api_server, pod)
 
 
 def resolves(run: Run, pod: int) -> Signal:
-    """1 while *pod* can look up a name."""
+    """Return a signal that is 1 while *pod* can resolve DNS names."""
     return run.once(_resolves, pod)
 
 
 def route_to(run: Run, endpoint: Endpoint, *, from_pod: int) -> Destination:
-    """The destination that is *endpoint* and no other."""
+    """Return the destination of requests from *from_pod* that go directly to *endpoint*."""
     return Destination((Route(endpoint, reaches(run, from_pod, endpoint)),), blocks=blocks_to(run, from_pod, endpoint))
 
 
 def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
-    """Where requests of the pod in row *from_pod*, or of ``NONE``, to *port* of *host* arrive.
+    """Find where requests from pod row *from_pod*, which may be ``NONE``, to *host* and *port* arrive.
 
-    The caller keeps its connection: it stays with one pod of a Service while that answers, ready or not, and needs
-    the cluster's DNS only to find another.
+    The caller keeps its connection open. It stays with one pod of a Service while that pod answers, ready or not, and
+    needs cluster DNS only to find another.
     """
     hosts, host = run.once(_Hosts), host.lower().rstrip(".")
     if host in LOCALHOST:
-        own = _on_localhost(port) if from_pod == NONE else endpoint_of(run, from_pod, port)
-        return route_to(run, own, from_pod=from_pod)._replace(doubt="" if own.process or own.image else OUTSIDE)
+        local = _on_localhost(port) if from_pod == NONE else endpoint_of(run, from_pod, port)
+        return route_to(run, local, from_pod=from_pod)._replace(doubt="" if local.process or local.image else OUTSIDE)
     if host in hosts.nodes:
         return _at_node(run, hosts.nodes[host], port, from_pod)
     if host in hosts.pods:
@@ -117,17 +120,17 @@ def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
         return _at_api_server(run, from_pod)
     if hosts.is_inside(host):
         return Destination(doubt="no Service of the input has this name, so it is assumed to be down")
-    far = Endpoint(port=port, host=host if is_address(host) else "")
-    return route_to(run, far, from_pod=from_pod)._replace(doubt=OUTSIDE)
+    external = Endpoint(port=port, host=host if is_address(host) else "")
+    return route_to(run, external, from_pod=from_pod)._replace(doubt=OUTSIDE)
 
 
 def service_at(run: Run, host: str, namespace: str) -> Service | None:
-    """The Service that has the name or cluster IP *host* for pods of *namespace*."""
+    """Return the Service that pods in *namespace* reach by the name or cluster IP *host*, or None."""
     return run.once(_Hosts).service(host.lower().rstrip("."), namespace)
 
 
 def names_api_server(run: Run, host: str) -> bool:
-    """Whether *host* is the Service of the API server, which an input need not have."""
+    """Return True if *host* is the ``default/kubernetes`` Service, even if the input lacks it."""
     parts = host.lower().split(".")
     if parts[:2] == [*reversed(API_SERVICE)] and parts[2:3] in ([], ["svc"]):
         return True
@@ -136,13 +139,14 @@ def names_api_server(run: Run, host: str) -> bool:
 
 
 class _Hosts:
-    """What has which name or address in a run."""
+    """An index of the nodes, pods and Services of a run by name and address."""
 
     def __init__(self, run: Run):
         self._run, self._services = run, run.state.cluster.services
 
     @cached_property
     def nodes(self) -> dict[str, int]:
+        """The row index of each node, by name and address."""
         return {
             name.lower(): row
             for row, node in enumerate(self._run.state.nodes)
@@ -151,25 +155,33 @@ class _Hosts:
 
     @cached_property
     def pods(self) -> Mapping[str, list[int]]:
+        """The row indices of the pods that have each IP address."""
         return _grouped((pod_ip(self._run, pod), pod) for pod in range(len(self._run.state.pod_names)))
 
     @cached_property
     def on_nodes(self) -> Mapping[str, list[int]]:
-        """Rows of the pods that take ports of their node, by its address."""
+        """The row indices of the pods that use host ports or the host network, by node IP."""
         state = self._run.state
-        takes = np.array([bool(template.host_network or template.host_ports) for template in state.templates], bool)
-        pods = np.flatnonzero(takes[state.pod_template] & (state.pod_node >= 0)).tolist()
+        uses_host_ports = np.array(
+            [bool(template.host_network or template.host_ports) for template in state.templates], bool
+        )
+        pods = np.flatnonzero(uses_host_ports[state.pod_template] & (state.pod_node >= 0)).tolist()
         return _grouped((node_ip(self._run, int(state.pod_node[pod])), pod) for pod in pods)
 
     def service(self, host: str, namespace: str) -> Service | None:
-        """The Service at *host*; without a *namespace* a short name is that of any, monitoring's first."""
+        """Return the Service at *host*, or None.
+
+        Without a *namespace*, a short name is tried in every namespace, starting with ``monitoring``.
+        """
         if is_address(host):
             return self._by_cluster_ip.get(host)
         namespaces = [namespace] if namespace else ["monitoring", *self._namespaces]
-        return next(filter(None, (self._references.service_of(Host(host), one) for one in namespaces)), None)
+        return next(
+            filter(None, (self._references.service_of(Host(host), candidate) for candidate in namespaces)), None
+        )
 
     def is_inside(self, host: str) -> bool:
-        """Whether only the cluster's DNS could know *host*."""
+        """Return True if only cluster DNS could resolve *host*."""
         parts = host.split(".")
         is_short = len(parts) == 1 or (len(parts) <= 3 and parts[-1] in self._namespaces)
         return not is_address(host) and (is_short or host_vertex(host).kind == UNRESOLVED)
@@ -184,8 +196,11 @@ class _Hosts:
 
     @cached_property
     def _by_cluster_ip(self) -> dict[str, Service]:
-        written = documents_of(self._run, "Service")
-        return {(written.get(one.key, {}).get("spec") or {}).get("clusterIP") or "": one for one in self._services}
+        manifests = documents_of(self._run, "Service")
+        return {
+            (manifests.get(service.key, {}).get("spec") or {}).get("clusterIP") or "": service
+            for service in self._services
+        }
 
 
 def _grouped(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
@@ -196,32 +211,33 @@ def _grouped(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
 
 
 def _on_localhost(port: int) -> Endpoint:
+    """Guess the process that listens on *port* of localhost from the default ports."""
     return Endpoint(process=next((name for name, ports in PORTS.items() if port in ports), ""), port=port)
 
 
 def _at_node(run: Run, node: int, port: int, from_pod: int) -> Destination:
-    """The pods that have *port* of *node*, else the process whose usual port it is."""
-    taking = [
+    """Resolve *port* of *node* to the pods that bind it, or else to the process whose default port it is."""
+    host_port_endpoints = [
         (endpoint, ALWAYS)
         for pod in run.once(_Hosts).on_nodes.get(node_ip(run, node), ())
         if (endpoint := _taking(run, pod, port))
     ]
-    if taking:
-        return _kept(run, taking, from_pod)
-    usual = (name for name, ports in PORTS.items() if port in ports)
-    process = next((name for name in usual if name in ON_ALL_NODES or node in nodes_of(run, name)), "")
+    if host_port_endpoints:
+        return _kept(run, host_port_endpoints, from_pod)
+    candidates = (name for name, ports in PORTS.items() if port in ports)
+    process = next((name for name in candidates if name in ON_ALL_NODES or node in nodes_of(run, name)), "")
     if process in (NODE_EXPORTER, KUBE_PROXY) and endpoints_of(run, process)[0].pod != NONE:
         return Destination()
-    doubt = "" if process else "nothing in the input uses this node port; it is assumed to be up while the node is"
-    return route_to(run, Endpoint(process=process, node=node, port=port), from_pod=from_pod)._replace(doubt=doubt)
+    assumption = "" if process else "nothing in the input uses this node port; it is assumed to be up while the node is"
+    return route_to(run, Endpoint(process=process, node=node, port=port), from_pod=from_pod)._replace(doubt=assumption)
 
 
 def _taking(run: Run, pod: int, port: int) -> Endpoint | None:
-    """The endpoint of *pod* that answers at *port* of its node, if any."""
+    """Return the endpoint of *pod* that listens on *port* of its node, or None."""
     template = template_of(run, pod)
-    for own in ports_of(template):
-        if port == own.on_host or (template.host_network and port == own.number):
-            return endpoint_of(run, pod, own.number)
+    for declared in ports_of(template):
+        if port == declared.on_host or (template.host_network and port == declared.number):
+            return endpoint_of(run, pod, declared.number)
     endpoint = endpoint_of(run, pod, port)
     return endpoint if template.host_network and port in PORTS.get(endpoint.process, ()) else None
 
@@ -231,51 +247,63 @@ def _at_api_server(run: Run, from_pod: int) -> Destination:
 
 
 def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int) -> Destination:
+    """Resolve *port* of *service* to its pods. *host* is the name or IP used, and may name a single pod."""
     if (service.namespace, service.name) == API_SERVICE:
         return _at_api_server(run, from_pod)
     if service.external_name:
-        named = service_at(run, service.external_name, service.namespace)
-        if named is None or not named.external_name:
+        aliased = service_at(run, service.external_name, service.namespace)
+        if aliased is None or not aliased.external_name:
             return addressed(run, service.external_name, port, from_pod=from_pod)
         return Destination(doubt="its externalName is that of another such Service, so it is assumed to be down")
-    first = host.partition(".")[0]
-    pod_name = "" if is_address(host) or first == service.name else first
-    called = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]
+    first_label = host.partition(".")[0]
+    pod_name = "" if is_address(host) or first_label == service.name else first_label
+    service_ports = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]
     if not (service.headless or pod_name):
-        ports = ((one, holds) for version, holds in with_each_ports(run, service) for one in version.ports)
-        called = [(one, holds) for one, holds in ports if one.port == port and one.protocol == "TCP"]
-    if not called:
+        ports = (
+            (service_port, is_current)
+            for version, is_current in with_each_ports(run, service)
+            for service_port in version.ports
+        )
+        service_ports = [
+            (service_port, is_current)
+            for service_port, is_current in ports
+            if service_port.port == port and service_port.protocol == "TCP"
+        ]
+    if not service_ports:
         return Destination(doubt=f"Service {service.key} does not have this port, so it is assumed to be down")
     pods = listed_pods(run, service, (ENDPOINT_READY,))
     if not pods and run.health.own(service_vertex(service.key)).states[0] != FAILS:
-        doubt = f"the input has no pod of Service {service.key}; it is assumed to be always up"
-        return route_to(run, Endpoint(port=port), from_pod=from_pod)._replace(doubt=doubt)
+        assumption = f"the input has no pod of Service {service.key}; it is assumed to be always up"
+        return route_to(run, Endpoint(port=port), from_pod=from_pod)._replace(doubt=assumption)
     named_pods = [pod for pod in pods if not pod_name or pod_name in _names_of(run, pod)]
     if not named_pods:
         return Destination(
             doubt=f"Service {service.key} has no such pod, so it is assumed to be down" if pod_name else ""
         )
-    is_named = ALWAYS if is_address(host) else resolves(run, from_pod)
+    is_resolved = ALWAYS if is_address(host) else resolves(run, from_pod)
     offered = [
-        (endpoint_of(run, pod, number), all_of(pods[pod], holds))
+        (endpoint_of(run, pod, number), all_of(pods[pod], is_current))
         for pod in named_pods
-        for one, holds in called
-        if (number := target_port(template_of(run, pod), one))
+        for service_port, is_current in service_ports
+        if (number := target_port(template_of(run, pod), service_port))
     ]
-    destination = _kept(run, [(endpoint, all_of(signal, is_named)) for endpoint, signal in offered], from_pod)
-    blocks = (one for end, signal in offered for one in while_offered(run, blocks_to(run, from_pod, end), signal))
+    destination = _kept(run, [(endpoint, all_of(signal, is_resolved)) for endpoint, signal in offered], from_pod)
+    blocks = (block for end, signal in offered for block in while_offered(run, blocks_to(run, from_pod, end), signal))
     lookups = () if is_address(host) else run.once(blocks_to_dns, from_pod)
     return destination._replace(blocks=(*blocks, *lookups))
 
 
 def _names_of(run: Run, pod: int) -> tuple[str, ...]:
-    """What may stand for *pod* before the name of its Service (kubernetes/dns docs/specification.md)."""
+    """Return the DNS labels that can identify *pod* before its Service name (kubernetes/dns docs/specification.md)."""
     hostname = (template_of(run, pod).manifest.get("spec") or {}).get("hostname") or ""
     return run.state.pod_names[pod], hostname, pod_ip(run, pod).replace(".", "-")
 
 
 def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -> Destination:
-    """The routes of a caller that stays with an endpoint while it answers, and then takes the first that is offered."""
+    """Route a caller that stays with an endpoint while it answers and then takes the first available one.
+
+    Each of *choices* is an endpoint with a signal that is 1 while it is offered for new connections.
+    """
     if not choices:
         return Destination()
     blocks = tuple(block for endpoint, _ in choices for block in blocks_to(run, from_pod, endpoint))
@@ -292,8 +320,10 @@ def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -
         if current == NONE or not answering[current]:
             current = int(options.argmax()) if options.any() else NONE
         chosen[moment] = current
-    taken = sorted(set(chosen.tolist()) - {NONE}) or [0]
-    return Destination(tuple(Route(choices[one][0], steps(times_s, chosen == one)) for one in taken), blocks=blocks)
+    used = sorted(set(chosen.tolist()) - {NONE}) or [0]
+    return Destination(
+        tuple(Route(choices[index][0], steps(times_s, chosen == index)) for index in used), blocks=blocks
+    )
 
 
 def _runs(run: Run, pod: int) -> Signal:
@@ -306,6 +336,7 @@ def _runs(run: Run, pod: int) -> Signal:
 
 
 def _answers(run: Run, endpoint: Endpoint) -> Signal:
+    """Return a signal that is 1 while the process at *endpoint* answers, ignoring the network."""
     if endpoint.pod == NONE:
         return _host_runs(run, endpoint.node)
     return run.once(_sidecar_runs, endpoint.pod) if is_sidecar(run, endpoint) else runs(run, endpoint.pod)
@@ -316,26 +347,38 @@ def _sidecar_runs(run: Run, pod: int) -> Signal:
 
 
 def _host_runs(run: Run, node: int) -> Signal:
+    """Return a signal that is 1 while *node* is running. It is always 1 for ``NONE``."""
     return ALWAYS if node == NONE else run.once(_is_powered, node)
 
 
 def _is_powered(run: Run, node: int) -> Signal:
-    """To be cut off from the control plane counts as one fault of *node*, and stops nothing on it."""
+    """Return a signal that is 1 while *node* is running.
+
+    A partition from the control plane counts as one fault in ``node_down`` but stops nothing on the node.
+    """
     return combined(np.less_equal, run.column("node_down", node), run.level("cut_off", run.state.nodes[node].name))
 
 
 def _with_control_plane(run: Run, node: int) -> Signal:
+    """Return a signal that is 1 while *node* is not partitioned from the control plane."""
     return ALWAYS if node == NONE else combined(np.logical_not, run.level("cut_off", run.state.nodes[node].name))
 
 
 def _connected(run: Run, caller: Endpoint, endpoint: Endpoint) -> Signal:
-    """1 while both a request and its answer pass; what has no node is on the side of the control plane."""
-    cuts = [cut for cut in run.timeline.degradations if cut.severs]
-    if not cuts or (caller.pod == endpoint.pod != NONE):
+    """Return a signal that is 1 while no partition blocks a request or its response.
+
+    An endpoint without a node is on the control plane's side.
+    """
+    partitions = [partition for partition in run.timeline.degradations if partition.severs]
+    if not partitions or (caller.pod == endpoint.pod != NONE):
         return ALWAYS
     near, far = ((np.array(end.node), np.array(end.pod)) for end in (caller, endpoint))
-    apart = [(cut.begin_s, cut.end_s) for cut in cuts if cut.meets(*near, *far) or cut.meets(*far, *near)]
-    passes = combined(np.logical_not, within(apart)) if apart else ALWAYS
+    separated_s = [
+        (partition.begin_s, partition.end_s)
+        for partition in partitions
+        if partition.meets(*near, *far) or partition.meets(*far, *near)
+    ]
+    passes = combined(np.logical_not, within(separated_s)) if separated_s else ALWAYS
     return all_of(passes, _with_control_plane(run, endpoint.node)) if caller.pod == NONE else passes
 
 
@@ -351,7 +394,7 @@ def _reaches_api_server(run: Run, pod: int) -> Signal:
 
 
 def _resolves(run: Run, pod: int) -> Signal:
-    """1 while the cluster's DNS answers *pod*, or it does not ask that."""
+    """Return a signal that is 1 while cluster DNS answers *pod*. It is always 1 if the pod does not use it."""
     if pod == NONE or not asks_cluster_dns(template_of(run, pod)):
         return ALWAYS
     times_s, states = worst(run.health.states.of(DNS), cut_from_dns(run.health.partitions, pod))

@@ -1,15 +1,17 @@
-"""Relabeling of targets, samples and alerts.
+"""Relabel targets, samples and alerts.
 
-Source: https://prometheus.io/docs/prometheus/latest/configuration/configuration/#relabel_config and relabel in
-prometheus model/relabel/relabel.go.
+Sources: https://prometheus.io/docs/prometheus/latest/configuration/configuration/#relabel_config,
+model/relabel/relabel.go and mutateSampleLabels in scrape/scrape.go of Prometheus.
 """
 
 import hashlib
 import re
 from collections.abc import Iterable, Mapping
+from decimal import Decimal, InvalidOperation
+from functools import lru_cache
 
-from gxsim.model.prometheus.labels import NAME, pattern_of
-from gxsim.model.prometheus.prometheus import Relabeling
+from gxsim.model.prometheus.labels import NAME, Labels, labels_of, pattern_of
+from gxsim.model.prometheus.prometheus import Relabeling, ScrapeConfig
 from gxsim.util.re2 import expanded
 
 LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
@@ -17,7 +19,7 @@ FILTERS = ("keep", "drop", "keepequal", "dropequal")
 
 
 def relabeled(labels: Mapping[str, str], relabelings: Iterable[Relabeling]) -> dict[str, str] | None:
-    """*labels* after all *relabelings*, without empty ones; None where one of these drops them."""
+    """Apply *relabelings* to *labels* and remove empty labels. Return None if a rule drops the label set."""
     result = {name: value for name, value in labels.items() if value}
     for rule in relabelings:
         if rule.action not in FILTERS:
@@ -31,19 +33,22 @@ def relabeled(labels: Mapping[str, str], relabelings: Iterable[Relabeling]) -> d
     return result
 
 
-def drops_all(labels: Mapping[str, str], known: tuple[str, ...], relabelings: Iterable[Relabeling]) -> bool:
-    """Whether *relabelings* drop each set whose labels with the prefixes *known* are *labels*, whatever else it has."""
+def drops_all(labels: Mapping[str, str], complete_prefixes: tuple[str, ...], relabelings: Iterable[Relabeling]) -> bool:
+    """Return True if *relabelings* drop every target with *labels*, whatever other labels it has.
+
+    *labels* must include every label whose name starts with one of *complete_prefixes*.
+    """
     for rule in relabelings:
         if rule.action in ("keep", "drop"):
-            if all(name.startswith(known) for name in rule.source_labels) and not _keeps(rule, labels):
+            if all(name.startswith(complete_prefixes) for name in rule.source_labels) and not _keeps(rule, labels):
                 return True
-        elif _may_write(rule, known):
+        elif _may_write(rule, complete_prefixes):
             break
     return False
 
 
 def name_after(name: str, relabelings: Iterable[Relabeling]) -> str | None:
-    """What *relabelings* call the metric *name*; None where that depends on its labels."""
+    """Return the name of the metric *name* after *relabelings*, or None if that depends on its labels."""
     for rule in relabelings:
         if _may_write(rule, (NAME,)) and rule.action not in ("labeldrop", "labelkeep"):
             if rule.action == "labelmap" or rule.source_labels not in ((), (NAME,)):
@@ -53,7 +58,10 @@ def name_after(name: str, relabelings: Iterable[Relabeling]) -> str | None:
 
 
 def _may_write(rule: Relabeling, prefixes: tuple[str, ...]) -> bool:
-    """Whether *rule* may change a label with one of *prefixes*; a name that it takes from a value is no such one."""
+    """Return True if *rule* may change a label that starts with one of *prefixes*.
+
+    A target name that is built from a label value is assumed not to match.
+    """
     if rule.action in ("labeldrop", "labelkeep"):
         return True
     target = rule.replacement if rule.action == "labelmap" else rule.target_label
@@ -65,6 +73,7 @@ def _source(rule: Relabeling, labels: Mapping[str, str]) -> str:
 
 
 def _keeps(rule: Relabeling, labels: Mapping[str, str]) -> bool:
+    """Return True if the filter *rule* keeps *labels*."""
     source = _source(rule, labels)
     if rule.action.endswith("equal"):
         return (source == labels.get(rule.target_label, "")) == (rule.action == "keepequal")
@@ -72,7 +81,7 @@ def _keeps(rule: Relabeling, labels: Mapping[str, str]) -> bool:
 
 
 def _changes(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str]]:
-    """The labels that *rule* sets; an empty value removes one."""
+    """Return the labels that *rule* sets. An empty value removes the label."""
     matches, source = pattern_of(rule.regex).fullmatch, _source(rule, labels)
     match rule.action:
         case "replace":
@@ -86,6 +95,50 @@ def _changes(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str
             digest = hashlib.md5(source.encode(), usedforsecurity=False).digest()
             return [(rule.target_label, str(int.from_bytes(digest[8:], "big") % rule.modulus))]
         case "labelmap":
-            found = filter(None, map(matches, sorted(labels)))
-            return [(expanded(rule.replacement, match), labels[match.string]) for match in found]
+            name_matches = filter(None, map(matches, sorted(labels)))
+            return [(expanded(rule.replacement, match), labels[match.string]) for match in name_matches]
     return [(name, "") for name in labels if bool(matches(name)) == (rule.action == "labeldrop")]
+
+
+@lru_cache(maxsize=2**18)
+def stored_labels(job: ScrapeConfig, target: Labels, name: str, exposed: Labels, version: int) -> Labels | None:
+    """Return the labels with which a scraped sample is stored, or None if *job* drops it.
+
+    *target* holds the target's labels, and *exposed* those that the program exposes for the metric *name*.
+    """
+    labels = {label: value for label, value in exposed if value}
+    bound = "le" if name.endswith("_bucket") else "quantile"
+    if version >= 3 and bound in labels:
+        labels[bound] = _as_float(labels[bound])
+    labels = dict(target) | labels if job.honor_labels else _with_exported(labels, dict(target))
+    labels[NAME] = name
+    result = relabeled(labels, job.metric_relabelings) if job.metric_relabelings else labels
+    return labels_of(result) if result and NAME in result else None
+
+
+def _with_exported(exposed: dict[str, str], target: dict[str, str]) -> dict[str, str]:
+    """Merge *exposed* and *target* labels. Prefix a conflicting exposed name with ``exported_`` until it is free."""
+    labels = exposed | target
+    for name in sorted(exposed.keys() & target.keys(), key=len):
+        free = name
+        while free in labels:
+            free = f"exported_{free}"
+        labels[free] = exposed[name]
+    return labels
+
+
+def _as_float(text: str) -> str:
+    """Normalize a bucket bound or quantile as Prometheus 3 does, so that ``1`` becomes ``1.0``.
+
+    The format is Go's shortest ``%g``, with ``.0`` after a whole number. Source: FormatOpenMetricsFloat in prometheus
+    model/labels/float.go.
+    """
+    try:
+        number = Decimal(text).normalize()
+    except InvalidOperation:
+        return text
+    if not number.is_finite():
+        return text
+    if -4 <= number.adjusted() < 6:
+        return repr(float(number))
+    return f"{number.scaleb(-number.adjusted())}e{number.adjusted():+03d}"

@@ -1,4 +1,7 @@
-"""The replicas of a Prometheus over a run: which pod continues which, and when each process runs."""
+"""Follow the replicas of a Prometheus through restarts and replacement pods.
+
+A Prometheus that hangs is treated as one that restarts.
+"""
 
 import math
 from itertools import pairwise
@@ -13,7 +16,7 @@ from gxsim.simulation.dependencies.graph import Vertex
 
 
 class Life(NamedTuple):
-    """One process in the pod in row *pod*, or ``NONE``, from its start to its end, which may be infinite."""
+    """The lifetime of one process in pod row *pod*, or ``NONE``. *to_s* is infinite if it outlasts the run."""
 
     from_s: float
     to_s: float
@@ -25,48 +28,52 @@ THROUGHOUT = (-HISTORY_S, math.inf)
 
 
 def pods_of(run: Run, workload: WorkloadName | None) -> list[int]:
-    """Rows of all pods that *workload* has in *run*."""
+    """Return the row indices of all pods that *workload* has at any time during *run*."""
     return run.health.own.pods(Vertex(*workload)) if workload else []
 
 
 def lives_of(run: Run, workload: WorkloadName) -> list[Life]:
-    """The processes that the pods of *workload* run, by their start."""
-    return sorted(life for pod in pods_of(run, workload) for life in _lives(run, pod))
+    """Return the lifetimes of the processes in the pods of *workload*, sorted by start."""
+    return sorted(lifetime for pod in pods_of(run, workload) for lifetime in _lives(run, pod))
 
 
 def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
-    """The replicas of *prometheus* that see something which the others do not; at least one, perhaps without a life.
+    """Return the replicas of *prometheus* that must be simulated, each as its successive process lifetimes.
 
-    One that does not keep its data ends with its pod: an ``emptyDir`` outlives restarts of the container only.
+    One is enough if it runs throughout and sees everything. There is always at least one, possibly without lifetimes. A
+    replica without persistent storage ends with its pod, because an ``emptyDir`` survives only container restarts.
     """
     if prometheus.is_scaled_to_zero:
         return [()]
     if prometheus.workload is None:
         return [(Life(*THROUGHOUT, NONE),)]
     replicas: list[list[Life]] = []
-    for life in lives_of(run, prometheus.workload):
-        ended = [replica for replica in replicas if replica[-1].to_s <= life.from_s]
-        earlier = [replica for replica in ended if replica[-1].pod == life.pod]
-        earlier += [replica for replica in ended if prometheus.keeps_data and _follows(run, life.pod, replica[-1].pod)]
-        if earlier:
-            earlier[0].append(life)
+    for lifetime in lives_of(run, prometheus.workload):
+        ended = [replica for replica in replicas if replica[-1].to_s <= lifetime.from_s]
+        predecessors = [replica for replica in ended if replica[-1].pod == lifetime.pod]
+        predecessors += [
+            replica for replica in ended if prometheus.keeps_data and _follows(run, lifetime.pod, replica[-1].pod)
+        ]
+        if predecessors:
+            predecessors[0].append(lifetime)
         else:
-            replicas.append([life])
-    lasting = [replica for replica in replicas if replica[0][:2] == THROUGHOUT]
-    is_cut = any(degradation.severs for degradation in run.timeline.degradations)
-    if lasting and not is_cut and not _policies_tell_apart(run, prometheus.workload):
-        return [tuple(lasting[0])]
+            replicas.append([lifetime])
+    uninterrupted = [replica for replica in replicas if replica[0][:2] == THROUGHOUT]
+    has_partition = any(degradation.severs for degradation in run.timeline.degradations)
+    if uninterrupted and not has_partition and not _policies_tell_apart(run, prometheus.workload):
+        return [tuple(uninterrupted[0])]
     return [tuple(replica) for replica in replicas] or [()]
 
 
 def _policies_tell_apart(run: Run, workload: WorkloadName) -> bool:
-    """Whether network policies may refuse one pod of *workload* what they allow another, as by the name in a label."""
+    """Return True if NetworkPolicies may treat the pods of *workload* differently, such as by a pod-name label."""
     refusals = run.health.refusals
     ends = [refusals.end_of(pod) for pod in pods_of(run, workload)] if refusals else []
     return any(period.policies.population(ends).rows.any() for period in refusals.periods if period.policies)
 
 
 def _lives(run: Run, pod: int) -> list[Life]:
+    """Split the time in which *pod* responds into one lifetime per container start."""
     starts_s = run.starts_s(pod).tolist()
     return [
         Life(*bounds_s, pod)
@@ -76,5 +83,8 @@ def _lives(run: Run, pod: int) -> list[Life]:
 
 
 def _follows(run: Run, pod: int, earlier: int) -> bool:
-    """Whether *pod* gets the volume of *earlier*: any pod of a Deployment does, of a StatefulSet that of its number."""
+    """Return True if *pod* inherits the volume of pod *earlier*.
+
+    Any pod of a Deployment does. In a StatefulSet, the ordinals must match.
+    """
     return bool(run.state.pod_ordinal[pod] == run.state.pod_ordinal[earlier])

@@ -1,12 +1,13 @@
-"""From a signal to the series that scrapes make of it, with work for each change and none for each sample.
+"""Sample a signal into a series. The cost grows with the number of changes, not of samples.
 
-Staleness is as in prometheus scrape/scrape.go: a series gets a marker at the first scrape that lacks it or fails, and
+Staleness follows prometheus scrape/scrape.go: a series gets a marker at the first scrape that fails or lacks it, and
 none when Prometheus stops.
 """
 
 import math
 from collections.abc import Iterable, Sequence
 from functools import cached_property
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -15,15 +16,18 @@ from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.base.signals import HISTORY_S, Signal
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, Series
 
-# endOfRunStaleness writes the markers of a target that is dropped so many intervals after its last scrape. They carry
-# the time of one interval after it, but no evaluation sees them before they are written.
+# endOfRunStaleness writes the markers of a dropped target this many intervals after its last scrape. They are
+# timestamped one interval after that scrape, but no evaluation sees them before they are written.
 DROPPED_AFTER = 2.1
 NO_MARKER = np.iinfo(np.int64).min
-ROUNDING_MS = 1e-4  # of times in floats
+ROUNDING_MS = 1e-4  # Tolerance for floating-point times.
 
 
 class Grid(NamedTuple):
-    """Scrape ``k`` is ``phase_ms + k * interval_ms`` after *zero_ms*, the start of a run that ends at *horizon_s*."""
+    """The scrape times of a target. Scrape ``k`` is ``phase_ms + k * interval_ms`` after *zero_ms*.
+
+    *zero_ms* is the Unix time at which the run starts, and *horizon_s* is the length of the run.
+    """
 
     zero_ms: int
     phase_ms: int
@@ -31,15 +35,18 @@ class Grid(NamedTuple):
     horizon_s: float
 
     def first_from(self, time_s: float) -> int:
-        """The first scrape at *time_s* or later, and at most the first after the horizon."""
-        past = math.floor((self.horizon_s * 1000 + ROUNDING_MS - self.phase_ms) / self.interval_ms) + 1
+        """Return the index of the first scrape at or after *time_s*, capped at the first one after the horizon."""
+        after_horizon = math.floor((self.horizon_s * 1000 + ROUNDING_MS - self.phase_ms) / self.interval_ms) + 1
         if time_s > self.horizon_s:
-            return past
+            return after_horizon
         return math.ceil((time_s * 1000 - ROUNDING_MS - self.phase_ms) / self.interval_ms)
 
 
 class Window(NamedTuple):
-    """The scrapes from *first* to before *past* succeed; the marker after them is *marker_ms* after the start."""
+    """Consecutive successful scrapes, with indices from *first* up to but excluding *stop*.
+
+    *marker_ms* is the time of the following staleness marker since the start of the run, or NO_MARKER.
+    """
 
     first: int
     past: int
@@ -51,46 +58,54 @@ class Runs(NamedTuple):
 
     start_ms: Ints
     step_ms: Ints
-    count: Ints  # type: ignore[assignment]  # as in Series; tuple.count is not missed
+    count: Ints  # type: ignore[assignment]  # Shadows tuple.count, to match Series.
     value: Floats
     increment: Floats
     is_stale: Bools
 
 
 def windows_of(grid: Grid, succeeds: Signal, listed: Signal, lives_s: Iterable[tuple[float, float]]) -> list[Window]:
-    """The stretches of scrapes at which *succeeds* is 1, which it is only while the target is *listed*."""
-    windows, listings = [], _stretches(grid, listed.intervals())
+    """Find the windows of successful scrapes within the Prometheus process lifetimes *lives_s*.
+
+    *succeeds* must be 1 only while the target is *listed*.
+    """
+    windows, listed_ranges = [], _stretches(grid, listed.intervals())
     for from_s, to_s in lives_s:
-        born, dead = grid.first_from(from_s), grid.first_from(to_s)
-        for first, past in _stretches(grid, succeeds.intervals()):
-            first, past = max(first, born), min(past, dead)
-            is_tried = any(begin <= past < end for begin, end in listings)
-            marker_ms = grid.phase_ms + round((past - 1 + (1 if is_tried else DROPPED_AFTER)) * grid.interval_ms)
+        first_alive, first_dead = grid.first_from(from_s), grid.first_from(to_s)
+        for first, stop in _stretches(grid, succeeds.intervals()):
+            first, stop = max(first, first_alive), min(stop, first_dead)
+            is_tried = any(begin <= stop < end for begin, end in listed_ranges)
+            marker_ms = grid.phase_ms + round((stop - 1 + (1 if is_tried else DROPPED_AFTER)) * grid.interval_ms)
             is_written = marker_ms < to_s * 1000 and marker_ms <= grid.horizon_s * 1000
-            if first < past:
-                windows.append(Window(first, past, marker_ms if is_written else NO_MARKER))
-    return [  # a marker that is older than a sample is refused
-        window._replace(marker_ms=NO_MARKER)
-        if later and grid.phase_ms + later.first * grid.interval_ms <= window.marker_ms
-        else window
-        for window, later in zip(windows, [*windows[1:], None], strict=False)
-    ]
+            if first < stop:
+                windows.append(Window(first, stop, marker_ms if is_written else NO_MARKER))
+    # Prometheus rejects a marker that is not older than the next sample.
+    for index, (window, later) in enumerate(pairwise(windows)):
+        if grid.phase_ms + later.first * grid.interval_ms <= window.marker_ms:
+            windows[index] = window._replace(marker_ms=NO_MARKER)
+    return windows
 
 
 def _stretches(grid: Grid, intervals: Iterable[tuple[float, float]]) -> list[tuple[int, int]]:
-    """The scrapes in *intervals*; what lasts less than to the next scrape is not seen."""
-    stretches: list[tuple[int, int]] = []
+    """Convert *intervals* in seconds to half-open ranges of scrape indices.
+
+    Intervals and gaps that contain no scrape disappear.
+    """
+    ranges: list[tuple[int, int]] = []
     for from_s, to_s in intervals:
-        first, past = grid.first_from(from_s), grid.first_from(to_s)
-        if stretches and stretches[-1][1] == first:
-            stretches[-1] = stretches[-1][0], past
-        elif first < past:
-            stretches.append((first, past))
-    return stretches
+        first, stop = grid.first_from(from_s), grid.first_from(to_s)
+        if ranges and ranges[-1][1] == first:
+            ranges[-1] = ranges[-1][0], stop
+        elif first < stop:
+            ranges.append((first, stop))
+    return ranges
 
 
 class Scrapes:
-    """The scrapes of one target in *windows*; without *marks_stale* its series get no markers."""
+    """Samples signals at the successful scrapes of one target.
+
+    Without *marks_stale*, no staleness markers are written.
+    """
 
     def __init__(self, grid: Grid, windows: Sequence[Window], *, marks_stale: bool = True):
         self._grid, self._marks_stale = grid, marks_stale
@@ -98,7 +113,7 @@ class Scrapes:
         self._of_levels: dict[float, Runs] = {}
 
     def series(self, labels: Labels, signal: Signal) -> Series | None:
-        """What the scrapes read of *signal*; None where that is no sample."""
+        """Sample *signal* into a series with *labels*. Return None if there are no samples."""
         if not len(self._first):
             return None
         runs = self._of_line(signal) if len(signal.values) == 1 else self._of_pieces(signal)
@@ -117,11 +132,11 @@ class Scrapes:
 
     @cached_property
     def _clock(self) -> Runs:
-        """The runs of the signal that is the seconds since the history began."""
+        """The samples of a signal that counts the seconds since the start of the history."""
         return self._of_pieces(Signal(np.array([-HISTORY_S]), np.zeros(1), np.ones(1)))
 
     def _of_line(self, signal: Signal) -> Runs | None:
-        """The runs of a *signal* of one piece, as most are; they share their times."""
+        """Sample a *signal* with a single piece, the common case. All such results share their time arrays."""
         level, slope, clock = signal.values.item(), signal.slopes.item(), self._clock
         if math.isnan(level):
             return None
@@ -132,14 +147,15 @@ class Scrapes:
         return runs if slope else self._of_levels.setdefault(level, runs)
 
     def _of_pieces(self, signal: Signal) -> Runs:
+        """Sample any *signal*, adding a staleness marker wherever the series ends."""
         zero_ms, phase_ms, interval_ms, _ = self._grid
         changes = np.ceil((signal.times_s * 1000 - ROUNDING_MS - phase_ms) / interval_ms).astype(np.int64)
         edges = np.unique(np.concatenate([changes, self._first, self._past]))
-        first, past = edges[:-1], edges[1:]
+        first, stop = edges[:-1], edges[1:]
         window, piece = self._first.searchsorted(first, "right") - 1, changes.searchsorted(first, "right") - 1
         is_read = (window >= 0) & (first < self._past[window]) & ~np.isnan(signal.values[piece])
-        marker_ms = np.where(np.append(is_read[1:], False), NO_MARKER, phase_ms + past * interval_ms)
-        marker_ms = np.where(past == self._past[window], self._marker_ms[window], marker_ms)
+        marker_ms = np.where(np.append(is_read[1:], False), NO_MARKER, phase_ms + stop * interval_ms)
+        marker_ms = np.where(stop == self._past[window], self._marker_ms[window], marker_ms)
         is_marked = is_read & (marker_ms != NO_MARKER) & self._marks_stale
         segment, is_stale = np.divmod(np.flatnonzero(np.column_stack([is_read, is_marked])), 2)
         stale, piece = is_stale.astype(bool), piece[segment]
@@ -148,7 +164,7 @@ class Scrapes:
         return Runs(
             start_ms=zero_ms + start_ms,
             step_ms=np.full(len(segment), interval_ms, np.int64),
-            count=np.where(stale, 1, (past - first)[segment]),
+            count=np.where(stale, 1, (stop - first)[segment]),
             value=signal.values[piece] + slope * (start_ms / 1000 - signal.times_s[piece]),
             increment=slope * (interval_ms / 1000),
             is_stale=stale,
@@ -156,16 +172,17 @@ class Scrapes:
 
 
 def merged(parts: Sequence[Series]) -> Series:
-    """The one series of *parts*, which have the same labels, as when a Service leads to another pod.
+    """Merge series with the same labels, as when a Service switches to another pod.
 
-    Where they overlap, the run that began first holds; a marker counts only after a sample of its own part.
+    Where they overlap, the run that started first wins. A staleness marker is kept only if it follows a sample of its
+    own part.
     """
     if len(parts) == 1:
         return parts[0]
     columns = Runs(*(np.concatenate([getattr(part, name) for part in parts]) for name in Runs._fields))
     order = np.lexsort((columns.is_stale, columns.start_ms))
     runs = Runs._make(column[order] for column in columns)
-    part = np.repeat(np.arange(len(parts)), [len(one.count) for one in parts])[order]
+    part = np.repeat(np.arange(len(parts)), [len(series.count) for series in parts])[order]
     last_ms = np.where(runs.is_stale, 0, runs.start_ms + (runs.count - 1) * runs.step_ms)
     before_ms = np.append(0, np.maximum.accumulate(last_ms)[:-1])
     skipped = np.maximum((before_ms - runs.start_ms) // runs.step_ms + 1, 0)

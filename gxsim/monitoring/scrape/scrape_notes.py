@@ -1,4 +1,4 @@
-"""What a reader has to know about the scrapes of a Prometheus."""
+"""Notes on what the simulated scrapes assume or leave out."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -15,20 +15,20 @@ from gxsim.util.units import listed
 
 
 class Doubt(NamedTuple):
-    """What the input leaves open about the target at *address* of *job*, and what is taken instead."""
+    """An assumption (*reason*) about the target at *address* of *job*, made where the input is not conclusive."""
 
     job: ScrapeConfig
     address: str
     reason: str
 
 
-def notes_on_scrapes(run: Run, prometheus: Prometheus, doubts: Iterable[Doubt]) -> Iterator[Note]:
-    """Notes on targets that are in doubt, and on what may keep a real scrape from succeeding."""
+def notes_on_scrapes(run: Run, prometheus: Prometheus, assumptions: Iterable[Doubt]) -> Iterator[Note]:
+    """Yield notes on *assumptions* about targets, on unsupported discovery and on ignored network effects."""
     addresses = defaultdict[tuple[ScrapeConfig, str], dict[str, None]](dict)
-    for job, address, reason in doubts:
+    for job, address, reason in assumptions:
         addresses[job, reason][address] = None
-    for (job, reason), some in addresses.items():
-        subject = f"target {listed(list(some), 3)} of job {job.job_name}"
+    for (job, reason), job_addresses in addresses.items():
+        subject = f"target {listed(list(job_addresses), 3)} of job {job.job_name}"
         yield Note(category=ASSUMED, subject=subject, reason=reason, source=job.source)
     for job in prometheus.jobs:
         for role in sorted({discovery.role for discovery in job.discoveries} - set(KNOWN_ROLES)):
@@ -38,20 +38,27 @@ def notes_on_scrapes(run: Run, prometheus: Prometheus, doubts: Iterable[Doubt]) 
         yield from _on_the_network(run, prometheus)
 
 
-def notes_on_doubled(jobs: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
-    """A note for each assumed job that reads a page which one of the input reads too; *jobs* are those of each page."""
-    pairs = dict.fromkeys(pair for of_page in jobs for pair in permutations(dict.fromkeys(of_page), 2))
-    for assumed, own in pairs:
-        if own.source and not assumed.source:
-            reason = f"it duplicates job {own.job_name}, so a rule without a job matcher sees each series twice"
-            yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=own.source)
+def notes_on_doubled(jobs_per_endpoint: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
+    """Yield a note for each assumed job that scrapes the same endpoint as a job from the input."""
+    pairs = dict.fromkeys(
+        pair for endpoint_jobs in jobs_per_endpoint for pair in permutations(dict.fromkeys(endpoint_jobs), 2)
+    )
+    for assumed, configured in pairs:
+        if configured.source and not assumed.source:
+            reason = f"it duplicates job {configured.job_name}, so a rule without a job matcher sees each series twice"
+            yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=configured.source)
 
 
 def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
+    """Yield notes on NetworkPolicies, slow links and Service changes that scrapes do not account for."""
     if run.health.refusals and prometheus.workload is None:
         reason = "the input lacks the pods of Prometheus, so NetworkPolicies are assumed to allow every scrape"
         yield Note(category=ASSUMED, subject="scrapes", reason=reason)
-    slowed = (one.fault for one in run.timeline.degradations if one.action in LINK_ACTIONS and not one.severs)
+    slowed = (
+        degradation.fault
+        for degradation in run.timeline.degradations
+        if degradation.action in LINK_ACTIONS and not degradation.severs
+    )
     for fault in dict.fromkeys(slowed):
         reason = "scrapes over slow or lossy links are assumed to succeed within their timeout"
         yield Note(category=ASSUMED, subject=f"fault {fault}", reason=reason)

@@ -1,4 +1,4 @@
-"""What one replica of a Prometheus has seen of a run."""
+"""The targets and series that one Prometheus replica has scraped during a run."""
 
 from dataclasses import dataclass
 
@@ -13,10 +13,11 @@ from gxsim.monitoring.scrape.policy_blocks import Block
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Target:
-    """*labels* are those after relabeling. *listed* is 1 while discovery lists it, *up* while a scrape succeeds.
+    """A scrape target with its *labels* after relabeling.
 
-    A scrape needs the Prometheus to run, too. Without *exporters* gxsim does not know which metrics it has
-    besides ``up``. *blocks* are what network policies refuse of its scrapes.
+    *listed* is 1 while discovery lists it. *up* is 1 while scrapes succeed, which requires Prometheus to be running. If
+    *exporters* is empty, gxsim knows none of its metrics except ``up``. *blocks* are the NetworkPolicy denials of its
+    scrapes.
     """
 
     job: ScrapeConfig
@@ -29,12 +30,12 @@ class Target:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Scraped:
-    """The series in *store*, from ``-HISTORY_S`` to the horizon, and the *targets* that they came from.
+    """One Prometheus replica with its *targets* and its series, from ``-HISTORY_S`` to the horizon.
 
-    *lives_s* has the start and the end of each process of the replica, in seconds of the run; the first may start at
-    ``-HISTORY_S``, and one that outlasts the run ends at infinity. *pods* has the row of the pod of each; it is empty
-    where the input lacks the pods. *name* is that of the first pod, else of the Prometheus. A replica that does not
-    keep its data is one of these for each of its pods.
+    *lifetimes_s* holds the start and end of each process, in seconds of the run. The first may start at ``-HISTORY_S``,
+    and one that outlasts the run ends at infinity. *pods* holds the pod row of each process, and is empty if the input
+    lacks the pods. *name* is the name of the first pod, or else of the Prometheus. Without persistent storage, each pod
+    counts as a separate replica.
     """
 
     prometheus: Prometheus

@@ -1,4 +1,4 @@
-"""The targets of a job: what discovery lists, after relabeling, and where a request to each arrives."""
+"""Turn discovery results into the relabeled targets of a job, and find the endpoint behind each."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -30,15 +30,14 @@ from gxsim.util.units import duration_s
 
 KNOWN_ROLES = ("static", "process", *ROLES)
 PATH, SCHEME, INTERVAL, PROBED = "__metrics_path__", "__scheme__", "__scrape_interval__", "__param_target"
-NODE_PROXY = re.compile(r"/api/v1/nodes/(?:https?:)?([^/:]+)(?::(\d+))?/proxy(/.*)")  # of the API server
+NODE_PROXY = re.compile(r"/api/v1/nodes/(?:https?:)?([^/:]+)(?::(\d+))?/proxy(/.*)")  # Proxy paths of the API server.
 OTHER_PROXY = re.compile(r"/api/v1/namespaces/([^/]+)/(pods|services)/(?:https?:)?([^/:]+)(?::(\d+))?/proxy(/.*)")
 
 
 class Request(NamedTuple):
-    """What relabeling makes of a target: the *labels* of its series, and what is asked where.
+    """A target after relabeling: the *labels* of its series and the URL that is scraped.
 
-    *probed* is the parameter ``target``, and *interval* the label
-    ``__scrape_interval__`` where relabeling has set it.
+    *probed* is the ``target`` parameter. *interval* is ``__scrape_interval__`` if relabeling set it.
     """
 
     labels: Labels
@@ -50,7 +49,7 @@ class Request(NamedTuple):
 
 
 class Listing(NamedTuple):
-    """A target while *listed* is 1; *origins* are the entries of discovery that became it."""
+    """A target that exists while *listed* is 1. *origins* are the discovered targets that were relabeled into it."""
 
     request: Request
     listed: Signal
@@ -59,12 +58,15 @@ class Listing(NamedTuple):
 
 
 def listings(run: Run, job: ScrapeConfig) -> list[Listing]:
-    """The targets of *job* as the API has them; entries that relabeling makes equal are one target."""
+    """Return the targets of *job* according to the API server. Entries that are equal after relabeling are merged."""
     return run.once(_listings, job)
 
 
 def as_seen_by(run: Run, pod: int, listing: Listing) -> Signal:
-    """1 while the Prometheus in *pod* has *listing*: without the API server it keeps its targets, or starts without."""
+    """Return a signal that is 1 while the Prometheus in *pod* knows the target *listing*.
+
+    While the API server is unreachable, Prometheus keeps its last targets. If it restarts meanwhile, it has none.
+    """
     watches = reaches_api_server(run, pod)
     if listing.is_static or (len(watches.values) == 1 and watches.values[0]):
         return listing.listed
@@ -77,24 +79,24 @@ def as_seen_by(run: Run, pod: int, listing: Listing) -> Signal:
 
 
 def destination_of(run: Run, listing: Listing, from_pod: int) -> Destination:
-    """Where the requests of the Prometheus in *from_pod* to *listing* arrive, with their path and parameter."""
+    """Resolve *listing* to the endpoints that the Prometheus in *from_pod* scrapes, with path and probe target."""
     request = listing.request
     host, port = host_and_port(request.address)
     if request.path.startswith("/api/v1/") and "/proxy/" in request.path and names_api_server(run, host):
         return _through_api_server(run, request, from_pod)._replace(blocks=run.once(blocks_to_api_server, from_pod))
-    own = dict(filter(None, (_at_origin(run, origin, request) for origin in listing.origins)))
-    if own:
-        routes = tuple(Route(endpoint, reaches(run, from_pod, endpoint)) for endpoint in own)
-        doubt = next(filter(None, own.values()), "")
-        blocks = tuple(block for endpoint in own for block in blocks_to(run, from_pod, endpoint))
-        destination = Destination(doubt=doubt) if doubt else Destination(routes, blocks=blocks)
+    discovered_endpoints = dict(filter(None, (_at_origin(run, origin, request) for origin in listing.origins)))
+    if discovered_endpoints:
+        routes = tuple(Route(endpoint, reaches(run, from_pod, endpoint)) for endpoint in discovered_endpoints)
+        assumption = next(filter(None, discovered_endpoints.values()), "")
+        blocks = tuple(block for endpoint in discovered_endpoints for block in blocks_to(run, from_pod, endpoint))
+        destination = Destination(doubt=assumption) if assumption else Destination(routes, blocks=blocks)
     else:
         destination = addressed(run, host, port or _usual_port(request), from_pod=from_pod)
     return _asked(destination, request.path, request.probed, ALWAYS)
 
 
 def interval_s(job: ScrapeConfig, request: Request) -> float:
-    """The time between two scrapes: that of *job*, unless relabeling has set another."""
+    """Return the scrape interval of *job*, unless relabeling set a valid one in *request*."""
     try:
         return duration_s(request.interval) if request.interval else job.interval_s
     except ValueError:
@@ -102,7 +104,10 @@ def interval_s(job: ScrapeConfig, request: Request) -> float:
 
 
 def _renewals(run: Run, pod: int) -> tuple[np.ndarray, np.ndarray]:
-    """(changes,) times, and whether from each on *pod* has no old list: it watches the API, or has just started."""
+    """Return change times, and whether the Prometheus in *pod* has no stale target list from each time on.
+
+    That is the case while it watches the API server or is not running.
+    """
     watches, is_running = reaches_api_server(run, pod), runs(run, pod)
     times_s = np.union1d(watches.times_s, is_running.times_s)
     return times_s, (watches.at(times_s) > 0) | (is_running.at(times_s) == 0)
@@ -119,7 +124,8 @@ def _listings(run: Run, job: ScrapeConfig) -> list[Listing]:
 
 
 def _requests(run: Run, job: ScrapeConfig) -> Iterator[tuple[Request, Discovered, bool]]:
-    for discovery in (one for one in job.discoveries if one.role in KNOWN_ROLES):
+    """Yield the request, discovered target and is-static flag of each target that survives relabeling."""
+    for discovery in (candidate for candidate in job.discoveries if candidate.role in KNOWN_ROLES):
         for group in discovered(run, discovery):
             for origin in () if group.known and _drops_group(job, group.labels, group.known) else group.targets():
                 if origin.listed.is_never or (run.focus and _is_out_of_focus(run, origin)):
@@ -131,7 +137,7 @@ def _requests(run: Run, job: ScrapeConfig) -> Iterator[tuple[Request, Discovered
 
 
 def _is_out_of_focus(run: Run, origin: Discovered) -> bool:
-    """Whether *origin* is a process that every node has, on a node that is not in the Focus."""
+    """Return True if *origin* is a per-node process on a node outside the SeriesFocus."""
     if endpoint := origin.endpoint:
         return endpoint.process in ON_ALL_NODES and not run.shows_node(endpoint.node)
     pods, addresses = run.once(_out_of_focus)
@@ -142,9 +148,14 @@ def _is_out_of_focus(run: Run, origin: Discovered) -> bool:
 
 
 def _out_of_focus(run: Run) -> tuple[set[int], set[str]]:
-    """The pods of those processes, and the addresses of their nodes."""
-    endpoints = [one for process in ON_ALL_NODES for one in endpoints_of(run, process) if not run.shows_node(one.node)]
-    return {one.pod for one in endpoints}, {node_ip(run, one.node) for one in endpoints}
+    """Return the pod rows and node IPs of the per-node processes outside the SeriesFocus."""
+    endpoints = [
+        endpoint
+        for process in ON_ALL_NODES
+        for endpoint in endpoints_of(run, process)
+        if not run.shows_node(endpoint.node)
+    ]
+    return {endpoint.pod for endpoint in endpoints}, {node_ip(run, endpoint.node) for endpoint in endpoints}
 
 
 @lru_cache(maxsize=2**17)
@@ -153,11 +164,16 @@ def _drops_group(job: ScrapeConfig, labels: Pairs, known: tuple[str, ...]) -> bo
 
 
 @lru_cache(maxsize=2**16)
-def _request(job: ScrapeConfig, of_group: Pairs, own: Pairs) -> Request | None:
-    """Source: PopulateLabels in prometheus scrape/target.go."""
+def _request(job: ScrapeConfig, group_labels: Pairs, target_labels: Pairs) -> Request | None:
+    """Relabel one discovered target, or return None if it is dropped.
+
+    Source: PopulateLabels in prometheus scrape/target.go.
+    """
     defaults = {"job": job.job_name, PATH: job.metrics_path, SCHEME: job.scheme}
     defaults |= {f"__param_{name}": value for name, value in job.params.items()}
-    labels = relabeled(defaults | {name: value for name, value in (*of_group, *own) if value}, job.relabelings)
+    labels = relabeled(
+        defaults | {name: value for name, value in (*group_labels, *target_labels) if value}, job.relabelings
+    )
     if labels is None or ADDRESS not in labels or "/" in labels[ADDRESS]:
         return None
     public = {"instance": labels[ADDRESS]} | {name: value for name, value in labels.items() if name[:2] != "__"}
@@ -170,29 +186,34 @@ def _usual_port(request: Request) -> int:
 
 
 def _at_origin(run: Run, origin: Discovered, request: Request) -> tuple[Endpoint, str] | None:
-    """The endpoint that discovery meant, and why it does not answer; None where *request* goes elsewhere."""
+    """Return the endpoint that discovery found and the reason why it does not answer ("" if it does).
+
+    Return None if relabeling redirected *request* to another address.
+    """
     if origin.endpoint is not None:
         return (origin.endpoint, "") if request.address == dict(origin.labels)[ADDRESS] else None
     host, port = host_and_port(request.address)
     if origin.pod == NONE or host != pod_ip(run, origin.pod):
         return None
-    template, usual = template_of(run, origin.pod), _usual_port(request)
-    declared = {own.number for own in ports_of(template)}
+    template, default_port = template_of(run, origin.pod), _usual_port(request)
+    declared = {declared_port.number for declared_port in ports_of(template)}
     if template.host_network and port and port not in declared:
-        taken = addressed(run, host, port, from_pod=NONE)
-        if not taken.doubt and taken.routes:
+        on_host = addressed(run, host, port, from_pod=NONE)
+        if not on_host.doubt and on_host.routes:
             return None
-    is_open = port or usual in declared
-    doubt = "" if is_open else f"it has no port, and its pod does not declare {usual}, so it is assumed to be down"
-    return endpoint_of(run, origin.pod, port or usual), doubt
+    is_open = port or default_port in declared
+    assumption = (
+        "" if is_open else f"it has no port, and its pod does not declare {default_port}, so it is assumed to be down"
+    )
+    return endpoint_of(run, origin.pod, port or default_port), assumption
 
 
 def _through_api_server(run: Run, request: Request, from_pod: int) -> Destination:
-    """Where the proxy of the API server passes *request* on to."""
-    is_passed = all_of(runs(run, from_pod), reaches_api_server(run, from_pod))
+    """Resolve a *request* that the API server proxies to a node, pod or Service."""
+    is_proxied = all_of(runs(run, from_pod), reaches_api_server(run, from_pod))
     if (match := NODE_PROXY.fullmatch(request.path)) and match[1] in run.state.node_index:
         return _asked(
-            addressed(run, match[1], int(match[2] or PORTS[KUBELET][0]), from_pod=NONE), match[3], "", is_passed
+            addressed(run, match[1], int(match[2] or PORTS[KUBELET][0]), from_pod=NONE), match[3], "", is_proxied
         )
     if match := OTHER_PROXY.fullmatch(request.path):
         namespace, resource, name, port, path = match.groups()
@@ -200,10 +221,10 @@ def _through_api_server(run: Run, request: Request, from_pod: int) -> Destinatio
             destination = addressed(run, f"{name}.{namespace}.svc", int(port or 80), from_pod=NONE)
         else:
             endpoints = [endpoint_of(run, pod, int(port or 80)) for pod in run.once(_pods).get((namespace, name), ())]
-            destination = Destination(tuple(Route(one, reaches(run, NONE, one)) for one in endpoints))
-        return _asked(destination, path, request.probed, is_passed)
-    doubt = f"the backend of {request.path} is unknown; it is assumed to be up while the API server is"
-    return Destination((Route(Endpoint(), is_passed),), doubt)
+            destination = Destination(tuple(Route(endpoint, reaches(run, NONE, endpoint)) for endpoint in endpoints))
+        return _asked(destination, path, request.probed, is_proxied)
+    assumption = f"the backend of {request.path} is unknown; it is assumed to be up while the API server is"
+    return Destination((Route(Endpoint(), is_proxied),), assumption)
 
 
 def _pods(run: Run) -> Mapping[tuple[str, str], list[int]]:
@@ -213,9 +234,10 @@ def _pods(run: Run) -> Mapping[tuple[str, str], list[int]]:
     return pods
 
 
-def _asked(destination: Destination, path: str, probed: str, is_passed: Signal) -> Destination:
+def _asked(destination: Destination, path: str, probed: str, condition: Signal) -> Destination:
+    """Set *path* and the probe target on each route of *destination*, and limit it to when *condition* is 1."""
     routes = (
-        Route(endpoint._replace(path=path, target=probed), all_of(answered, is_passed))
+        Route(endpoint._replace(path=path, target=probed), all_of(answered, condition))
         for endpoint, answered in destination.routes
     )
     return destination._replace(routes=tuple(routes))

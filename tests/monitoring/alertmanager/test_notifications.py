@@ -18,7 +18,7 @@ from gxsim.monitoring.alertmanager.posted_alerts import Post
 from gxsim.monitoring.base.spans import NEVER
 from gxsim.monitoring.config.alert_matchers import matchers_of
 from gxsim.monitoring.config.alertmanager_configuration import routing_of
-from gxsim.monitoring.rules.activation import Activation, Evaluated
+from gxsim.monitoring.rules.alert_states import Activation, Evaluated
 from gxsim.monitoring.scraper import scraped
 from tests.support.paths import TESTS
 

@@ -7,8 +7,8 @@ import subprocess
 import numpy as np
 import pytest
 
+from gxsim.monitoring.promql.series import Vectors
 from gxsim.monitoring.promql.templates import render, template_problem, uses_value
-from gxsim.monitoring.promql.vectors import Vectors
 
 LABELS = {"__name__": "load", "instance": "db-1.shop.example:9100", "job": "node exporter", "size": "2048"}
 VALUE = 1234567.891

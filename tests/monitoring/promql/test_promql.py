@@ -9,15 +9,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.model.prometheus.labels import pattern_of
-from gxsim.monitoring.promql.durations import duration_ms
+from gxsim.monitoring.promql.aggregations import label_hash
 from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.label_hash import xxh64
+from gxsim.monitoring.promql.go_time import duration_ms
 from gxsim.monitoring.promql.notation import series_of
 from gxsim.monitoring.promql.range_functions import range_functions
-from gxsim.monitoring.promql.series import Series
+from gxsim.monitoring.promql.series import NotSupported, QueryError, Series
 from gxsim.monitoring.promql.store import Store
 from gxsim.monitoring.promql.syntax import parse
-from gxsim.monitoring.promql.vectors import NotSupported, QueryError
 from tests.support.paths import SHARED
 from tests.support.promql_scripts import outcomes, parts_of
 
@@ -179,4 +178,6 @@ def test_patterns_that_go_refuses_are_refused(pattern):
 
 
 def test_the_hash_of_labels_is_xxh64():
-    assert (xxh64(b""), xxh64(b"abc")) == (0xEF46DB3751D8E999, 0x44BC2CF5AD770999)
+    assert label_hash(()) == 0xEF46DB3751D8E999
+    assert label_hash((("__name__", "up"), ("job", "cart"))) == 0x724D09E0DCA8D0F0
+    assert label_hash((("a", "x" * 300),)) == 0x7334729F4D20EA0B

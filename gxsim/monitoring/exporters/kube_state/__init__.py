@@ -1,1 +1,4 @@
-"""kube-state-metrics: the objects of the cluster as the API server has them, whatever is true of them."""
+"""Metrics of kube-state-metrics, which reports objects as the API server stores them, even if that is outdated.
+
+Start with ``server`` for the exporter and ``families`` for the building blocks.
+"""

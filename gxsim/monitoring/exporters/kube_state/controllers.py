@@ -1,4 +1,4 @@
-"""Each controller object over a run: what it was asked for, which pods it had, and when its status was written."""
+"""The history of each workload object over a run: its specs, its pods, and when its status was written."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -28,7 +28,7 @@ from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus, events_b
 
 
 class Controller:
-    """The controller object in *row* of the owners, with the *specs* that it has had."""
+    """The workload object in owner *row*, with the *specs* that it has had."""
 
     def __init__(self, run: Run, row: int, specs: Versions[OwnerSpec]):
         self.run, self.row, self.owner, self._specs = run, row, run.state.owners[row], specs
@@ -37,10 +37,10 @@ class Controller:
 
     @cached_property
     def versions(self) -> Versions[Owner]:
-        """The object with each of its specs."""
+        """The object at each change of its spec."""
         versions: list[tuple[float, Owner | None]] = []
-        for number, (time_s, spec) in enumerate(self._specs):
-            if spec is not None and not (number and _is_same(spec, self._specs[number - 1][1])):
+        for index, (time_s, spec) in enumerate(self._specs):
+            if spec is not None and not (index and _is_same(spec, self._specs[index - 1][1])):
                 replicas, template, workload, deleted = spec
                 owner = replace(self.owner, replicas=replicas, template=template, workload=workload, deleted=False)
                 versions.append((time_s, None if deleted else owner))
@@ -48,12 +48,12 @@ class Controller:
 
     @cached_property
     def pods(self) -> list[PodStatus]:
-        """Its own pods and those of the controllers that it made."""
+        """The pods of the object and of its children, such as the ReplicaSets of a Deployment."""
         return [*self.own_pods, *(pod for child in self.children for pod in child.own_pods)]
 
     @cached_property
     def object(self) -> KubeObject:
-        """Its series begin with those of the first of its pods that are unready at the start."""
+        """The identifying labels and the lifetime. If pods are unready at the start, it appears with the first."""
         kind, name = kind_and_name(self.owner)
         shown_s = min((pod.shown_s for pod in self.pods if pod.is_unready_at_start), default=-np.inf)
         labels = {"namespace": self.owner.namespace, "job_name" if kind == "Job" else kind.lower(): name}
@@ -61,51 +61,52 @@ class Controller:
 
     @cached_property
     def replicas(self) -> Signal:
-        """``spec.replicas``."""
+        """The value of ``spec.replicas``."""
         return over_time(self.versions, lambda owner: owner.replicas)
 
     @cached_property
     def generation(self) -> Signal:
-        """1 at first, and one more with each change of its spec."""
+        """The value of ``metadata.generation``, which starts at 1."""
         return steps([time_s for time_s, _ in self.versions], np.arange(len(self.versions)) + 1)
 
     @property
     def events(self) -> list[Event]:
         return self.run.once(events_by_object).get((self.owner.kind, self.owner.key), [])
 
-    def count(self, counts: Callable[[PodStatus], Signal]) -> Signal:
-        """How many of its pods *counts* is 1 for."""
-        return summed(map(counts, self.pods))
+    def count(self, condition: Callable[[PodStatus], Signal]) -> Signal:
+        """Count its pods for which the signal that *condition* returns is 1."""
+        return summed(map(condition, self.pods))
 
     def is_available(self, pod: PodStatus) -> Signal:
-        """1 while *pod* has been Ready for ``minReadySeconds``."""
+        """Return a signal that is 1 while *pod* has been Ready for ``minReadySeconds``."""
         return pod.ready_for(self.owner.workload.min_ready_s)
 
-    def with_revision(self, name_of: Callable[[Owner], str]) -> dict[str, Signal]:
-        """When its template has each name."""
-        whens = defaultdict[str, list[Signal]](list)
-        for owner, when in periods(self.versions):
-            whens[name_of(owner)].append(when)
-        return {name: summed(each) for name, each in whens.items()}
+    def with_revision(self, revision_name: Callable[[Owner], str]) -> dict[str, Signal]:
+        """Map each revision name, as computed by *revision_name*, to a signal that is 1 while it is current."""
+        signals = defaultdict[str, list[Signal]](list)
+        for owner, is_current in periods(self.versions):
+            signals[revision_name(owner)].append(is_current)
+        return {name: summed(parts) for name, parts in signals.items()}
 
     def status(self, signal: Signal) -> Signal:
-        """*signal* as far as the controller manager was there to write it."""
+        """Return *signal* as the status shows it, frozen while the controller manager is down."""
         return signal.held(self.run.once(controllers_up))
 
 
 def _is_same(spec: OwnerSpec, other: OwnerSpec | None) -> bool:
+    """Return True if both specs have the same replicas and otherwise identical objects."""
     return other is not None and spec[0] == other[0] and all(a is b for a, b in zip(spec[1:], other[1:], strict=True))
 
 
 def controllers_up(run: Run) -> Signal:
-    """1 while the controller manager writes the status of objects."""
+    """Return a signal that is 1 while the controller manager updates the status of objects."""
     return run.level("controllers_up", before=1)
 
 
 def controllers(run: Run) -> dict[int, Controller]:
-    """All controller objects by row."""
+    """Return the history of every workload object, by owner row."""
     specs = versions_by_key(run.timeline.objects.owners)
-    by_row = {row: Controller(run, row, own) for row, own in specs.items()}
+    by_row = {row: Controller(run, row, versions) for row, versions in specs.items()}
     for controller in by_row.values():
         if controller.owner.parent != NO_OWNER:
             by_row[controller.owner.parent].children.append(controller)
@@ -116,40 +117,47 @@ def controllers(run: Run) -> dict[int, Controller]:
 
 
 def of_kind(run: Run, kind: str) -> list[Controller]:
-    """The objects of one *kind*, without what stands in for controllers of other kinds."""
-    return [one for one in run.once(controllers).values() if one.owner.kind == kind == kind_and_name(one.owner)[0]]
+    """Return the workloads of *kind*, excluding stand-ins for controllers of other kinds."""
+    return [
+        workload
+        for workload in run.once(controllers).values()
+        if workload.owner.kind == kind == kind_and_name(workload.owner)[0]
+    ]
 
 
 OfController = Callable[[Controller], Iterable[Exposed]]
 
 
-def families(kind: str, of_controllers: dict[str, OfController]) -> dict[str, Family]:
-    """The metrics of the objects of one *kind*, whose names are given without ``kube_KIND_``, and its labels."""
+def families(kind: str, metrics: dict[str, OfController]) -> dict[str, Family]:
+    """Build the metric families of *kind*, including ``kube_KIND_labels``.
 
-    def family(of_controller: OfController) -> Family:
-        return lambda run: (series for one in run.once(of_kind, kind) for series in of_controller(one))
+    *metrics* is keyed by the metric name without the prefix ``kube_KIND_``.
+    """
+
+    def family(metric: OfController) -> Family:
+        return lambda run: (series for workload in run.once(of_kind, kind) for series in metric(workload))
 
     labels = stated(lambda owner: [(object_labels(owner.workload.labels), 1)])
-    return {f"kube_{kind.lower()}_{name}": family(one) for name, one in {"labels": labels, **of_controllers}.items()}
+    return {f"kube_{kind.lower()}_{name}": family(metric) for name, metric in {"labels": labels, **metrics}.items()}
 
 
 def stated(samples: Callable[[Owner], Iterable[Sample]]) -> OfController:
-    """The series of what the spec says."""
+    """Build a metric from the *samples* that each version of the spec gives."""
     return lambda controller: controller.object.of_versions(controller.versions, samples)
 
 
 def spec(value: Callable[[Owner], float | None]) -> OfController:
-    """The series of one number of the spec."""
+    """Build a metric with one number from the spec. If *value* returns None, there is no sample."""
     return stated(lambda owner: [({}, value(owner))])
 
 
 def status(signal: Callable[[Controller], Signal]) -> OfController:
-    """The series of one number of the status."""
+    """Build a metric with one number from the status."""
     return lambda controller: [controller.object.series(controller.status(signal(controller)))]
 
 
 def owner_reference(controller: Controller) -> Iterator[Exposed]:
-    """The series that names the controller of a ReplicaSet or Job."""
+    """Yield the series that names the owner of a ReplicaSet or Job."""
     owner, named = controller.owner, ("", "")
     if owner.parent != NO_OWNER:
         named = kind_and_name(controller.run.state.owners[owner.parent])

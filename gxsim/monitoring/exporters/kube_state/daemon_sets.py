@@ -1,4 +1,4 @@
-"""The metrics of DaemonSets; their status as updateDaemonSetStatus in kubernetes pkg/controller/daemon has it."""
+"""DaemonSet metrics. The status follows updateDaemonSetStatus in kubernetes pkg/controller/daemon."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -36,28 +36,31 @@ COUNTS = (
 
 
 def _should_run(run: Run, template: PodTemplate, node: int) -> Signal:
-    """When a pod of *template* belongs on *node*: not while it is unreachable, unless NoSchedule is tolerated."""
-    stated = run.state.nodes[node]
-    if template.node_name not in ("", stated.name) or not selects_node(template, stated):
+    """Return a signal that is 1 while a pod of *template* belongs on *node*.
+
+    It does not belong on an unreachable node unless it tolerates the NoSchedule taint.
+    """
+    node_spec = run.state.nodes[node]
+    if template.node_name not in ("", node_spec.name) or not selects_node(template, node_spec):
         return NEVER
-    refusals = [
-        negated(is_there)
-        for taint, is_there in taints_of(run, node)
+    untainted = [
+        negated(is_present)
+        for taint, is_present in taints_of(run, node)
         if taint.effect != "PreferNoSchedule" and not is_tolerated(taint, daemon_tolerations(template))
     ]
-    return all_of(run.column("node_exists", node), *refusals)
+    return all_of(run.column("node_exists", node), *untainted)
 
 
 def _of_nodes(daemon_set: Controller) -> Iterator[tuple[Signal, ...]]:
-    """What each node adds to the ``COUNTS``."""
+    """Yield the contribution of each node to the status fields in ``COUNTS``, in that order."""
     run, on_node = daemon_set.run, defaultdict[int, list[PodStatus]](list)
     for pod in daemon_set.pods:
         on_node[int(run.state.pod_ordinal[pod.row])].append(pod)
-    templates = [(owner.template, when) for owner, when in periods(daemon_set.versions)]
+    templates = [(owner.template, is_current) for owner, is_current in periods(daemon_set.versions)]
     is_updated = daemon_set.with_revision(revision_name)
     for node in range(len(run.state.nodes)):
         pods = on_node[node]
-        desired = one_of(all_of(when, _should_run(run, template, node)) for template, when in templates)
+        desired = one_of(all_of(is_current, _should_run(run, template, node)) for template, is_current in templates)
         has_pod = one_of(pod.exists for pod in pods)
         misscheduled = all_of(run.column("node_exists", node), negated(desired), has_pod)
         ready = all_of(desired, one_of(pod.ready for pod in pods))
@@ -70,8 +73,9 @@ def _of_nodes(daemon_set: Controller) -> Iterator[tuple[Signal, ...]]:
 
 
 def _counts(run: Run, row: int) -> dict[str, Signal]:
-    of_nodes = list(_of_nodes(run.once(controllers)[row]))
-    return {name: summed(counts[position] for counts in of_nodes) for position, name in enumerate(COUNTS)}
+    """Return the status fields of the DaemonSet in owner *row*, by name."""
+    per_node = list(_of_nodes(run.once(controllers)[row]))
+    return {name: summed(counts[position] for counts in per_node) for position, name in enumerate(COUNTS)}
 
 
 def _count(name: str) -> OfController:

@@ -1,4 +1,4 @@
-"""The metrics of Deployments and ReplicaSets; their status as calculateStatus in kubernetes pkg/controller has it."""
+"""Deployment and ReplicaSet metrics. The status follows calculateStatus in kubernetes pkg/controller."""
 
 from collections.abc import Iterator
 from operator import attrgetter
@@ -20,7 +20,7 @@ from gxsim.monitoring.exporters.kube_state.controllers import (
 from gxsim.monitoring.exporters.kube_state.families import STATUSES, equal_to, negated, over_time, summed
 
 PROGRESS_REASONS = ("ReplicaSetUpdated", "NewReplicaSetAvailable", "ProgressDeadlineExceeded")
-UPDATING, COMPLETE, LATE = range(3)  # positions in it
+UPDATING, COMPLETE, LATE = range(3)  # Indices into PROGRESS_REASONS.
 
 
 def _present(controller: Controller) -> Signal:
@@ -41,31 +41,36 @@ def _unavailable(deployment: Controller) -> Signal:
 
 
 def _updated(deployment: Controller) -> Signal:
+    """Count the active pods in the ReplicaSet that matches the current template."""
     state, rows = deployment.run.state, [child.row for child in deployment.children]
 
-    def name_of_set(owner: Owner) -> str:
+    def current_set_name(owner: Owner) -> str:
         row = current_set(state, owner, rows)
         return "" if row is None else state.owners[row].name
 
-    is_new = deployment.with_revision(name_of_set)
+    is_new = deployment.with_revision(current_set_name)
     sets = [child for child in deployment.children if child.owner.name in is_new]
     return summed(_present(child).during(is_new[child.owner.name], 0) for child in sets)
 
 
 def _bounds(owner: Owner) -> tuple[int, int] | None:
-    """maxSurge and maxUnavailable in pods; None without a rolling update."""
+    """Return maxSurge and maxUnavailable as numbers of pods, or None for the Recreate strategy."""
     workload = owner.workload
     is_rolling = workload.update_strategy != "Recreate"
     return bounds(owner.replicas, workload.max_surge, workload.max_unavailable) if is_rolling else None
 
 
 def _progress(deployment: Controller) -> Signal:
-    """The position of the reason of the condition Progressing; what is lost after a rollout does not change it."""
+    """Return the reason of the Progressing condition as an index into PROGRESS_REASONS.
+
+    Pods that fail after a completed rollout do not change it.
+    """
     present, updated, available = _present(deployment), _updated(deployment), _available(deployment)
     late_s = [event.time_s for event in deployment.events if event.reason == PROGRESS_REASONS[LATE]]
     counts = (deployment.replicas, present, updated, available)
     times_s = np.unique(np.concatenate([late_s, *(count.times_s for count in counts)]))
-    reason, reasons, before = COMPLETE if deployment.owner.workload.was_available else UPDATING, [], (np.inf, 0, np.inf)
+    reason = COMPLETE if deployment.owner.workload.was_available else UPDATING
+    reasons, before = [], (np.inf, 0, np.inf)
     for time_s, desired, pods, new, ready in zip(times_s, *(count.at(times_s) for count in counts), strict=True):
         has_moved = new > before[0] or pods - new != before[1] or ready > before[2]
         if desired == pods == new == ready:
@@ -80,8 +85,9 @@ def _progress(deployment: Controller) -> Signal:
 
 
 def _conditions(deployment: Controller) -> Iterator[Exposed]:
-    least = over_time(deployment.versions, lambda owner: owner.replicas - (_bounds(owner) or (0, 0))[1])
-    has_enough = deployment.status(combined(np.greater_equal, _available(deployment), least))
+    """Yield ``kube_deployment_status_condition`` for the Available and Progressing conditions."""
+    min_available = over_time(deployment.versions, lambda owner: owner.replicas - (_bounds(owner) or (0, 0))[1])
+    has_enough = deployment.status(combined(np.greater_equal, _available(deployment), min_available))
     progress = deployment.status(_progress(deployment))
     cases = [
         ("Available", "MinimumReplicasAvailable", "true", has_enough),
@@ -89,8 +95,8 @@ def _conditions(deployment: Controller) -> Iterator[Exposed]:
     ]
     for position, reason in enumerate(PROGRESS_REASONS):
         cases.append(("Progressing", reason, "false" if position == LATE else "true", equal_to(progress, position)))
-    for condition, reason, value, when in cases:
-        shown = constant(STATUSES.index(value)).during(when)
+    for condition, reason, value, is_current in cases:
+        shown = constant(STATUSES.index(value)).during(is_current)
         yield from deployment.object.one_hot("status", STATUSES, shown, condition=condition, reason=reason)
 
 

@@ -1,4 +1,4 @@
-"""The metrics of Jobs and CronJobs (kube-state-metrics internal/store/job.go and cronjob.go)."""
+"""Job and CronJob metrics (kube-state-metrics internal/store/job.go and cronjob.go)."""
 
 from collections.abc import Iterable, Iterator
 from operator import attrgetter
@@ -30,26 +30,31 @@ from gxsim.monitoring.exporters.kube_state.families import (
 from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus
 
 FAILURE_REASONS = ("BackoffLimitExceeded", "DeadlineExceeded", "Evicted")  # jobFailureReasons in job.go
-LONGEST_PERIOD_S = 366 * 86400.0  # of a schedule whose last time is looked for
+LONGEST_PERIOD_S = 366 * 86400.0  # How far back the last scheduled time is searched.
 
 
 def _final(job: Controller) -> JobStatus:
+    """Return the status of *job* at the end of the run."""
     return job.run.state.records.take(Jobs).statuses.get(job.row) or JobStatus()
 
 
 def _has_ended(job: Controller, *, complete: bool | None = None) -> Signal:
-    """1 from its final condition on, if that is as *complete* says."""
+    """Return a signal that is 1 once *job* has finished. If *complete* is set, the outcome must match it."""
     final = _final(job)
     return since(final.ended_s) if final.ended_s is not None and complete in (None, final.complete) else NEVER
 
 
 def _final_condition(job: Controller, *, complete: bool) -> Iterator[Exposed]:
+    """Yield the Complete or Failed condition of *job*, which exists only once it has that outcome."""
     ended = job.object._replace(exists=all_of(job.object.exists, _has_ended(job, complete=complete)))
     return ended.condition(ALWAYS)
 
 
 def _ended_pods(job: Controller, *, succeeded: bool) -> Signal:
-    """How many pods have succeeded, or else failed or were deleted; never more than the Job counts in the end."""
+    """Count the pods of *job* that have succeeded or, without *succeeded*, failed or been deleted.
+
+    The count never exceeds that of the Job's final status.
+    """
 
     def has_ended(pod: PodStatus) -> Signal:
         active, has_succeeded = pod.is_active, pod.phase.values[-1] == PHASE_SUCCEEDED
@@ -63,7 +68,7 @@ def _ended_pods(job: Controller, *, succeeded: bool) -> Signal:
 
 
 def _failed_pods(job: Controller) -> Iterator[Exposed]:
-    """Once the Job has failed for a known reason, that reason is 1 in place of the count."""
+    """Yield ``kube_job_status_failed``. Once the Job fails for a known reason, that reason replaces the count."""
     count, end = _ended_pods(job, succeeded=False), _final(job).end
     has_reasons = all_of(_has_ended(job, complete=False), above_zero(count))
     for reason in FAILURE_REASONS:
@@ -72,18 +77,22 @@ def _failed_pods(job: Controller) -> Iterator[Exposed]:
 
 
 def _time(job: Controller, time_s: float | None) -> Iterator[Exposed]:
+    """Yield a series with the Unix time of *time_s* from then on, or nothing if it is None."""
     if time_s is not None:
         yield job.object.series(constant(unix_s(job.run, time_s)).during(since(time_s)))
 
 
-def _latest(times_s: Iterable[tuple[float, float]], before: float | None) -> Signal:
-    """The time since 1970 that comes with the last of *times_s*, each a pair of when it is written and its value."""
-    pairs = sorted(times_s)
+def _latest(updates: Iterable[tuple[float, float]], before: float | None) -> Signal:
+    """Build a signal from *updates*, pairs of a time of the run and the Unix timestamp written then.
+
+    Before the first it is *before*, or absent if that is None.
+    """
+    pairs = sorted(updates)
     return steps([at_s for at_s, _ in pairs], [value for _, value in pairs], ABSENT if before is None else before)
 
 
 def _last_schedule(cron_job: Controller) -> Signal:
-    """The Jobs of the run are named after the minute in which they were due."""
+    """Return ``lastScheduleTime``. Jobs created in the run are named after the minute in which they were due."""
     made = (job.owner for job in cron_job.children if job.owner.created_s >= 0)
     due = [(job.created_s, job.name.rpartition("-")[2]) for job in made]
     minutes = ((at_s, 60.0 * int(minute)) for at_s, minute in due if minute.isdecimal())
@@ -91,7 +100,7 @@ def _last_schedule(cron_job: Controller) -> Signal:
 
 
 def _schedule_of(cron_job: Controller) -> Schedule | None:
-    """None where its time zone is unknown."""
+    """Parse the schedule of *cron_job*. Return None if its time zone is unknown."""
     cron = cron_job.owner.workload.cron
     assert cron is not None
     try:
@@ -101,7 +110,10 @@ def _schedule_of(cron_job: Controller) -> Schedule | None:
 
 
 def _last_due_unix_s(cron_job: Controller) -> float | None:
-    """When a CronJob of a manifest was last due before the run; None for one that has a status, or is new."""
+    """Return when a CronJob from a manifest was last due before the run.
+
+    Return None if it is a live object, created during the run, or suspended.
+    """
     owner, schedule, start_unix_s = cron_job.owner, _schedule_of(cron_job), unix_s(cron_job.run, 0.0)
     if owner.workload.uid or owner.created_s > 0 or _is_suspended(owner) or schedule is None:
         return None
@@ -112,9 +124,9 @@ def _last_due_unix_s(cron_job: Controller) -> float | None:
 def _next_schedule(cron_job: Controller) -> Iterator[Exposed]:
     if (schedule := _schedule_of(cron_job)) is None:
         return
-    made_unix_s = unix_s(cron_job.run, max(cron_job.owner.created_s, 0.0))
+    created_unix_s = unix_s(cron_job.run, max(cron_job.owner.created_s, 0.0))
     due = combined(
-        lambda lasts: [schedule.after(made_unix_s if np.isnan(last) else last) for last in lasts],
+        lambda lasts: [schedule.after(created_unix_s if np.isnan(last) else last) for last in lasts],
         _last_schedule(cron_job),
     )
     yield cron_job.object.series(due.during(equal_to(over_time(cron_job.versions, _is_suspended), 0)))

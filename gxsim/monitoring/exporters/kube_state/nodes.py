@@ -25,7 +25,10 @@ PRESSURES = {"MemoryPressure": "memory-pressure", "DiskPressure": "disk-pressure
 
 
 def nodes(run: Run) -> list[KubeObject]:
-    """The nodes by row; one that is not Ready in a snapshot has series only since it is so."""
+    """Return a KubeObject per node row.
+
+    A node that is not Ready in a snapshot has series only since that transition.
+    """
     return [
         KubeObject({"node": node.name}, all_of(run.column("node_exists", row), _unchanged(run, node)))
         for row, node in enumerate(run.state.nodes)
@@ -33,11 +36,12 @@ def nodes(run: Run) -> list[KubeObject]:
 
 
 def _unchanged(run: Run, node: Node) -> Signal:
+    """Return a signal that is 1 from the time since which the snapshot vouches for the condition of *node*."""
     return since(-np.inf if node.ready else snapshot_s(run, node.condition_since_unix_s))
 
 
 def taints_of(run: Run, node: int) -> list[tuple[Taint, Signal]]:
-    """Each taint that *node* has had, and when."""
+    """Return each taint that *node* ever has, with a signal that is 1 while it is present."""
     name = run.state.nodes[node].name
     return [
         (taint, run.level("taint", name, taint.key, taint.effect))
@@ -46,7 +50,10 @@ def taints_of(run: Run, node: int) -> list[tuple[Taint, Signal]]:
 
 
 def _conditions(run: Run) -> Iterator[Exposed]:
-    """All are Unknown with Ready (tryUpdateNodeHealth in kubernetes pkg/controller/nodelifecycle)."""
+    """Yield the Ready and pressure conditions of each node.
+
+    All become Unknown together with Ready (tryUpdateNodeHealth in kubernetes pkg/controller/nodelifecycle).
+    """
     for row, node in enumerate(run.once(nodes)):
         ready = run.column("node_ready", row)
         yield from node.one_hot("status", STATUSES, ready, condition="Ready")
@@ -58,8 +65,8 @@ def _conditions(run: Run) -> Iterator[Exposed]:
 
 def _taints(run: Run) -> Iterator[Exposed]:
     for row, node in enumerate(run.once(nodes)):
-        for taint, is_there in taints_of(run, row):
-            yield node.while_so(is_there, key=taint.key, value=taint.value, effect=taint.effect)
+        for taint, is_present in taints_of(run, row):
+            yield node.while_so(is_present, key=taint.key, value=taint.value, effect=taint.effect)
 
 
 def _unschedulable(run: Run) -> Iterator[Exposed]:
@@ -67,9 +74,11 @@ def _unschedulable(run: Run) -> Iterator[Exposed]:
 
 
 def _info(run: Run) -> Iterator[Exposed]:
-    for row, (node, stated) in enumerate(zip(run.once(nodes), run.state.nodes, strict=True)):
-        labels = {"kubelet_version": stated.kubelet_version, "provider_id": stated.provider_id}
-        yield node.series(ALWAYS, internal_ip=node_ip(run, row), pod_cidr=next(iter(stated.pod_networks), ""), **labels)
+    for row, (node, node_spec) in enumerate(zip(run.once(nodes), run.state.nodes, strict=True)):
+        labels = {"kubelet_version": node_spec.kubelet_version, "provider_id": node_spec.provider_id}
+        yield node.series(
+            ALWAYS, internal_ip=node_ip(run, row), pod_cidr=next(iter(node_spec.pod_networks), ""), **labels
+        )
 
 
 def _roles(node: Node) -> Iterator[Sample]:
@@ -77,9 +86,11 @@ def _roles(node: Node) -> Iterator[Sample]:
 
 
 def _stated(samples: Callable[[Node], Iterable[Sample]]) -> Family:
+    """Build a metric from the *samples* of each node's static fields."""
+
     def family(run: Run) -> Iterator[Exposed]:
-        for node, stated in zip(run.once(nodes), run.state.nodes, strict=True):
-            yield from node.of_versions([(0.0, stated)], samples)
+        for node, node_spec in zip(run.once(nodes), run.state.nodes, strict=True):
+            yield from node.of_versions([(0.0, node_spec)], samples)
 
     return family
 

@@ -1,4 +1,4 @@
-"""What the API has of each pod and of its containers over a run."""
+"""The status of each pod and its containers over a run, as the API server stores it."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -17,11 +17,11 @@ from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, combined, sinc
 from gxsim.monitoring.exporters.kube_state.families import KubeObject, negated, snapshot_s
 
 WAITING, RUNNING, TERMINATED = "waiting", "running", "terminated"
-PULL_FAILURES = ("ImagePullBackOff", "ErrImageNeverPull")  # reasons of Events, and of containers to wait
+PULL_FAILURES = ("ImagePullBackOff", "ErrImageNeverPull")  # Both Event reasons and container waiting reasons.
 
 
 class Exit(NamedTuple):
-    """Why containers ended, and with which code."""
+    """The reason and exit code with which containers terminated."""
 
     reason: str
     code: int
@@ -31,7 +31,7 @@ COMPLETED, OUT_OF_MEMORY, LOST = Exit("Completed", 0), Exit("OOMKilled", EXIT_KI
 
 
 class ContainerStatus(NamedTuple):
-    """The *state* of containers with its *reason*, and the exit before it."""
+    """The *state* of a pod's containers with its *reason*, and their previous termination."""
 
     state: str
     reason: str = ""
@@ -39,7 +39,10 @@ class ContainerStatus(NamedTuple):
 
 
 class PodStatus:
-    """The pod in *row*. Its series begin at ``shown_s``: a snapshot does not say what an unready pod was before."""
+    """The history of the pod in *row*.
+
+    Its series start at ``shown_s``, because a snapshot does not reveal the earlier state of an unready pod.
+    """
 
     def __init__(self, run: Run, row: int):
         state = run.state
@@ -55,6 +58,7 @@ class PodStatus:
         self.object = KubeObject(labels, all_of(self.exists, since(self.shown_s)))
 
     def _unready_s(self) -> float:
+        """Return the time of the run since which the pod is known to be unready, or -inf if always."""
         pod, created_s = self.of_input, float(self.run.state.pod_created_s[self.row])
         created_s = -np.inf if created_s == LONG_AGO_S else created_s
         if pod is None or self.run.state.details.pod_crashes_after_s[self.row] < np.inf:
@@ -63,39 +67,39 @@ class PodStatus:
 
     @cached_property
     def is_bound(self) -> Signal:
-        """1 from when it has a node on."""
+        """A signal that is 1 once the pod is bound to a node."""
         return combined(lambda node: node >= 0, self.node)
 
     @cached_property
     def on_node(self) -> KubeObject:
-        """The pod while it has a node, and so a status of its containers."""
+        """The pod while it is bound to a node and therefore has container statuses."""
         return self.object._replace(exists=all_of(self.object.exists, self.is_bound))
 
     @cached_property
     def is_kept(self) -> Signal:
-        """1 while it exists and is not being deleted."""
+        """A signal that is 1 while the pod exists and is not terminating."""
         return all_of(self.exists, negated(self.run.column("pod_terminating", self.row)))
 
     @cached_property
     def is_unfinished(self) -> Signal:
-        """1 while it exists and has neither succeeded nor failed."""
+        """A signal that is 1 while the pod exists and has neither succeeded nor failed."""
         return all_of(self.exists, combined(lambda phase: phase <= PHASE_RUNNING, self.phase))
 
     @cached_property
     def is_active(self) -> Signal:
-        """1 while controllers count it as a replica."""
+        """A signal that is 1 while controllers count the pod as a replica."""
         return all_of(self.is_kept, self.is_unfinished)
 
     @cached_property
     def is_healthy(self) -> Signal:
-        """1 while it is Ready and not being deleted."""
+        """A signal that is 1 while the pod is Ready and not terminating."""
         return all_of(self.is_kept, self.ready)
 
-    def ready_for(self, least_s: float) -> Signal:
-        """1 while it has been Ready for at least *least_s*."""
-        if not least_s or len(self.ready.values) == 1:
+    def ready_for(self, min_s: float) -> Signal:
+        """Return a signal that is 1 while the pod has been Ready for at least *min_s* seconds."""
+        if not min_s or len(self.ready.values) == 1:
             return self.ready
-        spans = [(from_s + least_s, to_s) for from_s, to_s in self.ready.intervals() if from_s + least_s < to_s]
+        spans = [(from_s + min_s, to_s) for from_s, to_s in self.ready.intervals() if from_s + min_s < to_s]
         points = [
             (time_s, value) for span in spans for time_s, value in zip(span, (1, 0), strict=True) if time_s < np.inf
         ]
@@ -103,36 +107,44 @@ class PodStatus:
 
     @cached_property
     def is_reported(self) -> Signal:
-        """1 while its kubelet tells the API server what its containers do."""
+        """A signal that is 1 while the kubelet can report the pod's container status to the API server."""
         node = int(self.node.values[-1])
         return self.run.once(_reports, node) if node >= 0 else ALWAYS
 
     @cached_property
     def events(self) -> list[Event]:
-        """Its Events, without those of other pods of its name."""
+        """The Events of this pod, excluding those of other pods with the same name."""
         named = self.run.once(events_by_object).get(("Pod", self.run.state.pod_key(self.row)), ())
-        lives = self.exists.intervals() if named else ()
-        return [event for event in named for from_s, to_s in lives if from_s <= event.time_s < to_s]
+        lifetimes = self.exists.intervals() if named else ()
+        return [event for event in named for from_s, to_s in lifetimes if from_s <= event.time_s < to_s]
 
     @property
     def controller(self) -> tuple[str, str]:
-        """The kind and name in its owner reference; empty for a bare pod."""
+        """The kind and name in its owner reference, or empty strings for a bare pod."""
         if self.of_input is not None and self.of_input.owner is not None:
             return self.of_input.owner.kind, self.of_input.owner.name
         return ("", "") if self.owner == NO_OWNER else kind_and_name(self.run.state.owners[self.owner])
 
     @cached_property
     def containers(self) -> Mapping[ContainerStatus, Signal]:
-        """Each status that its containers were reported to have, and when; gxsim lets all start and end together."""
+        """A signal for each reported container status that is 1 meanwhile. All containers start and exit together."""
         times_s, statuses = zip(*self._container_changes(), strict=True)
         distinct = dict.fromkeys(statuses)
-        return {one: steps(times_s, [one == other for other in statuses]).held(self.is_reported) for one in distinct}
+        return {
+            status: steps(times_s, [status == other for other in statuses]).held(self.is_reported)
+            for status in distinct
+        }
 
     def _container_changes(self) -> Iterator[tuple[float, ContainerStatus]]:
-        """The first exit shows as terminated, one that a back-off follows as CrashLoopBackOff."""
+        """Yield the time and new status at each change of the pod's containers.
+
+        A first exit shows as terminated. An exit that is followed by a back-off shows as CrashLoopBackOff.
+        """
         running, kubelet = self.run.column("pod_running", self.row), self.run.case.model.kubelet
         pulls = {event.time_s: event.reason for event in self.events if event.reason in PULL_FAILURES}
-        times_s = sorted({*running.times_s.tolist(), *self.phase.times_s.tolist(), *(max(t, 1e-6) for t in pulls)})
+        times_s = sorted(
+            {*running.times_s.tolist(), *self.phase.times_s.tolist(), *(max(pull_s, 1e-6) for pull_s in pulls)}
+        )
         status, exit_now, exited_s = ContainerStatus(WAITING, self._first_reason()), None, -np.inf
         for time_s, next_s in zip(times_s, [*times_s[1:], np.inf], strict=True):
             phase, last_exit = self.phase.at(time_s), status.last_exit
@@ -143,9 +155,9 @@ class PodStatus:
                 status = ContainerStatus(TERMINATED, ended.reason, last_exit)
             elif phase == PHASE_RUNNING and exit_now is None:
                 exit_now = self._exit_at(time_s)
-                again = time_s < 0 or max(time_s, 0.0) - exited_s <= kubelet.crash_backoff_reset_s
+                is_repeated = time_s < 0 or max(time_s, 0.0) - exited_s <= kubelet.crash_backoff_reset_s
                 exited_s = -np.inf if exit_now == LOST else max(time_s, 0.0)
-                if exit_now == LOST or not again:
+                if exit_now == LOST or not is_repeated:
                     yield time_s, (status := ContainerStatus(TERMINATED, exit_now.reason, last_exit))
                     time_s += kubelet.crash_backoff_s + kubelet.restart_s
                 if exit_now == LOST or time_s >= next_s:
@@ -157,7 +169,7 @@ class PodStatus:
             yield time_s, status
 
     def _first_reason(self) -> str:
-        """Why its containers wait before their first start."""
+        """Return the reason why the containers wait before their first start."""
         shown = self.of_input.waiting if self.of_input else ""
         if self.run.state.details.pod_stuck[self.row] and not shown:
             shown = self.run.once(_waiting_of_owners).get(self.owner, "")
@@ -167,6 +179,7 @@ class PodStatus:
         return STARTING[1] if is_initialising else shown or STARTING[0]
 
     def _exit_at(self, time_s: float) -> Exit:
+        """Return the reason and code of the container exit at *time_s*."""
         node = int(self.node.at(time_s))
         if any(event.reason == "OOMKilling" and event.time_s == time_s for event in self.events):
             return OUT_OF_MEMORY
@@ -177,17 +190,17 @@ class PodStatus:
 
 
 def pod_statuses(run: Run) -> list[PodStatus]:
-    """The status of each pod, by row."""
+    """Return the history of every pod, by row."""
     return [PodStatus(run, row) for row in range(len(run.state.pod_names))]
 
 
 def pod_uid(run: Run, pod: int) -> str:
-    """The uid of the *pod* in the input, or one that tells it from others of its name."""
+    """Return the UID of *pod* from the input, or a generated one that differs between pods of the same name."""
     return run.state.uid_of_input(pod) or str(uuid5(NAMESPACE_OID, str(run.state.pod_draw_key[pod])))
 
 
 def kind_and_name(owner: Owner) -> tuple[str, str]:
-    """Those of the object in the cluster, also where *owner* stands in for one that the input lacks."""
+    """Return the kind and name of *owner* in the cluster, even if it stands in for an object that the input lacks."""
     workload = owner.workload
     if owner.parent == NO_OWNER and workload.owner is not None and not (workload.source or workload.uid):
         return workload.owner.kind, workload.owner.name
@@ -195,7 +208,7 @@ def kind_and_name(owner: Owner) -> tuple[str, str]:
 
 
 def events_by_object(run: Run) -> dict[tuple[str, str], list[Event]]:
-    """The Events of the run by the kind and the name of their object."""
+    """Group the Events of the run by the kind and name of their object."""
     events = defaultdict[tuple[str, str], list[Event]](list)
     for event in run.timeline.events:
         events[event.kind, event.name].append(event)
@@ -203,12 +216,13 @@ def events_by_object(run: Run) -> dict[tuple[str, str], list[Event]]:
 
 
 def _reports(run: Run, node: int) -> Signal:
+    """Return a signal that is 1 while the kubelet of *node* can report to the API server."""
     stopped = (negated(run.column(quantity, node)) for quantity in ("node_down", "node_kubelet_down"))
     return all_of(*stopped, run.level("apiserver_up", before=1))
 
 
 def _waiting_of_owners(run: Run) -> dict[int, str]:
-    """Why the pods of a snapshot do not start, by their owner; its new pods fail alike."""
+    """Map owner rows to the reason why their pods in the snapshot do not start. New pods fail the same way."""
     pods = run.once(pod_statuses)[: len(run.state.cluster.pods)]
     waiting = (
         (pod.owner, pod.of_input.waiting) for pod in pods if pod.of_input and pod.phase.values[0] == PHASE_PENDING

@@ -1,4 +1,4 @@
-"""When a pod was created, scheduled, started and Ready, as kube-state-metrics internal/store/pod.go exposes it."""
+"""Pod timestamps as signals in Unix seconds, as kube-state-metrics internal/store/pod.go exposes them."""
 
 import numpy as np
 
@@ -13,55 +13,55 @@ ASSUMED_AGE = "a pod whose times the input lacks, as one of a manifest, is three
 
 
 def created_time(pod: PodStatus) -> Signal:
-    """Its ``creationTimestamp``."""
+    """Return the ``creationTimestamp`` of *pod*."""
     return _latest(pod, _created_s(pod), np.empty(0))
 
 
 def scheduled_time(pod: PodStatus) -> Signal:
-    """When it got its node."""
+    """Return the time at which *pod* was bound to its node."""
     return _first(pod, "scheduled_unix_s", pod.is_bound)
 
 
 def start_time(pod: PodStatus) -> Signal:
-    """Its ``startTime``: when its kubelet first reported it."""
+    """Return the ``startTime`` of *pod*, when its kubelet first reported it."""
     return _first(pod, "start_s", all_of(pod.is_bound, pod.is_reported))
 
 
 def ready_time(pod: PodStatus) -> Signal:
-    """When it last became Ready, while it is."""
+    """Return the time at which *pod* last became Ready. It is absent while the pod is not Ready."""
     return _latest(pod, _before_run_s(pod, "ready_since_unix_s"), rises_s(pod.ready)).during(pod.ready)
 
 
 def container_start_time(pod: PodStatus) -> Signal:
-    """When its containers last started, as its kubelet has reported it."""
+    """Return the time at which the containers of *pod* last started, as reported by its kubelet."""
     return _latest(pod, _before_run_s(pod, "started_unix_s"), pod.run.starts_s(pod.row)).held(pod.is_reported)
 
 
 def _of_input_s(pod: PodStatus, field: str) -> float:
-    """The time in *field* of the pod of the input on the clock of the run; -inf where it has none."""
+    """Return the timestamp *field* of the input pod in seconds of the run, or -inf if it has none."""
     return snapshot_s(pod.run, None if pod.of_input is None else getattr(pod.of_input, field))
 
 
 def _created_s(pod: PodStatus) -> float:
-    if np.isfinite(stated_s := _of_input_s(pod, "created_unix_s")):
-        return stated_s
+    if np.isfinite(input_s := _of_input_s(pod, "created_unix_s")):
+        return input_s
     created_s = float(pod.run.state.pod_created_s[pod.row])
     return -HISTORY_S if created_s == LONG_AGO_S else created_s
 
 
 def _before_run_s(pod: PodStatus, field: str) -> float:
-    """The time in *field*, else that of its creation."""
+    """Return the timestamp *field* of the input pod in seconds of the run, but not before its creation."""
     return max(_of_input_s(pod, field), _created_s(pod))
 
 
 def _first(pod: PodStatus, field: str, condition: Signal) -> Signal:
-    """When *condition* first held; *field* says it where that was before the run."""
+    """Return the time at which *condition* first held. If that was before the run, take it from the input's *field*."""
     for from_s, _ in condition.intervals():
         return _latest(pod, max(from_s, _created_s(pod)) if from_s > 0 else _before_run_s(pod, field), np.empty(0))
     return constant(ABSENT)
 
 
 def _latest(pod: PodStatus, first_s: float, later_s: Floats) -> Signal:
-    """The last of *first_s* and *later_s* in seconds since 1970; absent before *first_s*."""
+    """Return the most recent of *first_s* and *later_s* in Unix seconds. It is absent before *first_s*."""
     times = steps(later_s, [unix_s(pod.run, time_s) for time_s in later_s.tolist()], unix_s(pod.run, first_s))
     return times.during(since(first_s))

@@ -38,7 +38,7 @@ OfPod = Callable[[PodStatus], Iterable[Exposed]]
 
 
 def _by_node(pod: PodStatus) -> Iterator[tuple[str, Signal]]:
-    """The values of the label ``node``, and when it has each."""
+    """Yield each value of the ``node`` label of *pod* ("" while Pending), with a signal that is 1 meanwhile."""
     for node in dict.fromkeys(pod.node.values.astype(int).tolist()):
         yield "" if node == PENDING else pod.run.state.nodes[node].name, equal_to(pod.node, node)
 
@@ -47,14 +47,15 @@ def _info(pod: PodStatus) -> Iterator[Exposed]:
     kind, name = pod.controller
     labels = {"created_by_kind": kind, "created_by_name": name, "priority_class": pod.template.priority_class_name}
     labels["host_network"] = str(pod.template.host_network).lower()
-    for node, is_there in _by_node(pod):
-        ips = (
-            {"pod_ip": pod_ip(pod.run, pod.row), "host_ip": node_ip(pod.run, int(pod.node.values[-1]))} if node else {}
-        )
-        yield pod.object.while_so(is_there, node=node, **labels, **ips)
+    for node, is_current in _by_node(pod):
+        ips = {}
+        if node:
+            ips = {"pod_ip": pod_ip(pod.run, pod.row), "host_ip": node_ip(pod.run, int(pod.node.values[-1]))}
+        yield pod.object.while_so(is_current, node=node, **labels, **ips)
 
 
 def _deletion(pod: PodStatus) -> Iterator[Exposed]:
+    """Yield the ``deletionTimestamp`` of *pod*, the end of its grace period, while it terminates."""
     state = pod.run.state
     if np.isfinite(deleted_s := state.pod_deleted_s[pod.row] + state.pod_grace_s[pod.row]):
         terminating = pod.run.column("pod_terminating", pod.row)
@@ -75,7 +76,8 @@ def _unschedulable(pod: PodStatus) -> Iterator[Exposed]:
 
 def _claims(pod: PodStatus) -> Iterator[Exposed]:
     volumes = {
-        (one.get("persistentVolumeClaim") or {}).get("claimName"): one.get("name") for one in pod.template.volumes
+        (source.get("persistentVolumeClaim") or {}).get("claimName"): source.get("name")
+        for source in pod.template.volumes
     }
     for claim in pod.template.claims:
         volume = volumes.get(claim) or claim.removesuffix(f"-{pod.object.labels['pod']}")
@@ -87,32 +89,36 @@ def _qos_class(pod: PodStatus) -> Iterator[Exposed]:
     return pod.object.one_hot("qos_class", QOS_CLASSES, constant(position))
 
 
-def _resources(stated: Callable[[Container], Mapping[str, int]]) -> OfPod:
-    def of_pod(pod: PodStatus) -> Iterator[Exposed]:
-        for node, is_there in _by_node(pod):
+def _resources(get_resources: Callable[[Container], Mapping[str, int]]) -> OfPod:
+    """Build a metric with the requests or limits that *get_resources* returns for each container."""
+
+    def metric(pod: PodStatus) -> Iterator[Exposed]:
+        for node, is_current in _by_node(pod):
             for container in pod.template.containers:
-                for labels, amount in amounts(stated(container)):
-                    signal = constant(amount).during(is_there)
+                for labels, amount in amounts(get_resources(container)):
+                    signal = constant(amount).during(is_current)
                     yield pod.object.series(signal, container=container.name, node=node, **labels)
 
-    return of_pod
+    return metric
 
 
 def _of_containers(pod: PodStatus, signal: Signal, **labels: str) -> Iterator[Exposed]:
-    return (pod.on_node.series(signal, container=one.name, **labels) for one in pod.template.containers)
+    """Yield *signal* once for each container of *pod*, while the pod is bound."""
+    return (pod.on_node.series(signal, container=container.name, **labels) for container in pod.template.containers)
 
 
 def _container_info(pod: PodStatus) -> Iterator[Exposed]:
-    for one in pod.template.containers:
-        yield pod.on_node.series(container=one.name, image=one.image, image_spec=one.image)
+    for container in pod.template.containers:
+        yield pod.on_node.series(container=container.name, image=container.image, image_spec=container.image)
 
 
 def _in_state(pod: PodStatus, state: str) -> Signal:
-    return one_of(when for status, when in pod.containers.items() if status.state == state)
+    """Return a signal that is 1 while the containers of *pod* are in *state*."""
+    return one_of(is_current for status, is_current in pod.containers.items() if status.state == state)
 
 
 def _ready(pod: PodStatus) -> Iterator[Exposed]:
-    """The node controller clears the pod's condition, and leaves the status of its containers."""
+    """Yield container readiness. The node controller clears the pod's condition but not its container statuses."""
     return _of_containers(pod, all_of(pod.ready.held(pod.is_reported), _in_state(pod, RUNNING)))
 
 
@@ -126,27 +132,30 @@ def _restarts(pod: PodStatus) -> Iterator[Exposed]:
 
 
 def _of_status(samples: Callable[[ContainerStatus], Iterable[Sample]]) -> OfPod:
-    def of_pod(pod: PodStatus) -> Iterator[Exposed]:
-        periods = defaultdict[tuple[tuple[tuple[str, str], ...], float], list[Signal]](list)
-        for status, when in pod.containers.items():
-            for labels, value in samples(status):
-                periods[tuple(labels.items()), value or 0].append(when)
-        for (pairs, level), whens in periods.items():
-            yield from _of_containers(pod, constant(level).during(one_of(whens)), **dict(pairs))
+    """Build a per-container metric from the *samples* of each container status."""
 
-    return of_pod
+    def metric(pod: PodStatus) -> Iterator[Exposed]:
+        periods = defaultdict[tuple[tuple[tuple[str, str], ...], float], list[Signal]](list)
+        for status, is_current in pod.containers.items():
+            for labels, value in samples(status):
+                periods[tuple(labels.items()), value or 0].append(is_current)
+        for (pairs, level), signals in periods.items():
+            yield from _of_containers(pod, constant(level).during(one_of(signals)), **dict(pairs))
+
+    return metric
 
 
 def _reason_in(state: str) -> OfPod:
     return _of_status(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
 
 
-def _family(of_pod: OfPod) -> Family:
-    return lambda run: (series for pod in run.once(pod_statuses) if run.shows_pod(pod.row) for series in of_pod(pod))
+def _family(metric: OfPod) -> Family:
+    """Apply the per-pod *metric* to every pod in focus."""
+    return lambda run: (series for pod in run.once(pod_statuses) if run.shows_pod(pod.row) for series in metric(pod))
 
 
-def _time(time_of: Callable[[PodStatus], Signal]) -> OfPod:
-    return lambda pod: [pod.object.series(time_of(pod))]
+def _time(get_time: Callable[[PodStatus], Signal]) -> OfPod:
+    return lambda pod: [pod.object.series(get_time(pod))]
 
 
 def _is_in(state: str) -> OfPod:
@@ -188,4 +197,4 @@ _OF_PODS: dict[str, OfPod] = {
         lambda status: [({}, status.last_exit.code)] if status.last_exit else []
     ),
 }
-FAMILIES: dict[str, Family] = {name: _family(of_pod) for name, of_pod in _OF_PODS.items()}
+FAMILIES: dict[str, Family] = {name: _family(metric) for name, metric in _OF_PODS.items()}

@@ -1,4 +1,4 @@
-"""The metrics of HorizontalPodAutoscalers, PodDisruptionBudgets and namespaces."""
+"""Metrics of HPAs, PDBs and namespaces."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -34,12 +34,18 @@ TARGET_TYPES = {UTILIZATION: "utilization", AVERAGE_VALUE: "average", VALUE: "va
 
 
 def _autoscalers(run: Run) -> list[tuple[KubeObject, Versions[Autoscaler]]]:
-    named = applied(run, lambda policies: {(one.target[1], one.name): one for one in policies.cluster.autoscalers})
-    return [(existing(own, namespace=key[0], horizontalpodautoscaler=key[1]), own) for key, own in named.items()]
+    named = applied(run, lambda policies: {(hpa.target[1], hpa.name): hpa for hpa in policies.cluster.autoscalers})
+    return [
+        (existing(versions, namespace=key[0], horizontalpodautoscaler=key[1]), versions)
+        for key, versions in named.items()
+    ]
 
 
 def _of_autoscalers(samples: Callable[[Autoscaler], Iterable[Sample]]) -> Family:
-    return lambda run: (series for one, own in run.once(_autoscalers) for series in one.of_versions(own, samples))
+    """Build a metric from the *samples* of each version of each HPA."""
+    return lambda run: (
+        series for hpa, versions in run.once(_autoscalers) for series in hpa.of_versions(versions, samples)
+    )
 
 
 def _scale_target(autoscaler: Autoscaler) -> Iterator[Sample]:
@@ -53,18 +59,23 @@ def _target_metrics(autoscaler: Autoscaler) -> Iterator[Sample]:
 
 
 def _scaled_replicas(run: Run) -> Iterator[Exposed]:
-    """The replicas that the target is asked for, not its pods (reconcileAutoscaler in pkg/controller/podautoscaler)."""
+    """Yield the ``spec.replicas`` of each HPA's target, not its pod count.
+
+    Source: reconcileAutoscaler in pkg/controller/podautoscaler.
+    """
     targets = {
-        one.owner.workload.full_key: one for one in run.once(controllers).values() if one.owner.parent == NO_OWNER
+        workload.owner.workload.full_key: workload
+        for workload in run.once(controllers).values()
+        if workload.owner.parent == NO_OWNER
     }
-    for autoscaler, versions in run.once(_autoscalers):
-        scaled = ((targets.get(version.target), when) for version, when in periods(versions))
-        replicas = summed(target.replicas.during(when, 0) for target, when in scaled if target is not None)
-        yield autoscaler.series(replicas.held(run.once(controllers_up)))
+    for hpa, versions in run.once(_autoscalers):
+        scaled = ((targets.get(version.target), is_current) for version, is_current in periods(versions))
+        replicas = summed(target.replicas.during(is_current, 0) for target, is_current in scaled if target is not None)
+        yield hpa.series(replicas.held(run.once(controllers_up)))
 
 
 class BudgetStatus(NamedTuple):
-    """The fields of the status of a PodDisruptionBudget, under the names of their metrics."""
+    """The status fields of a PDB, named like their metrics."""
 
     current_healthy: Signal
     desired_healthy: Signal
@@ -79,47 +90,59 @@ def _pods_by_template(run: Run) -> dict[int, list[PodStatus]]:
     return dict(pods)
 
 
-def _expected_pods(run: Run, budget: PodDisruptionBudget, pods: list[PodStatus]) -> Signal:
-    if not goes_by_scale(budget):
+def _expected_pods(run: Run, pdb: PodDisruptionBudget, pods: list[PodStatus]) -> Signal:
+    """Return ``expectedPods`` of *pdb*: the scale of the owners of its *pods*, or else their number."""
+    if not goes_by_scale(pdb):
         return summed(pod.exists for pod in pods)
-    state, of_owner = run.state, defaultdict[int, list[Signal]](list)
+    state, by_owner = run.state, defaultdict[int, list[Signal]](list)
     owners = {pod.owner for pod in pods} - {NO_OWNER}
     if without_scale(state, owners, any_static=any(state.details.pod_static[pod.row] for pod in pods)):
         return NEVER
     for pod in pods:
-        of_owner[top_owner(state, pod.owner)].append(pod.exists)
+        by_owner[top_owner(state, pod.owner)].append(pod.exists)
     scaled = run.once(controllers)
-    return summed(scaled[row].replicas.during(one_of(own), 0) for row, own in of_owner.items() if row != NO_OWNER)
+    return summed(
+        scaled[row].replicas.during(one_of(existence), 0) for row, existence in by_owner.items() if row != NO_OWNER
+    )
 
 
-def _budget_status(run: Run, budget: PodDisruptionBudget) -> BudgetStatus:
+def _budget_status(run: Run, pdb: PodDisruptionBudget) -> BudgetStatus:
     by_template = run.once(_pods_by_template)
-    pods = [pod for template in covered_templates(run.state, budget) for pod in by_template.get(template, ())]
-    healthy, expected = summed(pod.is_healthy for pod in pods), _expected_pods(run, budget, pods)
-    desired = combined(lambda counts: [desired_healthy(budget, int(count)) for count in counts], expected)
-    allowed = combined(lambda has, needs, of: np.maximum(has - needs, 0) * (of > 0), healthy, desired, expected)
+    pods = [pod for template in covered_templates(run.state, pdb) for pod in by_template.get(template, ())]
+    healthy, expected = summed(pod.is_healthy for pod in pods), _expected_pods(run, pdb, pods)
+    desired = combined(lambda counts: [desired_healthy(pdb, int(count)) for count in counts], expected)
+    allowed = combined(
+        lambda healthy_pods, desired_pods, expected_pods: (
+            np.maximum(healthy_pods - desired_pods, 0) * (expected_pods > 0)
+        ),
+        healthy,
+        desired,
+        expected,
+    )
     return BudgetStatus(healthy, desired, expected, allowed)
 
 
 def _budgets(run: Run) -> list[tuple[KubeObject, list[tuple[BudgetStatus, Signal]]]]:
-    """Each budget with the status that follows from each of its versions, and when that holds."""
+    """Return each PDB with the status of each of its versions and a signal that is 1 while that version is current."""
     named = applied(
-        run, lambda policies: {(one.namespace, one.name): one for one in policies.cluster.disruption_budgets}
+        run, lambda policies: {(pdb.namespace, pdb.name): pdb for pdb in policies.cluster.disruption_budgets}
     )
     return [
         (
             existing(versions, namespace=namespace, poddisruptionbudget=name),
-            [(_budget_status(run, budget), when) for budget, when in periods(versions)],
+            [(_budget_status(run, pdb), is_current) for pdb, is_current in periods(versions)],
         )
         for (namespace, name), versions in named.items()
     ]
 
 
 def _of_budgets(field: Callable[[BudgetStatus], Signal]) -> Family:
+    """Build a metric from one status *field* of each PDB."""
+
     def family(run: Run) -> Iterator[Exposed]:
-        for budget, statuses in run.once(_budgets):
-            count = summed(field(status).during(when, 0) for status, when in statuses)
-            yield budget.series(count.held(run.once(controllers_up)))
+        for pdb, statuses in run.once(_budgets):
+            count = summed(field(status).during(is_current, 0) for status, is_current in statuses)
+            yield pdb.series(count.held(run.once(controllers_up)))
 
     return family
 
@@ -134,8 +157,8 @@ def _namespaces(samples: Callable[[dict[str, str]], Iterable[Sample]]) -> Family
 
 FAMILIES: dict[str, Family] = {
     "kube_horizontalpodautoscaler_info": _of_autoscalers(_scale_target),
-    "kube_horizontalpodautoscaler_spec_max_replicas": _of_autoscalers(lambda one: [({}, one.most)]),
-    "kube_horizontalpodautoscaler_spec_min_replicas": _of_autoscalers(lambda one: [({}, one.least)]),
+    "kube_horizontalpodautoscaler_spec_max_replicas": _of_autoscalers(lambda hpa: [({}, hpa.most)]),
+    "kube_horizontalpodautoscaler_spec_min_replicas": _of_autoscalers(lambda hpa: [({}, hpa.least)]),
     "kube_horizontalpodautoscaler_spec_target_metric": _of_autoscalers(_target_metrics),
     "kube_horizontalpodautoscaler_status_current_replicas": _scaled_replicas,
     "kube_horizontalpodautoscaler_status_desired_replicas": _scaled_replicas,

@@ -1,4 +1,4 @@
-"""The metric ``kube_resourcequota``: the bounds of each quota, and what is used of them."""
+"""The ``kube_resourcequota`` metric: the hard limits of each ResourceQuota and their usage."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -31,11 +31,11 @@ API_VERSIONS = {
     "Job": "batch/v1",
     "CronJob": "batch/v1",
     "ReplicationController": "v1",
-}  # of other controllers: apps/v1
+}  # Other controllers are in apps/v1.
 
 
 def _written(policies: Policies) -> dict[tuple[str, str], Object]:
-    """The ResourceQuota objects by namespace and name, with the bounds that were written in the run."""
+    """Return the ResourceQuota manifests by namespace and name, with the limits that were set during the run."""
     quotas = {(namespace_of(quota), name_of(quota)): quota for quota in policies.cluster.quotas}
     for (namespace, name), hard in policies.quota_bounds.items():
         before = quotas.get((namespace, name), {"metadata": {"name": name}})
@@ -44,24 +44,27 @@ def _written(policies: Policies) -> dict[tuple[str, str], Object]:
 
 
 def _is_charged(pod: PodStatus) -> Signal:
-    """A pod that never ends counts until its grace period has passed twice (QuotaV1Pod in pkg/quota/v1/evaluator)."""
+    """Return a signal that is 1 while *pod* counts against quotas.
+
+    A pod stuck terminating counts until twice its grace period has passed (QuotaV1Pod in pkg/quota/v1/evaluator).
+    """
     state = pod.run.state
     over_s = float(state.pod_deleted_s[pod.row] + 2 * state.pod_grace_s[pod.row])
-    return (
-        all_of(pod.is_unfinished, negated(since(over_s))) if over_s < pod.run.timeline.horizon_s else pod.is_unfinished
-    )
+    if over_s < pod.run.timeline.horizon_s:
+        return all_of(pod.is_unfinished, negated(since(over_s)))
+    return pod.is_unfinished
 
 
 def _charged(run: Run) -> dict[str, list[tuple[Object, Signal]]]:
-    """By namespace: the objects that gxsim has, as quotas see them, each with how many of it there are."""
-    objects, of_template = defaultdict[str, list[tuple[Object, Signal]]](list), defaultdict[int, list[Signal]](list)
+    """Return, per namespace, the manifest of each kind of object that quotas count and its number over time."""
+    objects, by_template = defaultdict[str, list[tuple[Object, Signal]]](list), defaultdict[int, list[Signal]](list)
     for pod in run.once(pod_statuses):
-        of_template[int(run.state.pod_template[pod.row])].append(_is_charged(pod))
-    for row, charged in of_template.items():
+        by_template[int(run.state.pod_template[pod.row])].append(_is_charged(pod))
+    for row, charged in by_template.items():
         objects[run.state.templates[row].namespace].append((run.state.templates[row].manifest, summed(charged)))
     claims: dict[str, list[tuple[float, Claim | None]]] = versions_by_key(run.timeline.objects.claims)
-    for claim, when in (period for versions in claims.values() for period in periods(versions)):
-        objects[claim.namespace].append((claim.manifest, when))
+    for claim, is_current in (period for versions in claims.values() for period in periods(versions)):
+        objects[claim.namespace].append((claim.manifest, is_current))
     for controller in run.once(controllers).values():
         kind, _ = kind_and_name(controller.owner)
         head = {"apiVersion": API_VERSIONS.get(kind, "apps/v1"), "kind": kind}
@@ -74,16 +77,19 @@ def _charged(run: Run) -> dict[str, list[tuple[Object, Signal]]]:
     return dict(objects)
 
 
-def _used(run: Run, namespace: str, quota: Quota, shown: Quantities) -> dict[str, Signal]:
-    """What is used of each bound; where the status has *shown* more, objects that the input lacks use the rest."""
+def _used(run: Run, namespace: str, quota: Quota, reported: Quantities) -> dict[str, Signal]:
+    """Return the usage of each resource that *quota* limits.
+
+    If the quota's status *reported* more, the difference is attributed to objects that the input lacks.
+    """
     milli: dict[str, list[Signal]] = {resource: [] for resource in quota.hard}
-    for item, count in run.once(_charged).get(namespace, ()):
-        for resource, amount in demand(quota, dict(item)).items():
+    for manifest, count in run.once(_charged).get(namespace, ()):
+        for resource, amount in demand(quota, dict(manifest)).items():
             milli[resource].append(count.scaled(round(amount.value * 1000)))
     used = {}
     for resource, parts in milli.items():
         known = summed(parts)
-        rest = max(0, round(shown[resource].value * 1000) - float(known.at(0.0))) if resource in shown else 0
+        rest = max(0, round(reported[resource].value * 1000) - float(known.at(0.0))) if resource in reported else 0
         used[resource] = combined(lambda amount, more: (amount + more) / 1000, known, constant(float(rest)))
     return used
 
@@ -91,14 +97,17 @@ def _used(run: Run, namespace: str, quota: Quota, shown: Quantities) -> dict[str
 def _quotas(run: Run) -> Iterator[Exposed]:
     for (namespace, name), versions in applied(run, _written).items():
         named = existing(versions, namespace=namespace, resourcequota=name)
-        quotas = [(time_s, quota_of(dict(written))) for time_s, written in versions if written is not None]
+        quotas = [(time_s, quota_of(dict(manifest))) for time_s, manifest in versions if manifest is not None]
         hard = named.of_versions(
-            quotas, lambda quota: (({"resource": r, "type": "hard"}, float(q.value)) for r, q in quota.hard.items())
+            quotas,
+            lambda quota: (
+                ({"resource": key, "type": "hard"}, float(limit.value)) for key, limit in quota.hard.items()
+            ),
         )
         yield from hard
         bounded = replace(quotas[-1][1], hard={key: value for _, quota in quotas for key, value in quota.hard.items()})
-        shown = read_resources(((versions[0][1] or {}).get("status") or {}).get("used"))
-        for resource, used in _used(run, namespace, bounded, shown).items():
+        reported = read_resources(((versions[0][1] or {}).get("status") or {}).get("used"))
+        for resource, used in _used(run, namespace, bounded, reported).items():
             is_bounded = steps([time_s for time_s, _ in quotas], [resource in quota.hard for _, quota in quotas])
             yield named.series(used.held(run.once(controllers_up)).during(is_bounded), resource=resource, type="used")
 

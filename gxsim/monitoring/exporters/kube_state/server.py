@@ -1,4 +1,7 @@
-"""The process kube-state-metrics: which metrics its release and its flags leave, and what it sees of the API."""
+"""The kube-state-metrics process: which metrics its version and flags enable, and what it sees of the API.
+
+Its series freeze while it cannot reach the API server.
+"""
 
 import re
 from collections.abc import Iterator
@@ -27,14 +30,18 @@ from gxsim.monitoring.scrape.reachability import reaches_api_server, runs
 
 KINDS = (nodes, pods, deployments, stateful_sets, daemon_sets, jobs, policies, quotas, volumes, services)
 TELEMETRY_PORT = "8081"  # kube-state-metrics docs/developer/cli-arguments.md
-# From its CHANGELOG.md: the releases that ended a default or a metric, and that brought a label.
+# The releases that removed a default or a metric, or added a label (kube-state-metrics CHANGELOG.md).
 LABELS_ON_REQUEST, NO_ADDRESS_COUNTS, CONDITION_REASONS, ENDPOINTS_ON_REQUEST = (2, 10), (2, 14), (2, 17), (2, 18)
-# A watch lasts 5 to 10 minutes, and one that fails is tried every 30 to 60 s (client-go tools/cache/reflector.go).
+# A watch lasts 5 to 10 minutes. A failed one is retried every 30 to 60 s (client-go tools/cache/reflector.go).
 WATCH_S, RETRY_S = 450.0, 45.0
 
 
 class Selection(NamedTuple):
-    """What flags leave: *resources* and *namespaces* (none: all), patterns of names, and *labels* by resource."""
+    """The filters that the flags of kube-state-metrics set.
+
+    Empty *resources* or *namespaces* mean the default. *allowed* and *denied* are patterns of metric names. *labels* is
+    the label allowlist by resource.
+    """
 
     resources: list[str]
     namespaces: list[str]
@@ -47,28 +54,36 @@ class Selection(NamedTuple):
 def _selection(run: Run, endpoint: Endpoint) -> Selection:
     settings = settings_of(run, endpoint)
     names = ("resources", "namespaces", "namespaces-denylist", "metric-allowlist", "metric-denylist")
-    resources, own, others, allowed, denied = (re.findall("[^,]+", flag(settings, name)) for name in names)
+    resources, namespaces, denied_namespaces, allowed, denied = (
+        re.findall("[^,]+", flag(settings, name)) for name in names
+    )
     lists = re.findall(r"([\w*]+)=\[([^\]]*)\]", flag(settings, "metric-labels-allowlist"))
-    return Selection(resources, own, others, allowed, denied, {resource: keys.split(",") for resource, keys in lists})
+    return Selection(
+        resources,
+        namespaces,
+        denied_namespaces,
+        allowed,
+        denied,
+        {resource: keys.split(",") for resource, keys in lists},
+    )
 
 
 def _resource(name: str) -> str:
+    """Return the resource of a metric, such as ``pods`` for ``kube_pod_info``."""
     return f"{name.split('_')[1]}s"
 
 
-def _has_metric(name: str, selection: Selection, version: tuple[int, int] | None) -> bool:
-    """Whether the metric is exposed; an unknown *version* is a current one, with the flags that a metric needs."""
+def _has_metric(name: str, filters: Selection, version: tuple[int, int] | None) -> bool:
+    """Return True if the metric *name* is exposed. An unknown *version* is current and has the flags that it needs."""
     resource, old = _resource(name), version or (2, 0)
-    if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & selection.labels.keys():
+    if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & filters.labels.keys():
         return False
     if name.startswith("kube_endpoint_address_") and (version or NO_ADDRESS_COUNTS) >= NO_ADDRESS_COUNTS:
         return False
     is_default = resource != "endpoints" or old < ENDPOINTS_ON_REQUEST
-    is_watched = resource in selection.resources if selection.resources else is_default
+    is_watched = resource in filters.resources if filters.resources else is_default
     return (
-        is_watched
-        and not _matches(selection.denied, name)
-        and (not selection.allowed or _matches(selection.allowed, name))
+        is_watched and not _matches(filters.denied, name) and (not filters.allowed or _matches(filters.allowed, name))
     )
 
 
@@ -80,7 +95,7 @@ def _matches(patterns: list[str], name: str) -> bool:
 
 
 def _has_listed(run: Run, pod: int) -> Signal:
-    """1 once the process in *pod* has reached the API server since its start."""
+    """Return a signal that is 1 once the process in *pod* has reached the API server since it last started."""
     if pod == NONE or run.once(_sees, pod) is ALWAYS:
         return ALWAYS
     sees, running = run.once(_sees, pod), run.column("pod_running", pod)
@@ -88,26 +103,26 @@ def _has_listed(run: Run, pod: int) -> Signal:
 
 
 def _sees(run: Run, pod: int) -> Signal:
+    """Return a signal that is 1 while the process in *pod* can watch the API server."""
     api = reaches_api_server(run, pod)
     return api if api is ALWAYS else all_of(api, runs(run, pod))
 
 
 def _metric(name: str, family: Family) -> Metric:
+    """Expose *family* as the metric *name*, applying the filters, version and API connectivity of the process."""
+
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        selection, version = run.once(_selection, endpoint), release(endpoint)
-        if not _has_metric(name, selection, version):
+        filters, version = run.once(_selection, endpoint), release(endpoint)
+        if not _has_metric(name, filters, version):
             return
-        keys = selection.labels.get(_resource(name)) or selection.labels.get("*", [])
-        kept, sees, has_listed = (
-            set(map(exposed_label, keys)),
-            reaches_api_server(run, endpoint.pod),
-            _has_listed(run, endpoint.pod),
-        )
+        keys = filters.labels.get(_resource(name)) or filters.labels.get("*", [])
+        kept = set(map(exposed_label, keys))
+        sees, has_listed = reaches_api_server(run, endpoint.pod), _has_listed(run, endpoint.pod)
         lacks_reason = name == "kube_deployment_status_condition" and (version or CONDITION_REASONS) < CONDITION_REASONS
         for labels, signal in run.once(_all_series, family):
             namespace = labels.get("namespace")
             if namespace and (
-                namespace in selection.other_namespaces or namespace not in (selection.namespaces or [namespace])
+                namespace in filters.other_namespaces or namespace not in (filters.namespaces or [namespace])
             ):
                 continue
             if name.endswith("_labels") and "*" not in keys:
@@ -120,20 +135,24 @@ def _metric(name: str, family: Family) -> Metric:
 
 
 def _all_series(run: Run, family: Family) -> list[Exposed]:
-    """Those that ever have a value."""
+    """Return the series of *family* that have a value at some time."""
     return [series for series in family(run) if len(series.signal.values) > 1 or series.signal.values[0] >= 0]
 
 
 def _is_telemetry(run: Run, endpoint: Endpoint) -> bool:
-    """Whether *endpoint* is the port with the metrics about the process itself, or a proxy in front of that."""
-    own = flag(settings_of(run, endpoint), "telemetry-port") or TELEMETRY_PORT
+    """Return True if *endpoint* is the self-metrics port of the process, or a proxy in front of it."""
+    telemetry_port = flag(settings_of(run, endpoint), "telemetry-port") or TELEMETRY_PORT
     containers = containers_of(run, endpoint.pod).values() if endpoint.pod != NONE else ()
-    proxies = (one for one in containers if flag(one, "secure-listen-address").endswith(f":{endpoint.port}"))
-    return str(endpoint.port) == own or any(f":{own}" in flag(proxy, "upstream") for proxy in proxies)
+    proxies = (
+        settings for settings in containers if flag(settings, "secure-listen-address").endswith(f":{endpoint.port}")
+    )
+    return str(endpoint.port) == telemetry_port or any(
+        f":{telemetry_port}" in flag(proxy, "upstream") for proxy in proxies
+    )
 
 
 def _requests(every_s: float | None) -> Metric:
-    """The lists (None) or watches of pods, which stand for those of all resources."""
+    """Build the counter of pod watches that restart *every_s*, or of lists if None. Pods stand for all resources."""
 
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         resets_s = () if endpoint.pod == NONE else run.starts_s(endpoint.pod)

@@ -1,4 +1,4 @@
-"""The metrics of Services and their Endpoints (kube-state-metrics docs/metrics/service)."""
+"""Service and Endpoints metrics (kube-state-metrics docs/metrics/service)."""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
@@ -30,7 +30,7 @@ from gxsim.monitoring.exporters.kube_state.families import (
 
 
 class Address(NamedTuple):
-    """When the Endpoints of a Service list a *pod* as *ready*, and when as *not_ready*."""
+    """Signals that are 1 while the Endpoints of a Service list *pod* as *ready* or as *not_ready*."""
 
     pod: int
     ready: Signal
@@ -38,10 +38,16 @@ class Address(NamedTuple):
 
 
 def _services(run: Run) -> dict[tuple[str, str], Versions[Service]]:
-    return dict(applied(run, lambda policies: {(one.namespace, one.name): one for one in policies.cluster.services}))
+    return dict(
+        applied(
+            run, lambda policies: {(service.namespace, service.name): service for service in policies.cluster.services}
+        )
+    )
 
 
 def _of_services(samples: Callable[[Service], Iterable[Sample]], label: str = "service") -> Family:
+    """Build a metric from the *samples* of each version of each Service, whose name goes into *label*."""
+
     def family(run: Run) -> Iterator[Exposed]:
         for (namespace, name), versions in run.once(_services).items():
             yield from existing(versions, namespace=namespace, **{label: name}).of_versions(versions, samples)
@@ -50,21 +56,28 @@ def _of_services(samples: Callable[[Service], Iterable[Sample]], label: str = "s
 
 
 def _endpoints(run: Run) -> list[tuple[KubeObject, list[Address]]]:
-    """The Endpoints of each Service that has any; they leave out pods that are being deleted."""
+    """Return the Endpoints object of each Service with its addresses. Terminating pods are not listed."""
     services = [service for service in run.state.cluster.services if service.type != "ExternalName"]
     members, endpoints = member_rows(run.state, services), []
     for service in services:
-        lists = [(set(pods), when) for pods, when in periods([one for one in members[service.key] if one[0] < np.inf])]
-        pods = sorted({pod for own, _ in lists for pod in own})
+        lists = [
+            (set(pods), is_current)
+            for pods, is_current in periods([period for period in members[service.key] if period[0] < np.inf])
+        ]
+        pods = sorted({pod for member_pods, _ in lists for pod in member_pods})
         if run.focus and not any(map(run.shows_pod, pods)):
             continue
-        addresses = [_address(run, service, pod, one_of(when for own, when in lists if pod in own)) for pod in pods]
+        addresses = [
+            _address(run, service, pod, one_of(is_current for member_pods, is_current in lists if pod in member_pods))
+            for pod in pods
+        ]
         versions = run.once(_services)[service.namespace, service.name]
         endpoints.append((existing(versions, namespace=service.namespace, endpoint=service.name), addresses))
     return endpoints
 
 
 def _address(run: Run, service: Service, pod: int, is_selected: Signal) -> Address:
+    """Return when *pod* is a ready or not-ready address of *service*, which selects it while *is_selected* is 1."""
     endpoint = run.column("pod_endpoint", pod)
     ready = above_zero(endpoint) if service.publish_not_ready_addresses else equal_to(endpoint, ENDPOINT_READY)
     not_ready = all_of(equal_to(endpoint, ENDPOINT_NOT_READY), negated(ready))
@@ -80,6 +93,8 @@ def _addresses(run: Run) -> Iterator[Exposed]:
 
 
 def _address_count(is_counted: Callable[[Address], Signal]) -> Family:
+    """Build a metric that counts the addresses for which *is_counted* is 1, once per Service port."""
+
     def family(run: Run) -> Iterator[Exposed]:
         for endpoints, addresses in run.once(_endpoints):
             service = run.once(_services)[endpoints.labels["namespace"], endpoints.labels["endpoint"]][-1][1]

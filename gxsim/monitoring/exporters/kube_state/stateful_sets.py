@@ -1,4 +1,4 @@
-"""The metrics of StatefulSets; their status as computeReplicaStatus in kubernetes pkg/controller/statefulset has it."""
+"""StatefulSet metrics. The status follows computeReplicaStatus in kubernetes pkg/controller/statefulset."""
 
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
@@ -26,7 +26,7 @@ def _update_revisions(stateful_set: Controller) -> dict[str, Signal]:
 
 
 def _of_revisions(stateful_set: Controller, revisions: Mapping[str, Signal]) -> Signal:
-    """How many of its pods are of the one of the *revisions* that holds."""
+    """Count the pods whose revision is the one currently active in *revisions*."""
     return stateful_set.count(lambda pod: all_of(pod.is_kept, revisions.get(_revision(pod.template.labels), NEVER)))
 
 
@@ -39,17 +39,24 @@ def _updated(stateful_set: Controller) -> Signal:
 
 
 def _current_revisions(stateful_set: Controller) -> dict[str, Signal]:
-    """The update revision becomes the current one when all replicas have it and are ready (completeRollingUpdate)."""
+    """Map each revision to a signal that is 1 while it is ``currentRevision``.
+
+    The update revision becomes current once all replicas have it and are Ready (completeRollingUpdate).
+    """
     updates = _update_revisions(stateful_set)
     counts = (_present(stateful_set), _ready(stateful_set), _updated(stateful_set))
     is_complete = all_of(*(combined(np.equal, stateful_set.replicas, count) for count in counts))
     first = stateful_set.owner.workload.current_revision or next(iter(updates), "")
-    current = {name: all_of(when, is_complete).held(is_complete) for name, when in updates.items()}
+    current = {name: all_of(is_update, is_complete).held(is_complete) for name, is_update in updates.items()}
     return {**current, first: summed([current.get(first, NEVER), negated(one_of(current.values()))])}
 
 
 def _named(stateful_set: Controller, revisions: Mapping[str, Signal]) -> Iterator[Exposed]:
-    return (stateful_set.object.while_so(stateful_set.status(when), revision=name) for name, when in revisions.items())
+    """Yield a series labeled with each of *revisions* while that revision is active."""
+    return (
+        stateful_set.object.while_so(stateful_set.status(is_active), revision=name)
+        for name, is_active in revisions.items()
+    )
 
 
 FAMILIES = families(
@@ -57,12 +64,12 @@ FAMILIES = families(
     {
         **GENERATIONS,
         "replicas": spec(attrgetter("replicas")),
-        "status_current_revision": lambda one: _named(one, _current_revisions(one)),
+        "status_current_revision": lambda workload: _named(workload, _current_revisions(workload)),
         "status_replicas": status(_present),
-        "status_replicas_available": status(lambda one: one.count(one.is_available)),
-        "status_replicas_current": status(lambda one: _of_revisions(one, _current_revisions(one))),
+        "status_replicas_available": status(lambda workload: workload.count(workload.is_available)),
+        "status_replicas_current": status(lambda workload: _of_revisions(workload, _current_revisions(workload))),
         "status_replicas_ready": status(_ready),
         "status_replicas_updated": status(_updated),
-        "status_update_revision": lambda one: _named(one, _update_revisions(one)),
+        "status_update_revision": lambda workload: _named(workload, _update_revisions(workload)),
     },
 )

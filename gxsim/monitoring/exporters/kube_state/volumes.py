@@ -1,4 +1,4 @@
-"""The metrics of PersistentVolumes and PersistentVolumeClaims (kube-state-metrics docs/metrics/storage)."""
+"""PV and PVC metrics (kube-state-metrics docs/metrics/storage)."""
 
 from collections.abc import Callable, Iterable, Iterator
 
@@ -19,6 +19,8 @@ CLAIM_PHASES = ("Lost", "Bound", "Pending")
 
 
 def _of_claims(samples: Callable[[Claim], Iterable[Sample]]) -> Family:
+    """Build a metric from the *samples* of each version of each PVC."""
+
     def family(run: Run) -> Iterator[Exposed]:
         for key, versions in versions_by_key(run.timeline.objects.claims).items():
             namespace, name = split_key(key)
@@ -30,7 +32,10 @@ def _of_claims(samples: Callable[[Claim], Iterable[Sample]]) -> Family:
 
 
 def _of_volumes(samples: Callable[[Volume], Iterable[Sample]]) -> Family:
-    """A volume that is gone at the end went when it was last seen to change: with its claim."""
+    """Build a metric from the *samples* of each version of each PV.
+
+    A PV that no longer exists at the end was deleted at its last recorded change, together with its PVC.
+    """
 
     def family(run: Run) -> Iterator[Exposed]:
         for name, versions in versions_by_key(run.timeline.objects.volumes).items():
@@ -42,7 +47,10 @@ def _of_volumes(samples: Callable[[Volume], Iterable[Sample]]) -> Family:
 
 
 def _claim_phase(claim: Claim) -> Iterator[Sample]:
-    phase = "Lost" if claim.lost else "Bound" if claim.bound else "Pending"
+    if claim.lost:
+        phase = "Lost"
+    else:
+        phase = "Bound" if claim.bound else "Pending"
     return (({"phase": name}, name == phase) for name in CLAIM_PHASES)
 
 
