@@ -17,138 +17,323 @@ CLUSTER = "cluster"  # the object of a finding about all nodes together
 CUT, NOT_JUDGED = "connection", "not-judged"  # rules
 NO_ENDPOINT, NOT_READY = "no-endpoint", "not-ready"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
+CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
 
 
 class Rule(NamedTuple):
-    """What a rule reports, and the default fix. ``{name}`` in the fix stands for the finding's object."""
+    """The description of a rule, from which reports and the reference page are generated.
+
+    ``{name}`` in the default *fix* stands for the finding's object. *commands* report the rule. *error* and *warning*
+    say when a finding has that severity, and are empty if it never does.
+    """
 
     description: str
     fix: str
+    commands: tuple[str, ...]
+    error: str = ""
+    warning: str = ""
 
 
 # Findings with the same verdict are listed in this order.
 CATALOGUE = {
-    "refused": Rule("The API server rejects an object or an update", "Correct the manifest of {name}"),
+    "refused": Rule(
+        "The API server rejects an object or an update",
+        "Correct the manifest of {name}",
+        commands=(CHECK, DIFF),
+        error="A manifest or update is invalid, or its apiVersion is no longer served.",
+        warning="A field or apiVersion is unknown, or a removed apiVersion is already in use and the Kubernetes "
+        "version is unknown.",
+    ),
     "no-endpoint": Rule(
         "A Service or route has no ready endpoint, permanently or during a rollout",
         "Check the selector, ports and pods behind {name}",
+        commands=(CHECK, DIFF),
+        error="A Service is down, or a route or a dependency points at a Service or port that does not exist.",
+        warning="The pods are starting or scaled to zero, or a backend, DNS name, selector or targetPort is "
+        "probably wrong.",
     ),
-    "no-quorum": Rule("A consensus group has lost quorum", "Restore a majority of the members of {name}"),
-    "node-not-ready": Rule("A node is NotReady", "Repair {name}, or delete the Node to release its pods"),
+    "no-quorum": Rule(
+        "A consensus group has lost quorum",
+        "Restore a majority of the members of {name}",
+        commands=(CHECK,),
+        error="A majority of the members is not up.",
+        warning="The members are still starting, or are scaled to zero and nothing depends on them.",
+    ),
+    "node-not-ready": Rule(
+        "A node is NotReady",
+        "Repair {name}, or delete the Node to release its pods",
+        commands=(CHECK,),
+        error="The node has workload pods.",
+        warning="The node has only DaemonSet and static pods.",
+    ),
     "connection": Rule(
         "A NetworkPolicy denies required traffic, such as a dependency, DNS or a scrape",
         "Add a NetworkPolicy rule that allows the denied traffic of {name}",
+        commands=(CHECK, DIFF),
+        error="A declared dependency, a request path, required DNS, a quorum or ingress traffic is denied.",
+        warning="The denied traffic is inferred, optional or telemetry, or only some pods are affected.",
     ),
     "separate-databases": Rule(
         "A Service balances across databases that do not share their data",
         "Point {name} at one database, or set up replication",
+        commands=(CHECK, DIFF),
+        error="The Model declares the databases, without replicas.",
+        warning="Only the manifests suggest that the databases do not replicate.",
     ),
-    "not-ready": Rule("Pods stay Pending, are rejected or do not become Ready", "Check the events and logs of {name}"),
+    "not-ready": Rule(
+        "Pods stay Pending, are rejected or do not become Ready",
+        "Check the events and logs of {name}",
+        commands=(CHECK, DIFF),
+        error="Pods crash, cannot start, stay Pending or are rejected.",
+        warning="The pods may only be waiting (a Job, a scheduling gate, a node autoscaler), or need an object "
+        "that the input lacks.",
+    ),
     "restart": Rule(
         "A running pod could not be recreated because of admission, scheduling, a volume or the kubelet",
         "Fix what blocks new pods of {name} before the next restart",
+        commands=(CHECK, DIFF),
+        error="A replacement pod would be rejected, stay Pending or fail to start (diff checks only images).",
+        warning="The pod has no controller, or its replacement might not start as before.",
     ),
     "escalation": Rule(
-        "A compromised pod can escalate to cluster-admin", "Reduce the RBAC permissions or host access of {name}"
+        "A compromised pod can escalate to cluster-admin",
+        "Reduce the RBAC permissions or host access of {name}",
+        commands=(CHECK, DIFF),
+        error="A workload has a path to cluster-admin (in diff, a new one).",
     ),
     "node-loss": Rule(
         "A node failure takes down a Service, a workload, a quorum or the control plane",
         "Run replicas of {name} on several nodes",
+        commands=(CHECK, DIFF),
+        error="In diff, a node failure causes a new or longer outage.",
+        warning="In check, any such outage; in diff, one of a new workload or one that only scheduler scores cause.",
     ),
     "zone-loss": Rule(
         "A zone failure takes down a Service, a workload, a quorum or the control plane",
         "Spread {name} across zones",
+        commands=(DIFF,),
+        error="A zone failure causes a new or longer outage.",
+        warning="The workload is new, or only scheduler scores cause the outage.",
     ),
     "single-point": Rule(
         "One pod, PVC, node or zone is a single point of failure for other Services, request paths or a quorum",
         "Add redundancy for {name}",
+        commands=(CHECK,),
+        error="One pod or node breaks a quorum of several members, or one node runs all of several DNS pods.",
+        warning="Any other single point of failure, or one that depends on the simulated placement.",
     ),
     "expectation": Rule(
         "An expectation of the suite fails, or fails by more than before",
         "Meet the expectation for {name}, or add an exception to the suite",
+        commands=(DIFF, BENCH),
+        error="An expectation fails (in diff, newly or by more than before).",
     ),
-    "drain": Rule("A drain is blocked, or causes an outage or data loss", "Add a replica to {name}, or relax its PDB"),
+    "drain": Rule(
+        "A drain is blocked, or causes an outage or data loss",
+        "Add a replica to {name}, or relax its PDB",
+        commands=(CHECK, DIFF),
+        error="A PDB allows no eviction, or the drain of a removed node is blocked or causes an outage or data loss.",
+        warning="A PDB blocks drains only at times, or the drain of a removed node causes a lesser disruption.",
+    ),
     NOT_JUDGED: Rule(
         "The effect is unknown because variables are unset or the workload runs no pod",
         "Add the nodes, volumes or variables that {name} needs to the input",
+        commands=(CHECK, DIFF),
+        warning="A manifest needs --set-var (check), or an edited workload runs no pod before or after the change "
+        "(diff).",
     ),
     "duplicate": Rule(
-        "An object is defined twice, and the edited definition is overridden", "Keep one definition of {name}"
+        "An object is defined twice, and the edited definition is overridden",
+        "Keep one definition of {name}",
+        commands=(DIFF,),
+        warning="A later definition overrides the new or edited one.",
     ),
     "open-grant": Rule(
         "A role is bound to all users, all ServiceAccounts or a default ServiceAccount",
         "Bind the role to a dedicated ServiceAccount instead of {name}",
+        commands=(CHECK, DIFF),
+        error="All users or all ServiceAccounts get a risky permission.",
+        warning="Any other role is bound to them, to all ServiceAccounts of a namespace or to a default "
+        "ServiceAccount.",
     ),
     "power": Rule(
         "A ServiceAccount, user or group has risky RBAC permissions",
         "Remove the RBAC permissions that {name} does not need",
+        commands=(CHECK, DIFF),
+        error="A ServiceAccount is cluster-admin.",
+        warning="A subject has any other risky permission, or a workload newly mounts the token of such a "
+        "ServiceAccount.",
     ),
     "lost-permission": Rule(
-        "A ServiceAccount in use loses an RBAC permission", "Confirm that {name} no longer needs the permission"
+        "A ServiceAccount in use loses an RBAC permission",
+        "Confirm that {name} no longer needs the permission",
+        commands=(DIFF,),
+        warning="A ServiceAccount whose token pods mount can do less than before.",
     ),
-    "replicas": Rule("A workload has fewer replicas", "Keep the previous replica count of {name}"),
-    "anti-affinity": Rule("Pod anti-affinity is removed or weakened", "Restore the podAntiAffinity of {name}"),
+    "replicas": Rule(
+        "A workload has fewer replicas",
+        "Keep the previous replica count of {name}",
+        commands=(DIFF,),
+        error="The replica count drops below 2.",
+        warning="The replica count or the HPA's range shrinks, the HPA is removed, or a manifest sets fewer "
+        "replicas than the HPA keeps.",
+    ),
+    "anti-affinity": Rule(
+        "Pod anti-affinity is removed or weakened",
+        "Restore the podAntiAffinity of {name}",
+        commands=(DIFF,),
+        error="A required rule is removed or weakened.",
+        warning="A preferred rule is removed or weakened.",
+    ),
     "spread": Rule(
-        "A topology spread constraint is removed or weakened", "Restore the topologySpreadConstraints of {name}"
+        "A topology spread constraint is removed or weakened",
+        "Restore the topologySpreadConstraints of {name}",
+        commands=(DIFF,),
+        error="A DoNotSchedule constraint is removed or weakened.",
+        warning="A ScheduleAnyway constraint is removed or weakened.",
     ),
-    "budget": Rule("A PDB is removed or weakened", "Keep a PDB that protects at least one pod of {name}"),
+    "budget": Rule(
+        "A PDB is removed or weakened",
+        "Keep a PDB that protects at least one pod of {name}",
+        commands=(DIFF,),
+        error="A drain may now evict all pods at once.",
+        warning="A drain may now evict more pods at once.",
+    ),
     "pinned": Rule(
         "Selectors, taints, requests or a volume restrict a workload to one zone, one node or none",
         "Make more nodes eligible for {name}",
+        commands=(CHECK, DIFF),
+        error="No node fits the pods of a CronJob, or a change leaves a workload one zone, one node or none.",
+        warning="A workload is already pinned to one node, a node autoscaler may help a CronJob, or a DaemonSet "
+        "leaves some nodes.",
     ),
     "quota": Rule(
         "A ResourceQuota or LimitRange rejects replicas, surge pods or replacement pods",
         "Raise the quota or limit, or lower the requests of {name}",
+        commands=(CHECK, DIFF),
+        error="Replicas or replacement pods are rejected, a rollout or run stalls, or an edited limit rejects "
+        "surge pods.",
+        warning="A rollout cannot fully surge, retained history will block a later rollout or run, or an HPA "
+        "cannot reach maxReplicas.",
     ),
     "pod-security": Rule(
         "Pods violate a Pod Security Standard, or a namespace lowers its level",
         "Change the pod spec of {name} to meet the Pod Security Standard",
+        commands=(CHECK, DIFF),
+        error="The namespace enforces a level that rejects new pods.",
+        warning="Pods violate baseline where it is not enforced; in diff also a warn or audit level, or a level "
+        "is lowered.",
     ),
     "strategy": Rule(
         "The next rollout takes down more pods at once, or stalls because its surge pod does not fit",
         "Add capacity for one more pod of {name}, or set maxUnavailable: 1",
+        commands=(CHECK, DIFF),
+        error="After a change, a rollout may take all pods down at once, or an edit of the workload or the "
+        "nodes stalls it.",
+        warning="A rollout may take more pods down at once, or its surge pod does not fit for any other reason.",
     ),
-    "priority": Rule("Pods have a lower priority", "Keep the previous PriorityClass of {name}"),
-    "probe": Rule("A probe is removed, cannot run or detects failures later", "Restore a working probe in {name}"),
-    "toleration": Rule("Pods stay longer on a failed node", "Lower the tolerationSeconds of {name}"),
-    "requests": Rule("Resource requests change or are removed", "Set the requests of {name} from measured usage"),
+    "priority": Rule(
+        "Pods have a lower priority",
+        "Keep the previous PriorityClass of {name}",
+        commands=(CHECK, DIFF),
+        error="A change lowers the priority, removes the PriorityClass, or replaces a positive priority with an "
+        "unknown class.",
+        warning="The input lacks a PriorityClass that pods name or named before.",
+    ),
+    "probe": Rule(
+        "A probe is removed, cannot run or detects failures later",
+        "Restore a working probe in {name}",
+        commands=(CHECK, DIFF),
+        error="A probe is removed, or a liveness probe names a port that its container lacks.",
+        warning="A readiness or liveness probe detects a failure later than before.",
+    ),
+    "toleration": Rule(
+        "Pods stay longer on a failed node",
+        "Lower the tolerationSeconds of {name}",
+        commands=(DIFF,),
+        warning="Pods tolerate an unreachable node for longer than before.",
+    ),
+    "requests": Rule(
+        "Resource requests change or are removed",
+        "Set the requests of {name} from measured usage",
+        commands=(DIFF,),
+        error="The CPU or memory request is removed.",
+        warning="The requests change in any other way.",
+    ),
     "isolation": Rule(
         "A workload loses its network isolation, or is newly open to external hosts",
         "Restrict the traffic of {name} with a NetworkPolicy",
+        commands=(DIFF,),
+        warning="No policy isolates the ingress or egress of a workload any more, or external hosts can newly "
+        "connect to it.",
     ),
     SELECTOR: Rule(
         "A selector or port of a Service, PDB, NetworkPolicy, monitor or affinity rule matches nothing or too much",
         "Correct the selector of {name}, or delete it if it is unused",
+        commands=(CHECK, DIFF),
+        error="In check, a selector or named port misses its intended target, which breaks traffic, protection "
+        "or monitoring.",
+        warning="A selector matches nothing or too much, with no known damage (in diff, it newly matches nothing).",
     ),
     TOPOLOGY: Rule(
         "No node has a topologyKey, or all nodes have the same value",
         "Set the topologyKey of {name} to a label that differs between nodes",
+        commands=(CHECK,),
+        error="Pods stay Pending, or replicas that the rule should separate share a node or zone.",
+        warning="The rule has no effect.",
     ),
     ALERT: Rule(
         "An alerting rule refers to a namespace, job or workload that does not exist",
         "Correct the label matchers of alert {name}",
+        commands=(CHECK,),
+        error="A label matcher misspells an existing name.",
+        warning="A label matcher names something that does not exist.",
     ),
-    "preempted": Rule("Pods are preempted", "Add capacity, or raise the priority of {name}"),
+    "preempted": Rule(
+        "Pods are preempted",
+        "Add capacity, or raise the priority of {name}",
+        commands=(DIFF,),
+        warning="The change preempts more pods than a plain restart would.",
+    ),
     "held": Rule(
         "A rollout is paused or waits for pod deletion, or a CronJob or Job is suspended",
         "Resume {name} when you want the change to take effect",
+        commands=(DIFF,),
+        warning="The change does not reach all pods, or newly pauses or suspends the workload.",
     ),
     "removed": Rule(
         "A workload, Service, node, namespace or an object that pods need is removed",
         "Confirm that nothing still needs {name}",
+        commands=(DIFF,),
+        error="Pods still need the object, a removed Namespace has workloads, or the change recreates a "
+        "workload or its PVCs.",
+        warning="A workload, Service, node, last route, Secret, StorageClass or IngressClass is removed.",
     ),
     "capacity": Rule(
-        "Requests grow, or pods stay Pending with one node down (N-1)", "Add a node, or lower resource requests"
+        "Requests grow, or pods stay Pending with one node down (N-1)",
+        "Add a node, or lower resource requests",
+        commands=(CHECK, DIFF),
+        warning="The pods of a failed node do not fit (in diff, more of them than before), or total requests grow.",
     ),
     "headroom": Rule(
-        "Fewer median-sized pods fit, now or with one node down (N-1)", "Add a node, or lower resource requests"
+        "Fewer median-sized pods fit, now or with one node down (N-1)",
+        "Add a node, or lower resource requests",
+        commands=(DIFF,),
+        warning="Fewer pods fit than before the change.",
     ),
-    "cost": Rule("Node cost or the cost of requested resources rises", "Confirm that the extra cost is intended"),
+    "cost": Rule(
+        "Node cost or the cost of requested resources rises",
+        "Confirm that the extra cost is intended",
+        commands=(DIFF,),
+        warning="The monthly cost rises, and the prices of the nodes are known.",
+    ),
     "baseline": Rule(
         "A gxsim bench metric regressed from the baseline, or a case is missing",
         "Fix the regression in {name}, or accept it with gxsim bench --update",
+        commands=(BENCH,),
+        error="A metric is worse by more than its tolerance, or a case of the baseline is missing.",
     ),
 }
 RULES = {name: rule.description for name, rule in CATALOGUE.items()}
