@@ -361,7 +361,9 @@ class _Cluster:
                 is_unknown |= unmet.is_unknown
             elif delay.cause is Cause.PROCESS_ENDED:
                 pod, time_s = self._pods[delay.process], self._run.time_s(delay.process.end_ms + 1)
-                reasons.append(f"{name_of(self._run, pod)} {state_of(self._run, pod, time_s)} before it has sent it")
+                reasons.append(
+                    f"{name_of(self._run, pod)} {state_of(self._run, pod, time_s)} before sending the notification"
+                )
             else:
                 reasons.append(_reason(delay, route))
         why_not = ", then ".join(dict.fromkeys(reasons)) or "it waits for an older replica of Alertmanager to send it"

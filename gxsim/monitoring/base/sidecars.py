@@ -54,8 +54,8 @@ def notes_on_sidecars(run: Run, endpoints: Iterable[Endpoint]) -> Iterator[Note]
     ):
         reason = (
             "only the application container crashes, hangs or runs out of memory; the exporter sidecar answers "
-            f"scrapes in time until the pod or its node fails, or a {OF_ALL_CONTAINERS} takes all containers; "
-            "kube-state-metrics and cAdvisor still show them all alike"
+            f"scrapes in time until the pod or its node fails, or a {OF_ALL_CONTAINERS} stops all containers; "
+            "kube-state-metrics and cAdvisor still report the same status for every container"
         )
         yield Note(category=ASSUMED, subject=f"exporter in the pods of {listed(workloads, 3)}", reason=reason)
 

@@ -69,7 +69,7 @@ def _escaped(escape: re.Match[bytes]) -> bytes:
     code = escape[1]
     if len(code) == 1:
         if code[0] not in _GO_LETTERS:
-            raise ValueError("a backslash in quotes escapes nothing; write two for one")
+            raise ValueError("invalid escape sequence in quotes; use two backslashes for a literal one")
         return bytes([_GO_LETTERS[code[0]]])
     if code[:1] in b"uU":
         return chr(min(int(code[1:], 16), 0x110000)).encode()

@@ -24,11 +24,11 @@ def refusal_of(sender: PrometheusServer, entry: ScrapeConfig, server: Alertmanag
     """Return why *server* rejects the alerts that *sender* posts through its ``alerting`` *entry*, or None."""
     if entry.api_version == "v1" and sender.prometheus.version >= 3:
         # SupportedAlertmanagerAPIVersions in config/config.go of Prometheus.
-        reason = "Prometheus 3 does not start with api_version: v1 under alerting.alertmanagers; write v2"
+        reason = "Prometheus 3 does not start with api_version: v1 under alerting.alertmanagers; use v2"
         return Refusal(reason, is_sure=sender.version is not None)
     minor = _minor_version(server)
     if entry.api_version == "v1" and (minor is None or minor >= _WITHOUT_V1):
-        reason = f"Prometheus posts to the API v1, which Alertmanager lacks since 0.{_WITHOUT_V1}; write v2"
+        reason = f"Prometheus posts to API v1, which Alertmanager removed in 0.{_WITHOUT_V1}; use v2"
         return Refusal(reason, is_sure=minor is not None)
     served, requested = _route_prefix(server), _rooted(entry.path_prefix)
     if served is None or served == requested:
@@ -38,7 +38,7 @@ def refusal_of(sender: PrometheusServer, entry: ScrapeConfig, server: Alertmanag
     is_relabeled = any(relabeling.target_label == "__alerts_path__" for relabeling in entry.relabelings)
     if "$" in served or is_relabeled or _may_have_proxy(server):
         return Refusal(f"{reason}, unless a variable, a relabeling or a proxy makes them equal", is_sure=False)
-    return Refusal(f"{reason}; write {field}: {served} under alerting.alertmanagers")
+    return Refusal(f"{reason}; set {field}: {served} under alerting.alertmanagers")
 
 
 def _route_prefix(server: AlertmanagerServer) -> str | None:

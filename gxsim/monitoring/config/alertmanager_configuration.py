@@ -27,10 +27,10 @@ SENDS_RESOLVED = {
     **dict.fromkeys(("pagerduty", "pushover", "sns", "telegram", "victorops", "webex", "webhook"), True),
 }
 _WITHOUT_EFFECT = {
-    "global": "Prometheus gives each alert its end, and receivers are assumed to accept what is sent",
-    "templates": "the texts of notifications are not simulated",
-    "tracing": "it changes no notification",
-    "event_recorder": "it changes no notification",
+    "global": "Prometheus sets endsAt on every alert, and receivers are assumed to accept every notification",
+    "templates": "notification text is not simulated",
+    "tracing": "it does not affect notifications",
+    "event_recorder": "it does not affect notifications",
 }
 _INTERVAL_LISTS = ("mute_time_intervals", "time_intervals")
 _WAITS = ("group_wait", "group_interval", "repeat_interval")
@@ -60,10 +60,10 @@ def routing_in(part: Part) -> Routing:
     intervals = _by_name([entry for name in _INTERVAL_LISTS for entry in top[name].entries()], _time_intervals)
     root = top["route"]
     if not root["receiver"].text():
-        raise root.error('the root route needs a receiver; one that is named null needs quotes: "null"')
+        raise root.error('the root route needs a receiver; a receiver named null needs quotes: "null"')
     for name in (*_ROUTE_MATCHERS, *_ROUTE_TIMES, "continue"):
         if root[name].value:
-            raise root[name].error("the root route cannot have this field; move it to a route below")
+            raise root[name].error("the root route cannot have this field; move it to a child route")
     route = _route(root, Route(receiver=""), receivers, intervals)
     return Routing(
         route=route,
@@ -85,11 +85,11 @@ def _without_effect(top: Part, root: Route) -> Iterator[tuple[str, str]]:
     names = [receiver["name"].text() for receiver in top["receivers"].entries()]
     if unused := [name for name in names if name not in used]:
         noun = "receivers" if len(unused) > 1 else "receiver"
-        yield f"{noun} {listed(unused)}", "no route leads there"
+        yield f"{noun} {listed(unused)}", "not used by any route"
     for parent in root.walk():
         for route, following in zip(parent.routes, parent.routes[1:], strict=False):
             if not route.matchers and not route.continues:
-                reason = f"the route to {route.receiver} before it takes every alert and lacks continue: true"
+                reason = f"the preceding route to {route.receiver} matches every alert and does not set continue: true"
                 yield f"the route to {following.receiver}", reason
                 break
 
@@ -169,7 +169,7 @@ def _group_by(labels: Part) -> tuple[str, ...] | None:
     if set(names) == {"..."}:
         return None
     if "..." in names or "" in names or len(set(names)) < len(names):
-        raise labels.error(f"expected different names of labels, or '...' alone, got {list(names)}")
+        raise labels.error(f"expected distinct label names, or '...' alone, got {list(names)}")
     return names
 
 
@@ -229,7 +229,7 @@ def _minutes(times: Part) -> tuple[int, int]:
     start, end = times["start_time"].text(), times["end_time"].text()
     if not (_CLOCK.fullmatch(start) and _CLOCK.fullmatch(end) and start < end):
         problem = f"expected a start_time before an end_time, from 00:00 to 24:00, got {start!r} and {end!r}"
-        raise times.error(f"{problem}; a night is two ranges")
+        raise times.error(f"{problem}; use two ranges to cross midnight")
     return int(start[:2]) * 60 + int(start[3:]), int(end[:2]) * 60 + int(end[3:])
 
 
@@ -240,7 +240,7 @@ def _range(to_number: Callable[[str], int], example: str, text: str) -> tuple[in
     except (KeyError, ValueError):
         numbers = []
     if len(numbers) not in (1, 2) or numbers[0] > numbers[-1]:
-        raise ValueError(f"expected one value or a rising range such as {example}, got {text!r:.60}")
+        raise ValueError(f"expected one value or an ascending range such as {example}, got {text!r:.60}")
     return numbers[0], numbers[-1]
 
 
@@ -253,7 +253,9 @@ def _days_of_month(text: str) -> tuple[int, int]:
     _range(lambda part: int(part) + 28 if int(part) < 0 else int(part), "1:5 or -3:-1", text)
     first, last = int(text.partition(":")[0]), int(text.rpartition(":")[2])
     if not (0 < abs(first) <= 31 and 0 < abs(last) <= 31) or first < 0 < last:
-        raise ValueError(f"expected days from 1 to 31, or from the end of the month -31 to -1, got {text!r:.60}")
+        raise ValueError(
+            f"expected days from 1 to 31, or -31 to -1 to count from the end of the month, got {text!r:.60}"
+        )
     return first, last
 
 

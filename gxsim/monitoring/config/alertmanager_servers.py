@@ -35,7 +35,7 @@ CONFIG = "AlertmanagerConfig"
 _PATH = "/etc/alertmanager/alertmanager.yml"  # The default in the image's command.
 _KEY = "alertmanager.yaml"  # In the Secret of an operator-managed Alertmanager.
 _STRATEGIES = ("onnamespace", "onnamespaceexceptforalertmanagernamespace", "none")
-_REFUSED = "a new Alertmanager does not start with this, and a running one keeps the routes that it had before"
+_REFUSED = "a new Alertmanager fails to start with this configuration, and a running one keeps its previous routes"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -84,7 +84,7 @@ def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) 
     if owners:
         note_unselected(objects, owners, CONFIG)
     for stored in objects.unused_files(ALERTMANAGER):
-        objects.note(NO_EFFECT, stored.subject, "no Alertmanager of the input reads it", stored.source)
+        objects.note(NO_EFFECT, stored.subject, "no Alertmanager in the input reads it", stored.source)
     return servers
 
 
@@ -164,7 +164,7 @@ class _Reader:
             return self._routing(generated_file, ())
         if other_keys := self.objects.files(secret):
             self.objects.used.update(other_keys.values())
-            reason = f"the operator reads the key {_KEY}, which it lacks, and writes a route to no receiver"
+            reason = f"it lacks the key {_KEY}, so the operator generates a configuration that notifies no one"
             self.objects.note(NO_EFFECT, f"Secret {namespace}/{secret[2]}", reason, owner.source, first=True)
             _check_defaults(parts, ())
             return _merged_routing(default_configuration(), parts, owner.source)
@@ -191,7 +191,10 @@ class _Reader:
         if file is None:
             for part in parts:
                 if _lacking_default(part, ()):
-                    reason = "a receiver lacks a field; it is assumed to be under global, which the input lacks"
+                    reason = (
+                        "a receiver lacks a required field; it is assumed to be set under global, which is not in the "
+                        "input"
+                    )
                     self.objects.note(ASSUMED, subject_of(part.config), reason, part.config.source)
             return replace(_merged_routing(default_configuration(), parts, ""), lacks_root=True) if parts else None
         try:
@@ -210,7 +213,8 @@ class _Reader:
         except ScenarioError as error:
             source, _, field = error.path.partition(": ")
             reason = (
-                f"{error.problem}; it is assumed to be removed from this copy, because Alertmanager rejects such a file"
+                f"{error.problem}; it is assumed to be redacted from this copy, because Alertmanager rejects such a "
+                "file"
             )
             self.objects.note(ASSUMED, field, reason, source, first=True)
         return routing
@@ -219,7 +223,7 @@ class _Reader:
         """Translate all AlertmanagerConfigs if the input has no Alertmanager object to select them."""
         configs = [] if self.objects.of_kind("Alertmanager") else self.objects.of_kind(CONFIG)
         for config in configs:
-            reason = f"the input has no Alertmanager object that says what is selected; assumed to be part of {subject}"
+            reason = f"the input has no Alertmanager object to select it; it is assumed to be part of {subject}"
             self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return self._parts(configs, ())
 

@@ -161,11 +161,11 @@ def _meant(
         ]
         for server in named or without_service:
             if server.program:
-                reason = f"the input lacks the Service that leads there; assumed to be the pods of {server.subject}"
+                reason = f"its Service is not in the input; it is assumed to point to the pods of {server.subject}"
                 objects.note(ASSUMED, subject, reason, entry.source)
             yield server, None
     elif nearby and entry.discoveries and all(map(_is_in_cluster, hosts)):
-        reason = f"it leads to no pod of {nearby[0].subject}, whose Service is {services[nearby[0]][0].key}"
+        reason = f"it matches no pod of {nearby[0].subject}, whose Service is {services[nearby[0]][0].key}"
         objects.note(NO_EFFECT, subject, reason, entry.source, first=True)
         yield nearby[0], entry
     else:
@@ -238,12 +238,12 @@ def _missed(
     )
     is_service_known = name == OPERATED or any(service.selector is not None for service in named)
     is_certain = is_service_known and not _may_lead_on(objects, server, named)
-    relation = "which does not lead to" if is_certain else "which the input does not show to lead to"
+    relation = "which does not lead to" if is_certain else "which according to the input may not lead to"
     reason = f"alerting.alertmanagers names {addressed}, {relation} {server.subject}" + (
         f"; {alternatives} does" if alternatives else ""
     )
     if _finds(replace(entry, relabelings=(*name_filters[:1], *port_filters[:1])), endpoints):
-        reason, is_certain = f"the relabelings under alerting.alertmanagers drop each pod of {server.subject}", True
+        reason, is_certain = f"the relabelings under alerting.alertmanagers drop every pod of {server.subject}", True
     objects.note(
         NO_EFFECT if is_certain else UNKNOWN, f"Alertmanager of {sender.subject}", reason, entry.source, first=True
     )

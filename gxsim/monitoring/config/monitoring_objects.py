@@ -164,7 +164,7 @@ class MonitoringObjects:
     def note_lacking(self, key: Key, content: str) -> None:
         """Note that the input lacks the ConfigMap or Secret *key*, which holds *content*, and how to add it."""
         kind, namespace, name = key
-        reason = f"it has {content}, and the input lacks its contents"
+        reason = f"it holds {content}, but its data is not in the input"
         self.note_export(f"{kind} {namespace}/{name}", reason, f"{kind.lower()} {name} -n {namespace}", f"{name}.yaml")
 
     def note_export(self, subject: str, reason: str, resources: str, file: str) -> None:

@@ -147,7 +147,9 @@ def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequ
     if is_scaled_to_zero(owner):
         objects.note(NO_EFFECT, subject_of(owner), f"it {NO_REPLICAS}", owner.at(("spec", "replicas")), first=True)
     elif program is None:
-        reason = f"the input lacks its StatefulSet {_workload_of(owner)}, which a snapshot has; it is {ALWAYS_RUNS}"
+        reason = (
+            f"its StatefulSet {_workload_of(owner)} is not in the input (a snapshot includes it); it is {ALWAYS_RUNS}"
+        )
         objects.note(ASSUMED, subject_of(owner), reason, owner.source, first=True)
     return program
 
@@ -222,5 +224,5 @@ def _note_lacking(objects: MonitoringObjects, program: Program, path: str, file_
     if missing := [key for key in holders if not objects.files(key)]:
         objects.note_lacking(missing[0], f"the {file_format}")
     else:
-        reason = "no ConfigMap or Secret of the input has it; pass that object, or the plain file, with -f"
+        reason = "no ConfigMap or Secret in the input contains it; pass that object, or the plain file, with -f"
         objects.note(UNKNOWN, f"configuration of {program.subject}", reason, program.source, first=True)

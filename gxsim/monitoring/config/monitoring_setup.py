@@ -155,7 +155,7 @@ def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
     is_owned = any(workload.owner and workload.owner.kind == "Prometheus" for workload in case.cluster.workloads)
     is_named = any(document.kind in OPERATOR_KINDS and "spec" not in document.value for document in case.objects)
     if (is_owned or is_named) and not objects.of_kind("Prometheus"):
-        reason = "they have the rules and the jobs, and the input lacks their contents"
+        reason = "they hold the rules and jobs, but their specs are not in the input"
         objects.note_export("objects of the Prometheus operator", reason, f"{_RESOURCES} -A", "monitoring.yaml")
 
 
@@ -179,8 +179,8 @@ def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
     plain = {document.file for document in saved if document.value["metadata"].get("resourceVersion")}
     for file in dict.fromkeys(document.file for document in saved if document.file not in plain):
         reason = (
-            "it is anonymised, so a rule or job which names a namespace, a workload or a label of the cluster "
-            "matches nothing; use the snapshot with the real names"
+            "it is anonymised, so rules and jobs that name a namespace, workload or label match nothing; use the "
+            "snapshot with the real names"
         )
         objects.notes.append(Note(category=UNKNOWN, subject=file, reason=reason, files=(file,), first=True))
 
@@ -217,11 +217,11 @@ def _added_groups(
         file_groups = rule_groups(document)
         groups += file_groups
         if not any(group.rules for group in file_groups):
-            objects.note(NO_EFFECT, document.file, "it has no rule under groups", document.source, first=True)
+            objects.note(NO_EFFECT, document.file, "it has no rules under groups", document.source, first=True)
     rules = [] if objects.of_kind("Prometheus") else objects.of_kind(PROMETHEUS_RULE)
     groups += groups_of(objects, rules)
     if rules and servers:
-        reason = "the input has no Prometheus object whose ruleSelector says which are loaded; all are used"
+        reason = "the input has no Prometheus object with a ruleSelector, so all are used"
         objects.note(ASSUMED, counted(len(rules), PROMETHEUS_RULE), reason, rules[0].source, first=True)
     if not any(server.is_configured for server in servers):
         stored = objects.unused_files(RULES)
@@ -274,7 +274,7 @@ def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> Prom
     if not monitors:
         return server
     objects.used.update(monitors)
-    reason = f"the input has no Prometheus object that says which are selected; all are used for {server.subject}"
+    reason = f"the input has no Prometheus object to select them, so all are used for {server.subject}"
     objects.note(ASSUMED, counted(len(monitors), "monitor"), reason, monitors[0].source)
     reader = MonitorReader(objects, Part(monitors[0], None), replace(server.defaults, interval_s=INTERVAL_S))
     jobs = [job for monitor in monitors for job in reader.jobs(monitor)]
@@ -300,7 +300,7 @@ def _with_stock_jobs(
     else:
         named = set(jobs_named_in(added))
         jobs = [job for job in jobs if job.job_name in named]
-        cause = "it does not scrape them, and the added rules name them"
+        cause = "the added rules refer to jobs that it does not scrape"
     if names := list(dict.fromkeys(job.job_name for job in jobs)):
         reason = f"{cause}; these kube-prometheus jobs are assumed: {listed(names, len(names))}"
         objects.note(ASSUMED, f"jobs of {server.subject}", reason, server.source, first=True)
@@ -317,19 +317,22 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
     owners = objects.of_kind("Prometheus")
     for file in objects.unused_files(RULES):
         patterns = [pattern for server in servers for pattern in server.rule_files]
-        named = f"rule_files names {listed(patterns)}" if patterns else "none has it among its rule_files"
+        named = f"rule_files names {listed(patterns)}" if patterns else "no rule_files entry matches it"
         objects.note(NO_EFFECT, file.subject, f"no Prometheus loads it: {named}", file.source, first=True)
     for file in (file for file in objects.unused() if file.has_loose_rules):
-        reason = "no Prometheus loads it, and none could: rules belong in groups: [{name: …, rules: […]}]"
+        reason = (
+            "it is not a valid rule file, so no Prometheus loads it; put the rules under groups: "
+            "[{name: …, rules: […]}]"
+        )
         objects.note(NO_EFFECT, file.subject, reason, file.source, first=True)
     for kind in (PROMETHEUS_RULE, *MONITORS) if owners else ():
         note_unselected(objects, owners, kind)
     monitors = [] if owners else [monitor for kind in MONITORS for monitor in objects.of_kind(kind)]
     for monitor in (monitor for monitor in monitors if monitor not in objects.used):
-        reason = "only a Prometheus of the operator reads it, and the input has no Prometheus object"
+        reason = "only an operator-managed Prometheus reads it, and the input has no Prometheus object"
         objects.note(NO_EFFECT, subject_of(monitor), reason, monitor.source, first=True)
     for file in objects.unused_files(PROMETHEUS):
-        objects.note(NO_EFFECT, file.subject, "no Prometheus of the input reads it", file.source)
+        objects.note(NO_EFFECT, file.subject, "no Prometheus in the input reads it", file.source)
     objects.notes += others
 
 

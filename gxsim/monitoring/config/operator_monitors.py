@@ -287,12 +287,12 @@ class MonitorReader:
         if services:
             obstacle = f"{subject_of(services[0])} selects no pod" if has_pods else ""
         else:
-            obstacle = "no Service has the labels of its selector" if has_services else ""
+            obstacle = "no Service matches its selector" if has_services else ""
         if obstacle := why_hidden(process, self.objects.distribution) or obstacle:
             reason = f"it has no targets, as {obstacle}; {FIRES_WITHOUT_TARGETS}"
             self.objects.note(NO_EFFECT, subject, reason, monitor.source, first=True)
         else:
-            reason = f"the input does not show a Service that leads to {process}; it is assumed to have one"
+            reason = f"the input has no Service for {process}; one is assumed to exist"
             self.objects.note(ASSUMED, subject, f"{reason}, without which {FIRES_WITHOUT_TARGETS}", monitor.source)
         return not obstacle
 
@@ -317,8 +317,8 @@ class MonitorReader:
         """Add a note if a ServiceMonitor selects no Service or names a port that its *services* lack."""
         spec, subject = Part.of(monitor)["spec"], subject_of(monitor)
         if not services:
-            where = f"in {listed(namespaces)}" if namespaces else "of the input"
-            reason = f"no Service {where} has the labels of its selector, so it has no targets"
+            where = f"in {listed(namespaces)}" if namespaces else "in the input"
+            reason = f"no Service {where} matches its selector, so it has no targets"
             self.objects.note(NO_EFFECT, subject, reason, spec["selector"].source, first=True)
         names = {port["name"].text() for service in services for port in Part.of(service)["spec"]["ports"].entries()}
         for port in (endpoint["port"] for endpoint in spec["endpoints"].entries() if services):

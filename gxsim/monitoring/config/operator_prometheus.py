@@ -47,7 +47,7 @@ _NOT_FOLLOWED = {
     "sampleLimit": SOME_SAMPLES,
     "enforcedSampleLimit": SOME_SAMPLES,
     "enforcedTargetLimit": NO_LIMIT,
-    "remoteRead": "rules see no series of other servers",
+    "remoteRead": "rules do not see series from remote servers",
 }
 
 
@@ -64,7 +64,7 @@ def of_operator(objects: MonitoringObjects, owner: Document, program: Program | 
     server = replace(server, subject=subject_of(owner), version=version)
     for api_version in (entry["apiVersion"] for entry in spec["alerting"]["alertmanagers"].entries()):
         if api_version.text().lower() == "v1" and version != 2:
-            reason = "the operator leaves it out for Prometheus 3, which posts to the API v2"
+            reason = "the operator omits it for Prometheus 3, which posts to API v2"
             objects.note(NO_EFFECT, f"apiVersion: v1 of {server.subject}", reason, api_version.source)
     server = _configured(objects, owner, server)
     return server.with_groups(_groups(objects, owner))
@@ -84,7 +84,9 @@ def _notes(spec: Part, subject: str) -> list[Note]:
         not_followed(spec[name], f"{name} of {subject}", reason) for name, reason in _NOT_FOLLOWED.items() if spec[name]
     ]
     if spec["shards"].whole(1) > 1:
-        notes.append(not_followed(spec["shards"], f"shards of {subject}", "the first one scrapes all targets"))
+        notes.append(
+            not_followed(spec["shards"], f"shards of {subject}", ("the first shard is assumed to scrape all targets"))
+        )
     return notes
 
 

@@ -70,7 +70,11 @@ def _why_not(objects: MonitoringObjects, owner: Document, document: Document) ->
         return f"its {label_field} requires {unmet}"
     if not spec[namespace_field]:
         is_local = namespace == namespace_of(owner.value)
-        return "" if is_local else f"without a {namespace_field} it looks in its own namespace only; {{}} selects all"
+        return (
+            ""
+            if is_local
+            else (f"without a {namespace_field} it selects only from its own namespace; {{}} selects all")
+        )
     labels = {**objects.cluster.namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
     unmet = _unmet(selector_of(spec[namespace_field]), labels)
     return unmet and f"its {namespace_field} requires {unmet} on the Namespace {namespace}"

@@ -12,9 +12,9 @@ from gxsim.util.units import human_duration
 
 ROLES = ("node", "pod", "service", "endpoints", "endpointslice", "ingress")
 API_VERSIONS = ("v1", "v2")  # Of the Alertmanager API.
-NO_TARGETS = "the targets that it finds are unknown, and are not scraped"
-NO_LIMIT = "no scrape fails for this limit"
-SOME_SAMPLES = "only simulated samples count for this limit; a real target has more"
+NO_TARGETS = "its targets are unknown and are not scraped"
+NO_LIMIT = "this limit never fails a simulated scrape"
+SOME_SAMPLES = "only simulated samples count toward this limit; a real target has more"
 _KUBERNETES, _DISCOVERY = "kubernetes_sd_configs", "_sd_configs"
 # The fields of GlobalConfig and ScrapeConfig in prometheus config/config.go, and of HTTPClientConfig in
 # prometheus/common config/http_config.go.
@@ -103,7 +103,7 @@ def jobs_of(part: Part, defaults: ScrapeDefaults) -> tuple[ScrapeConfig, ...]:
     for entry in part.entries():
         job = _job(entry, defaults)
         if (first := jobs.setdefault(job.job_name, job)) is not job:
-            raise entry["job_name"].error(f"a job {job.job_name!r} is at {first.source} already; give it another name")
+            raise entry["job_name"].error(f"a job {job.job_name!r} already exists at {first.source}; rename one")
     return tuple(jobs.values())
 
 
@@ -193,10 +193,12 @@ def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
     """Yield notes on the unsupported fields of a ``kubernetes_sd_configs`` or ``kubernetesSDConfigs`` entry."""
     for selector in part["selectors"].entries():
         if not is_followed(selector, part["role"].text()):
-            yield not_followed(selector, f"selectors of {subject}", "one on another role or field selects all")
+            yield not_followed(
+                selector, f"selectors of {subject}", ("a selector on another role or an unsupported field is ignored")
+            )
     for name in ("api_server", "apiServer", "kubeconfig_file"):
         if part[name].value:
-            yield not_followed(part[name], f"{name} of {subject}", "the objects of this cluster are found")
+            yield not_followed(part[name], f"{name} of {subject}", "discovery uses the objects of this cluster instead")
     for name in part["attach_metadata"].names():
         if name != "node" and (wanted := part["attach_metadata"][name]).flag():
             yield not_followed(wanted, f"attach_metadata.{name} of {subject}", "its targets do not get these labels")

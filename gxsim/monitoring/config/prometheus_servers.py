@@ -154,7 +154,10 @@ def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document
         files = files_beside(document, pattern)
         groups += [group for file in files for group in read_rule_file(file, configuration.query_offset_s)]
         if not files:
-            reason = f"no such file is beside {Path(document.file).name}; its rules count if they are in the input"
+            reason = (
+                f"no such file exists next to {Path(document.file).name}; its rules are used only if they are in the "
+                "input"
+            )
             objects.note(UNKNOWN, f"rule_files {pattern}", reason, document.at(("rule_files",)))
     return server.configured(configuration).with_groups(groups)
 
@@ -164,7 +167,7 @@ def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offse
     objects.used.update(files)
     groups = list[RuleGroup]()
     for file in files:
-        with objects.refusals_noted(file.subject, "Prometheus rejects the whole file, and does not start with it"):
+        with objects.refusals_noted(file.subject, "Prometheus rejects the whole file and fails to start"):
             groups += (replace(group, namespace=file.namespace) for group in rule_groups(file.document, offset_s))
     return groups
 
@@ -193,7 +196,7 @@ def _rule_files(
         for key in missing if not matches or glob.has_magic(name) else ():
             objects.note_lacking(key, "rules")
         if not matches and not missing:
-            reason = f"no file that {server.subject} mounts matches"
+            reason = f"it matches no file that {server.subject} mounts"
             objects.note(NO_EFFECT, f"rule_files {pattern}", reason, configuration.source)
         yield from (mounted[path] for path in matches)
         return
@@ -203,6 +206,6 @@ def _rule_files(
         if file.holder is not configuration.holder:
             objects.note(ASSUMED, file.subject, f"assumed to be a file in {folder} of {server.subject}", file.source)
     if not files:
-        reason = "no ConfigMap or Secret of the input has such a file; pass it with -f"
+        reason = "no ConfigMap or Secret in the input contains such a file; pass it with -f"
         objects.note(UNKNOWN, f"rule_files {pattern}", reason, configuration.source, first=True)
     yield from files

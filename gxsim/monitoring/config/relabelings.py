@@ -40,7 +40,7 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
     if relabeling.action in _WITH_TARGET and not relabeling.target_label:
         raise part.error(f"the action {relabeling.action} needs the field {target!r}")
     if relabeling.action == "hashmod" and relabeling.modulus <= 0:
-        raise part["modulus"].error("expected a whole number above 0")
+        raise part["modulus"].error("expected a positive integer")
     return relabeling
 
 

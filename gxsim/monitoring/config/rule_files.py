@@ -123,7 +123,7 @@ def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
     )
     for name, value in zip(_OF_ALERT, (rule.for_s, rule.keep_firing_for_s, rule.annotations), strict=True):
         if record and value:
-            raise part[name].error("only an alert has this field; remove it, or write alert in place of record")
+            raise part[name].error("only alerting rules allow this field; remove it, or use alert instead of record")
     for name, texts in (("labels", rule.labels), ("annotations", rule.annotations)) if alert else ():
         for key, text in texts.items():
             if "{{" in text and (problem := template_problem(text)):

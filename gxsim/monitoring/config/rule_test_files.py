@@ -83,14 +83,14 @@ def read_rule_tests(path: str | Path, notes: list[Note]) -> list[RuleTest]:
     tests = []
     for file in map(Part.of, read_with_unique_keys(path)):
         if file["kind"].value == "Scenario":
-            raise file.error("expected tests, got a Scenario; name it under scenario in a test, or leave out --test")
+            raise file.error("expected tests, got a Scenario; name it under scenario in a test, or omit --test")
         if file["groups"] or file["kind"]:
             raise file.error("expected rule_files and tests; rules belong in a file that rule_files names")
         file.check_names(_OF_FILE)
         groups = _groups(file, notes) if file["rule_files"] else None
         tests += [_test(part, file, groups, number) for number, part in enumerate(file["tests"].entries(), 1)]
     if not any(test.checks for test in tests):
-        notes.append(Note(category=NO_EFFECT, subject=str(path), reason="it has no check"))
+        notes.append(Note(category=NO_EFFECT, subject=str(path), reason="it has no checks"))
     return tests
 
 

@@ -99,7 +99,7 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
     """Explain why the series of *selector* are not fully simulated, or return "" if they are."""
     name, store = selector.name, replica.scraped.store
     if setting := _unfollowed(replica, selector):
-        return f"not simulated: the targets by {setting}"
+        return f"not simulated: the targets discovered by {setting}"
     if name in OF_PROMETHEUS:
         return ""
     if not name:

@@ -48,9 +48,11 @@ ALERTMANAGER_SERVER = Exporter(
         "process_start_time_seconds": process_start_time,
     },
     not_simulated={
-        "alertmanager_config_hash": "replicas with different configurations",
-        "alertmanager_config_last_reload_successful": "reloads of a broken configuration",
-        "alertmanager_notifications_*": "receivers that fail",
+        "alertmanager_config_hash": "configuration drift between replicas",
+        "alertmanager_config_last_reload_successful": "failed configuration reloads",
+        "alertmanager_notifications_*": "receiver failures",
     },
-    assumptions={"alertmanager_cluster_*": "a cluster of the pods of one StatefulSet, which notice a loss at once"},
+    assumptions={
+        "alertmanager_cluster_*": ("the pods of one StatefulSet form the cluster and detect a failed peer immediately")
+    },
 )

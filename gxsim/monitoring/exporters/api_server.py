@@ -28,8 +28,8 @@ BOUNDS_S = (0.05, 0.1, 0.4, 1, 2, 5, 10, 30, 60)  # The subset of the real bucke
 USUAL_S = 0.01  # Assumed request latency without faults.
 METRICS_API = "v1beta1.metrics.k8s.io"
 ASSUMED_REQUESTS = (
-    "each API server gets 10 reads and 10 writes a second, which all need etcd and take 10 ms and what a slow commit "
-    "adds; without a majority of etcd all time out, and over its quota writes fail"
+    "each API server receives 10 reads and 10 writes per second; all use etcd and take 10 ms plus any commit delay; "
+    "all time out without etcd quorum, and writes fail while etcd exceeds its quota"
 )
 
 
@@ -128,13 +128,16 @@ API_SERVER_METRICS = Exporter(
         "aggregator_unavailable_apiservice_total": _times_unavailable,
     },
     not_simulated={
-        "apiserver_client_certificate_*": "expiry of certificates",
-        "apiserver_flowcontrol_*": "the load of API servers",
-        "apiserver_current_in*": "the load of API servers",
+        "apiserver_client_certificate_*": "certificate expiry",
+        "apiserver_flowcontrol_*": "API server load",
+        "apiserver_current_in*": "API server load",
     },
     assumptions={
         **ASSUMED_BY_COMPONENTS,
         "apiserver_request_*": ASSUMED_REQUESTS,
-        "up": "an API server runs on without a majority of etcd; its liveness probe, or K3s, may restart a real one",
+        "up": (
+            "an API server keeps running without etcd quorum; a real one may be restarted by its liveness probe or by "
+            "K3s"
+        ),
     },
 )

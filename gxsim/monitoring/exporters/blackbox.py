@@ -51,12 +51,14 @@ BLACKBOX = Exporter(
     serves=_serves,
     metrics={"probe_success": _success},
     not_simulated={
-        "probe_*_seconds": "the time that probes take",
-        "probe_http_*": "the content of answers to probes",
-        "probe_ssl_*": "expiry of certificates",
+        "probe_*_seconds": "probe duration",
+        "probe_http_*": "the content of probe responses",
+        "probe_ssl_*": "certificate expiry",
     },
     assumptions={
-        "probe_success": "probes that succeed while their Service works, or one behind the Ingress of their host; "
-        "other hosts outside the cluster always answer"
+        "probe_success": (
+            "a probe succeeds while its Service, or a Service behind its Ingress host, is up; other external hosts "
+            "are always up"
+        )
     },
 )

@@ -33,7 +33,7 @@ from gxsim.monitoring.promql.series import Floats
 PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go
 # Only these carry their own timestamps (collectContainersInfo). NewMainKubelet clears those of ``machine_*``.
 FROM_STATISTICS = ("container_cpu_*", "container_memory_*", "container_last_seen")
-SHARED = "the containers of a pod share its usage as they do its limits, else its requests"
+SHARED = "a pod's usage is split among its containers in proportion to their limits, or else their requests"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -208,17 +208,19 @@ CADVISOR = Exporter(
         "machine_memory_bytes": _machine(capacity_bytes),
     },
     not_simulated={
-        "container_oom_events_total": "whether a killed container is scraped once more before its cgroup goes",
+        "container_oom_events_total": "whether a killed container is scraped again before its cgroup is removed",
         "container_memory_cache": "the page cache",
         "container_memory_swap": "paging",
-        "container_cpu_cfs_throttled_seconds_total": "the threads of containers",
-        "container_network_*": "the traffic of containers in bytes",
-        "container_fs_*": "reads and writes of containers",
+        "container_cpu_cfs_throttled_seconds_total": "container threads",
+        "container_network_*": "container network traffic",
+        "container_fs_*": "container disk I/O",
     },
     assumptions={
-        "container_start_time_seconds": "a container whose start the input lacks started three days before the run",
+        "container_start_time_seconds": (
+            "a container without a start time in the input started three days before the run"
+        ),
         "container_cpu_usage_*": f"{ASSUMED_CPU}; {SHARED}",
-        "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; bursts that are throttled below the limit are left out",
+        "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; throttling of short bursts below the limit is ignored",
         "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {SHARED}",
     },
 )

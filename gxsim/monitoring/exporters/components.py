@@ -17,7 +17,9 @@ from gxsim.monitoring.promql.series import Floats
 
 CALL_RATE = 1.0  # Assumed reads per second of each process. Writes have the same rate.
 ASSUMED_BY_COMPONENTS = {
-    "rest_client_requests_total": f"each process sends {CALL_RATE:g} read and as many writes a second to the API",
+    "rest_client_requests_total": (
+        f"each process sends {CALL_RATE:g} read and {CALL_RATE:g} write per second to the API server"
+    ),
     "process_start_time_seconds": "processes started three days before the run",
 }
 

@@ -62,15 +62,15 @@ SCHEDULER_METRICS = Exporter(
         "leader_election_master_status": _leader_status,
         "scheduler_pending_pods": _pending_pods,
     },
-    not_simulated={"scheduler_*_duration_seconds_*": "the time that the scheduler computes"},
-    assumptions={**ASSUMED_BY_COMPONENTS, "scheduler_pending_pods": "each pod without a node is unschedulable"},
+    not_simulated={"scheduler_*_duration_seconds_*": "scheduling latency"},
+    assumptions={**ASSUMED_BY_COMPONENTS, "scheduler_pending_pods": "every unscheduled pod counts as unschedulable"},
 )
 CONTROLLER_MANAGER_METRICS = Exporter(
     name=CONTROLLER_MANAGER,
     serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER and endpoint.path.endswith("/metrics"),
     answers=_answers,
     metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
-    not_simulated={"workqueue_*": "the work queues of controllers"},
+    not_simulated={"workqueue_*": "controller work queues"},
     assumptions=ASSUMED_BY_COMPONENTS,
 )
 KUBE_PROXY_METRICS = Exporter(
@@ -78,6 +78,6 @@ KUBE_PROXY_METRICS = Exporter(
     serves=lambda run, endpoint: endpoint.process == KUBE_PROXY and endpoint.path.endswith("/metrics"),
     answers=runs,
     metrics=COMPONENT_METRICS,
-    not_simulated={"kubeproxy_*": "the time that kube-proxy takes to write its rules"},
+    not_simulated={"kubeproxy_*": "kube-proxy sync duration"},
     assumptions=ASSUMED_BY_COMPONENTS,
 )

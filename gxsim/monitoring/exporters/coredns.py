@@ -45,10 +45,12 @@ COREDNS_METRICS = Exporter(
         "process_start_time_seconds": lambda run, endpoint: [Exposed({}, start_time(run, run.starts_s(endpoint.pod)))],
     },
     not_simulated={
-        "coredns_panics_total": "defects of CoreDNS",
-        "coredns_forward_*": "name servers outside the cluster",
-        "coredns_proxy_*": "name servers outside the cluster",
-        "coredns_cache_*": "the cache of CoreDNS",
+        "coredns_panics_total": "CoreDNS panics",
+        "coredns_forward_*": "upstream DNS servers",
+        "coredns_proxy_*": "upstream DNS servers",
+        "coredns_cache_*": "the CoreDNS cache",
     },
-    assumptions={"coredns_dns_*": f"each ready pod answers {QUERY_RATE:g} queries a second, at once and without error"},
+    assumptions={
+        "coredns_dns_*": (f"each ready pod answers {QUERY_RATE:g} queries per second, immediately and without errors")
+    },
 )

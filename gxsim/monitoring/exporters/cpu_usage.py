@@ -14,8 +14,8 @@ from gxsim.traffic.topology.processors import HOST_WEIGHT, CpuDemand, cpu_demand
 from gxsim.util.kernels.shares import fair_shares
 
 ASSUMED_CPU = (
-    "pods and hosts use the CPU that the Model or the snapshot gives, else none, evenly and whatever requests they "
-    "get; only cpu-stress adds to it"
+    "CPU usage comes from the Model or the snapshot, or else is 0; it does not vary with traffic, and only cpu-stress "
+    "increases it"
 )
 
 

@@ -119,7 +119,7 @@ class Source(NamedTuple):
 SOURCES = (
     Source(
         "a `pool` at the database's station in the Model, and for Redis `maxConnections`",
-        "the connections are the pools of the Model's callers",
+        "the connections are those of the callers' pools in the Model",
         {
             "pg_stat_activity_count": _of_pools(_connections),
             "pg_stat_database_numbackends": _of_pools(_connections),
@@ -130,13 +130,16 @@ SOURCES = (
         },
     ),
     Source(
-        "a `growth` of the database's volume in the Model",
-        "the data is the middle of the Model's `growth` of the volume, without the WAL, at the rate of the first day",
+        "a `growth` for the database's volume in the Model",
+        (
+            "the data grows by the midpoint of the volume's `growth` in the Model, excluding the WAL, at the first "
+            "day's rate"
+        ),
         {"pg_database_size_bytes": _data_bytes, "redis_memory_used_bytes": _data_bytes},
     ),
     Source(
-        "a path of the Model that calls the database",
-        "each call of a path of the Model, a read too, is one transaction or command",
+        "a request path in the Model that calls the database",
+        "each call on a request path, including a read, is one transaction or command",
         {
             "pg_stat_database_xact_commit": _calls(lambda _: 1.0),
             "redis_commands_processed_total": _calls(lambda _: 1.0),
@@ -144,7 +147,7 @@ SOURCES = (
     ),
     Source(
         "a `hitRatio` at the cache's station in the Model",
-        "the configured `hitRatio` holds at all times, also in a cache that has just started",
+        "the configured `hitRatio` always applies, even to a cache that has just started",
         {
             "redis_keyspace_hits_total": _calls(lambda station: (station and station.hit_ratio) or None),
             "redis_keyspace_misses_total": _calls(
@@ -191,14 +194,16 @@ def _exporter(database: Database) -> Exporter:
         },
         not_simulated=database.not_simulated,
         in_part={
-            up: "it needs the exporter's address of its database, and has no labels",
-            **{name: f"it needs {group.needs}, and has no labels" for name, group in groups.items()},
+            up: "it requires the exporter's database address and has no labels",
+            **{name: f"it requires {group.needs} and has no labels" for name, group in groups.items()},
         },
         assumptions={
-            up: "where the input lacks the exporter's address of its database, that is the one in its pod, the one "
-            "that the Model says it needs, the one named as its container, or the only one, and of a StatefulSet the "
-            "first pod; else there is no series",
-            **{name: f"{group.assumption}, in one series for the whole server" for name, group in groups.items()},
+            up: (
+                "an exporter without a database address reads the first match of: the database in its pod, its "
+                "dependency in the Model, the one named like its container, the only one; it reads the first pod of a "
+                "StatefulSet, and has no series without a match"
+            ),
+            **{name: f"{group.assumption}; there is one series per server" for name, group in groups.items()},
         },
     )
 

@@ -11,8 +11,10 @@ from gxsim.monitoring.exporters.hosts import at_most
 from gxsim.simulation.storage.disk_levels import disk_levels
 
 BYTES_PER_INODE = 16384  # inode_ratio in misc/mke2fs.conf.in of e2fsprogs
-ASSUMED_BYTES = "a disk or volume holds what `growth` and `hostGrowth` of the Model and faults put on it, else nothing"
-ASSUMED_INODES = "there is one inode for 16 KiB, as with ext4, and only disk-fill with `inodes` takes any"
+ASSUMED_BYTES = (
+    "disks and volumes are empty except for the Model's `growth` and `hostGrowth` and the data that faults write"
+)
+ASSUMED_INODES = "there is one inode per 16 KiB, as in ext4, and only disk-fill with `inodes` uses them"
 
 
 class FileSystem(NamedTuple):

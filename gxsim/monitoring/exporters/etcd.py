@@ -113,15 +113,19 @@ ETCD_METRICS = Exporter(
         **histogram("etcd_network_peer_round_trip_time_seconds", ROUND_TRIP_BOUNDS_S, _round_trips),
     },
     not_simulated={
-        "etcd_mvcc_db_total_size_*": "the size of etcd's database within a run",
-        "etcd_server_quota_backend_bytes": "the size of etcd's database within a run",
-        "etcd_network_peer_sent_failures_total": "single messages between members of etcd",
-        "grpc_server_*": "single calls of etcd",
+        "etcd_mvcc_db_total_size_*": "the size of the etcd database during a run",
+        "etcd_server_quota_backend_bytes": "the size of the etcd database during a run",
+        "etcd_network_peer_sent_failures_total": "individual messages between etcd members",
+        "grpc_server_*": "individual etcd requests",
     },
     assumptions={
-        "etcd_server_has_leader": "under quorum-loss all members run, and none has a leader",
-        "etcd_server_proposals_failed_total": f"each member gets {WRITE_RATE:g} writes a second",
-        "etcd_disk_*": f"each member writes {WRITE_RATE:g} times a second, in 2 ms and what disk-slow adds",
-        "etcd_network_peer_round_trip_*": "a round trip takes what the Model's network and faults say, 0.5 ms at least",
+        "etcd_server_has_leader": "during quorum-loss all members keep running without a leader",
+        "etcd_server_proposals_failed_total": f"each member receives {WRITE_RATE:g} writes per second",
+        "etcd_disk_*": (
+            f"each member writes {WRITE_RATE:g} times per second; a write takes 2 ms plus any disk-slow delay"
+        ),
+        "etcd_network_peer_round_trip_*": (
+            "round-trip time follows the Model's network and the faults, and is at least 0.5 ms"
+        ),
     },
 )

@@ -43,10 +43,10 @@ POSTGRESQL = Database(
     ("postgres", "postgis", "timescaledb", "spilo"),
     5432,
     {
-        "pg_stat_database_[bcdht]*": "the rows and caches within a database",
-        "pg_stat_database_xact_rollback": "transactions that are rolled back",
-        "pg_stat_[bsu]*": "the statements, tables and checkpoints within a database",
-        "pg_locks_*": "locks within a database",
+        "pg_stat_database_[bcdht]*": "database row and cache statistics",
+        "pg_stat_database_xact_rollback": "transaction rollbacks",
+        "pg_stat_[bsu]*": "statement, table and checkpoint statistics",
+        "pg_locks_*": "database locks",
     },
 )
 DATABASES = (
@@ -57,9 +57,9 @@ DATABASES = (
         ("redis", "valkey"),
         6379,
         {
-            "redis_*_keys*": "the keys of Redis",
-            "redis_connected_slave*": "the replicas of Redis as its exporter reads them",
-            "redis_rdb_*": "single snapshots of Redis",
+            "redis_*_keys*": "Redis keys",
+            "redis_connected_slave*": "Redis replication metrics",
+            "redis_rdb_*": "Redis RDB snapshots",
         },
     ),
     Database(
@@ -68,17 +68,17 @@ DATABASES = (
         ("mysql", "mariadb", "percona"),
         3306,
         {
-            "mysql_slave_*": "the lag of a replica as its exporter reads it",
-            "mysql_*_innodb_*": "the inner state of InnoDB",
+            "mysql_slave_*": "MySQL replication metrics",
+            "mysql_*_innodb_*": "InnoDB internals",
         },
     ),
-    Database("mongodb", ("mongodb-exporter",), ("mongo",), 27017, {"mongodb_*_*": "the inner state of MongoDB"}),
+    Database("mongodb", ("mongodb-exporter",), ("mongo",), 27017, {"mongodb_*_*": "MongoDB internals"}),
     Database(
         "couchdb_httpd",
         ("couchdb-prometheus-exporter",),
         ("couchdb",),
         5984,
-        {"couchdb_d*": "the documents of CouchDB", "couchdb_httpd_*request*": "the requests of peers to CouchDB"},
+        {"couchdb_d*": "CouchDB documents", "couchdb_httpd_*request*": "requests from peers to CouchDB"},
     ),
 )
 

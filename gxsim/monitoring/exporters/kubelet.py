@@ -165,19 +165,21 @@ KUBELET_METRICS = Exporter(
         "kubelet_volume_stats_inodes_used": _volume_stats(lambda volume: volume.used_inodes),
     },
     not_simulated={
-        "kubernetes_build_info": "versions that change within a run",
+        "kubernetes_build_info": "version changes during a run",
         "kubelet_pleg_*": "a slow container runtime",
         "kubelet_pod_worker_*": "a slow container runtime",
         "kubelet_runtime_operations_*": "a slow container runtime",
-        "kubelet_certificate_manager_*": "expiry of certificates",
-        "kubelet_server_expiration_renew_errors": "expiry of certificates",
+        "kubelet_certificate_manager_*": "certificate expiry",
+        "kubelet_server_expiration_renew_errors": "certificate expiry",
     },
     assumptions={
         **ASSUMED_BY_COMPONENTS,
-        "up": "a kubelet refuses scrapes two minutes after the last API server stops; a real one may do so sooner",
-        "kubelet_evictions": "images are on the node's disk, and of its thresholds that for inodes counts, else the "
-        "stricter one; a real kubelet names any that is met",
-        "kubelet_volume_stats_[au]*_bytes": f"{ASSUMED_BYTES}; a volume on the disk of a node shows that whole disk",
+        "up": "a kubelet rejects scrapes two minutes after the last API server stops; a real one may do so sooner",
+        "kubelet_evictions": (
+            "images are on the node's disk; the signal is the inode threshold if that is met, or else the stricter "
+            "disk threshold; a real kubelet may report any threshold that is met"
+        ),
+        "kubelet_volume_stats_[au]*_bytes": f"{ASSUMED_BYTES}; a volume on a node's disk reports the whole disk",
         "kubelet_volume_stats_inodes*": ASSUMED_INODES,
     },
 )

@@ -191,16 +191,16 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
         return series
 
     flow_assumption = (
-        "with `dataPlane: [ledger]` it is that of the simulated channel, minute by minute; else writes come evenly "
-        "at the configured rate, and each stage catches up at its limit. Projector lag is the age of the oldest block "
-        "it has not projected, so 0 while none is ordered. Heights count from three days before the run"
+        "with `dataPlane: [ledger]` the values come from the simulated channel, per minute; otherwise writes arrive "
+        "evenly at the configured rate, and each stage catches up at its maximum rate. Projector lag is the age of "
+        "the oldest unprojected block, so it is 0 while no block is ordered. Heights start three days before the run"
     )
     return Exporter(
         name=f"Fabric {role}" if role in (PEER, ORDERER) else role,
         serves=_serves(role),
         metrics={name: metric(value) for name, value in values.items()},
         not_simulated=not_simulated,
-        in_part={"ledger_transaction_count": "it has no label but channel"},
+        in_part={"ledger_transaction_count": "its only label is channel"},
         assumptions={name: flow_assumption for name in values if "consensus" not in name or "block" in name},
     )
 
@@ -220,15 +220,16 @@ LEDGER_EXPORTERS = (
         serves=_serves(PEER),
         metrics={"gossip_comm_messages_sent": _gossip, "fabric_peer_gossip_messages_sent_total": _gossip},
         not_simulated={
-            "gossip_comm_[!m]*": "the buffers of gossip",
-            "gossip_comm_messages_received": "which peer gets each message of gossip",
-            "gossip_[!c]*": "the inner state of gossip",
+            "gossip_comm_[!m]*": "gossip buffers",
+            "gossip_comm_messages_received": "the recipient of each gossip message",
+            "gossip_[!c]*": "gossip internals",
         },
         in_part={"*gossip_*": "it has no labels"},
         assumptions={
-            "*gossip_*": "the peers of a channel that work all know and reach each other, and forward each message "
-            "once, with the intervals and fan-out of Fabric's core.yaml; private data, state transfer and the "
-            "election of leading peers are left out"
+            "*gossip_*": (
+                "all running peers of a channel reach each other and forward each message once, with the intervals "
+                "and fan-out of Fabric's core.yaml; private data, state transfer and leader election are ignored"
+            )
         },
     ),
     Exporter(
@@ -240,21 +241,25 @@ LEDGER_EXPORTERS = (
             **histogram("ledger_block_processing_time", COMMIT_BOUNDS_S, _commits),
         },
         not_simulated={
-            "fabric_chaincode_*": "executions of chaincode that take longer than at an idle peer",
-            "chaincode_*": "single executions of chaincode",
-            "endorser_*_failures": "proposals that fail",
-            "endorser_successful_proposals": "proposals that fail",
-            "endorser_proposal_duration*": "the time that each proposal waits at a peer",
-            "ledger_*_commit_time*": "the parts of a commit at a peer",
+            "fabric_chaincode_*": "chaincode execution time under load",
+            "chaincode_*": "individual chaincode executions",
+            "endorser_*_failures": "failed proposals",
+            "endorser_successful_proposals": "failed proposals",
+            "endorser_proposal_duration*": "proposal queueing time",
+            "ledger_*_commit_time*": "the phases of a block commit",
         },
         assumptions={
             **dict.fromkeys(
                 ("endorser_*", "fabric_chaincode_*"),
-                "each command that leaves the outbox is proposed once to as many organisations as the policy needs, "
-                "whose peers share that by their CPUs; queries are left out",
+                (
+                    "each command that leaves the outbox is proposed once to as many organisations as the policy "
+                    "requires; their peers share the load in proportion to their CPUs; queries are ignored"
+                ),
             ),
-            "ledger_block_*": "all blocks of a moment take the same time, by the Model's costs and the peer's disk "
-            "and database; the wait for a CPU is left out",
+            "ledger_block_*": (
+                "concurrent blocks take the same time, based on the Model's costs and the peer's disk and database; "
+                "CPU wait is ignored"
+            ),
         },
     ),
     _exporter(
@@ -269,8 +274,8 @@ LEDGER_EXPORTERS = (
             "ledger_blockchain_height": lambda run, member: _last_block(run, member).scaled(1, 1),
         },
         {
-            "broadcast_*": "the transactions that each orderer is sent",
-            "blockcutter_*": "the time in which each block is filled",
+            "broadcast_*": "broadcast requests per orderer",
+            "blockcutter_*": "block fill time",
         },
     ),
     Exporter(
@@ -281,8 +286,10 @@ LEDGER_EXPORTERS = (
             **histogram("fabric_orderer_raft_data_persistence_duration_seconds", BOUNDS_S[:-1], _log_writes),
         },
         assumptions={
-            "*_data_persist*": "every orderer writes each block once, in the Model's `write`, its bytes at "
-            "`writeRate`, and what disk-slow adds; each commit and heartbeat counts too, and takes no time"
+            "*_data_persist*": (
+                "every orderer writes each block once, which takes the Model's `write`, plus its size at `writeRate`, "
+                "plus any disk-slow delay; each commit and heartbeat counts as a write of zero duration"
+            )
         },
     ),
     _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, member: _flow(run, member).outbox}, {}),

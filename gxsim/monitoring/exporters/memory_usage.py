@@ -18,8 +18,8 @@ from gxsim.monitoring.exporters.hosts import at_most, lasting, pods_on
 # Assumed. OOM kills use the full request, but that would show every Guaranteed pod at its limit.
 QUIET_SHARE = 0.5
 ASSUMED_MEMORY = (
-    "pods and hosts use the memory that the Model or the snapshot gives; without that a host uses none and a pod half "
-    "of its request, or all of it, as for kills and evictions, while a memory-stress lasts there"
+    "memory usage comes from the Model or the snapshot; otherwise a host uses none and a pod uses half its request, "
+    "or all of it during a memory-stress, as for OOM kills and evictions"
 )
 
 

@@ -159,36 +159,38 @@ NODE = Exporter(
         "node_uname_info": _uname,
     },
     not_simulated={
-        "node_network_up": "links that go down and up",
-        "node_network_transmit_errs_total": "faults of network cards",
-        "node_network_*_drop_total": "full buffers of network cards",
-        "node_network_*_bytes_total": "the traffic of nodes in bytes",
-        "node_nf_conntrack_*": "tracked connections",
-        "node_textfile_*": "files of the textfile collector",
-        "node_timex_sync_status": "the loss of time servers",
-        "node_timex_maxerror_seconds": "the loss of time servers",
+        "node_network_up": "link flapping",
+        "node_network_transmit_errs_total": "network card faults",
+        "node_network_*_drop_total": "network card buffer overflows",
+        "node_network_*_bytes_total": "node network traffic",
+        "node_nf_conntrack_*": "connection tracking",
+        "node_textfile_*": "the textfile collector",
+        "node_timex_sync_status": "time server outages",
+        "node_timex_maxerror_seconds": "time server outages",
         "node_md_*": "RAID arrays",
         "node_filefd_*": "file descriptors",
         "node_vmstat_*": "paging",
         "node_memory_Swap*": "paging",
-        "node_systemd_*": "units of systemd",
+        "node_systemd_*": "systemd units",
         "node_bonding_*": "bonded network interfaces",
-        "node_hwmon_*": "sensors",
+        "node_hwmon_*": "hardware sensors",
     },
     assumptions={
-        "node_cpu_seconds_total": f"{ASSUMED_CPU}; all cores are equally busy, in the mode user, or else idle",
-        "node_load*": f"{ASSUMED_CPU}; the load is the plain mean of the cores that are asked for",
+        "node_cpu_seconds_total": f"{ASSUMED_CPU}; all cores are equally busy, and all busy time is in user mode",
+        "node_load*": f"{ASSUMED_CPU}; the load is the simple moving average of the cores demanded",
         "node_memory_Mem[AF]*": ASSUMED_MEMORY,
         "node_memory_[BC]*": "there is no page cache",
         "node_filesystem_[af]*_bytes": f"each node has one file system, at /; {ASSUMED_BYTES}",
         "node_filesystem_files*": ASSUMED_INODES,
-        "node_disk_*": f"each disk gets {WRITE_RATE:g} writes a second, which take 2 ms and what disk-slow adds",
-        "node_network_*_packets_total": f"each node sends and gets {PACKET_RATE:g} packets a second",
-        "node_network_receive_errs_total": (
-            "packets that a node loses from all others arrive damaged, as over a bad cable; those that tc netem or a "
-            "switch drops are no errors of its interface"
+        "node_disk_*": (
+            f"each disk receives {WRITE_RATE:g} writes per second; a write takes 2 ms plus any disk-slow delay"
         ),
-        "node_timex_offset_seconds": "a time daemon measures the skew of the clock and does not correct it",
+        "node_network_*_packets_total": f"each node sends and receives {PACKET_RATE:g} packets per second",
+        "node_network_receive_errs_total": (
+            "packet loss from all other nodes counts as receive errors, as with a bad cable; packets dropped by tc "
+            "netem or a switch would not"
+        ),
+        "node_timex_offset_seconds": "a time daemon measures the clock skew but does not correct it",
         "node_boot_time_seconds": "hosts booted three days before the run",
     },
 )

@@ -42,16 +42,16 @@ Alertmanagers = dict[str, tuple[Signal, Signal]]  # By address: signals for "dis
 # Counters that stay at 0, each with the cause that would increase it.
 NEVER_RAISED = {
     "prometheus_sd_refresh_failures_total": "discovery outside Kubernetes",
-    "prometheus_tsdb_reloads_failures_total": "faults of the storage of Prometheus",
-    "prometheus_tsdb_compactions_failed_total": "faults of the storage of Prometheus",
+    "prometheus_tsdb_reloads_failures_total": "Prometheus storage faults",
+    "prometheus_tsdb_compactions_failed_total": "Prometheus storage faults",
     "prometheus_target_scrapes_sample_duplicate_timestamp_total": "samples that Prometheus rejects",
     "prometheus_target_scrapes_sample_out_of_order_total": "samples that Prometheus rejects",
-    "prometheus_rule_evaluation_failures_total": "the count of evaluations that fail",
-    "prometheus_rule_group_iterations_missed_total": "the time that evaluations take",
-    "prometheus_target_scrape_pool_exceeded_target_limit_total": "limits of scrapes",
-    "prometheus_target_scrape_pool_exceeded_label_limits_total": "limits of scrapes",
-    "prometheus_target_scrapes_exceeded_body_size_limit_total": "limits of scrapes",
-    "prometheus_target_scrapes_exceeded_sample_limit_total": "limits of scrapes",
+    "prometheus_rule_evaluation_failures_total": "the count of failed rule evaluations",
+    "prometheus_rule_group_iterations_missed_total": "rule evaluation duration",
+    "prometheus_target_scrape_pool_exceeded_target_limit_total": "scrape limits",
+    "prometheus_target_scrape_pool_exceeded_label_limits_total": "scrape limits",
+    "prometheus_target_scrapes_exceeded_body_size_limit_total": "scrape limits",
+    "prometheus_target_scrapes_exceeded_sample_limit_total": "scrape limits",
     "prometheus_target_sync_failed_total": "targets with invalid labels",
 }
 
@@ -133,17 +133,17 @@ PROMETHEUS_SERVER = Exporter(
     },
     not_simulated={
         **NEVER_RAISED,
-        "prometheus_config_last_reload_successful": "reloads of a broken configuration",
-        "prometheus_engine_queries*": "the load of queries",
-        "prometheus_notifications_queue_*": "the queue of alerts to send",
+        "prometheus_config_last_reload_successful": "failed configuration reloads",
+        "prometheus_engine_queries*": "query load",
+        "prometheus_notifications_queue_*": "the notification queue",
         "prometheus_remote_storage_*": "remote write",
         "prometheus_target_metadata_cache_entries": "the number of samples that Prometheus stores",
         "prometheus_tsdb_head_samples_appended_total": "the number of samples that Prometheus stores",
-        "scrape_duration_seconds": "the time that scrapes take",
+        "scrape_duration_seconds": "scrape duration",
         "scrape_s*": "the number of samples in a scrape",
     },
     assumptions={
-        "prometheus_notifications_*_total": "one alert that is sent each minute, as Watchdog is",
-        "prometheus_sd_kubernetes_failures_total": "a release of Prometheus that has this counter",
+        "prometheus_notifications_*_total": "one alert, such as Watchdog, is sent every minute",
+        "prometheus_sd_kubernetes_failures_total": "the Prometheus version exposes this counter",
     },
 )

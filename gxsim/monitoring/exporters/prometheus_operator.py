@@ -42,17 +42,17 @@ OPERATOR = Exporter(
     not_simulated={
         "prometheus_operator_managed_resources": "objects that the operator rejects",
         "prometheus_operator_node_address_lookup_errors_total": "nodes without an address",
-        "prometheus_operator_ready": "the start of the operator's controllers",
-        "prometheus_operator_reconcile_*": "reconciliations of the operator",
-        "prometheus_operator_status_update_*": "reconciliations of the operator",
-        "prometheus_operator_syncs": "reconciliations of the operator",
+        "prometheus_operator_ready": "operator startup",
+        "prometheus_operator_reconcile_*": "operator reconciliation",
+        "prometheus_operator_status_update_*": "operator reconciliation",
+        "prometheus_operator_syncs": "operator reconciliation",
     },
-    assumptions={"prometheus_operator_*_operations_*": "lists and watches that both fail while the API server is down"},
+    assumptions={"prometheus_operator_*_operations_*": "both lists and watches fail while the API server is down"},
 )
 
 CONFIG_RELOADER = Exporter(
     name="config-reloader",
     serves=_runs_image("prometheus-config-reloader"),
     metrics={"process_start_time_seconds": process_start_time, "reloader_last_reload_successful": fixed(1)},
-    not_simulated={"reloader_last_reload_successful": "reloads of a broken configuration"},
+    not_simulated={"reloader_last_reload_successful": "failed configuration reloads"},
 )

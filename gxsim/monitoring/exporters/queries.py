@@ -66,10 +66,12 @@ QUERIES = Exporter(
     name="database client",
     serves=REQUESTS.serves,
     metrics={f"{DURATION}_sum": _summed(TRAVEL, WAIT, SERVICE), f"{DURATION}_count": _summed(VISITS)},
-    not_simulated=dict.fromkeys((DURATION, f"{DURATION}_bucket"), "quantiles of the durations of queries"),
-    in_part={f"{DURATION}_*": "it needs `dataPlane: [traffic]`, and has no label but service"},
+    not_simulated=dict.fromkeys((DURATION, f"{DURATION}_bucket"), "query latency quantiles"),
+    in_part={f"{DURATION}_*": "it requires `dataPlane: [traffic]`, and its only label is service"},
     assumptions={
-        f"{DURATION}_*": "a query is a simulated call that a database serves, from when it has a connection until the "
-        "database has done it; the pods of a Service share its queries as they do its calls"
+        f"{DURATION}_*": (
+            "a query is a simulated database call, timed from getting a connection until the database finishes; a "
+            "Service's queries are split among its pods in proportion to their requests"
+        )
     },
 )

@@ -200,14 +200,14 @@ def _kept_bytes(group: Standbys, _: Server, missed_s: Signal) -> Signal | None:
 
 
 _ROLES = (
-    "the primary is the pod that is labelled so, else the first; the first standby that serves takes over after the "
-    "middle of the store's `failover`, and the old primary comes back as a standby"
+    "the primary is the pod with that label, or else the first; the first available standby takes over after the "
+    "midpoint of the store's `failover`, and the old primary rejoins as a standby"
 )
 _STREAMING = (
-    "a standby that reaches the primary is behind by the middle of the store's `replicaLag`, and has caught up at once "
-    "after an absence; the primary writes all the time"
+    "a connected standby lags by the midpoint of the store's `replicaLag` and catches up immediately after an outage; "
+    "the primary writes continuously"
 )
-_STORE = "it needs an entry of `stores` in the Model, with `replicas` on volumes of their own if there are standbys"
+_STORE = "it requires an entry in the Model's `stores`, with `replicas` on separate volumes if there are standbys"
 
 REPLICATION = Exporter(
     name="replication of postgres-exporter",
@@ -220,23 +220,25 @@ REPLICATION = Exporter(
         "pg_replication_slots_pg_wal_lsn_diff": _of_slots(_kept_bytes),
     },
     not_simulated={
-        "pg_replication_lag": "queries that are added to the exporter",
-        "pg_replication_slot_*": "the positions and states of slots",
-        "pg_replication_slots_[sw]*": "the positions and states of slots",
-        "pg_stat_replication_*": "what is sent to a standby, and what that has written",
+        "pg_replication_lag": "custom exporter queries",
+        "pg_replication_slot_*": "replication slot positions and states",
+        "pg_replication_slots_[sw]*": "replication slot positions and states",
+        "pg_stat_replication_*": "the WAL positions of standbys",
     },
     in_part={
-        "pg_replication_slots_active": "it needs a store with `replicas` and slots, and has no label but slot_name",
-        "pg_replication_slots_*": "it needs a store with `replicas` and slots and a `growth` named WAL, and has no "
-        "label but slot_name",
+        "pg_replication_slots_active": "it requires a store with `replicas` and slots, and its only label is slot_name",
+        "pg_replication_slots_*": (
+            "it requires a store with `replicas`, slots and a `growth` named WAL, and its only label is slot_name"
+        ),
         "pg_replication_last_*": f"{_STORE}, and postgres-exporter 0.17",
         "pg_replication_*": f"{_STORE}, and postgres-exporter 0.13",
     },
     assumptions={
         "pg_replication_is_replica": _ROLES,
-        "pg_replication_lag_seconds": f"{_STREAMING}. Since postgres-exporter 0.14 the lag is 0 while a standby gets "
-        "no WAL",
-        "pg_replication_last_*": f"{_STREAMING}; at a promoted standby it is 0",
-        "pg_replication_slots_*": f"each standby has a slot with the name of its pod; {_STREAMING}",
+        "pg_replication_lag_seconds": (
+            f"{_STREAMING}. Since postgres-exporter 0.14 the lag is 0 while a standby receives no WAL"
+        ),
+        "pg_replication_last_*": f"{_STREAMING}; it is 0 on a promoted standby",
+        "pg_replication_slots_*": f"each standby has a slot named after its pod; {_STREAMING}",
     },
 )

@@ -72,14 +72,21 @@ REQUESTS = Exporter(
     },
     in_part={
         "http_requests_total": "it has the labels service and status, which is 200 or 500",
-        f"{DURATION}_*": "it needs `dataPlane: [traffic]`, and has the label service for each path's first Service",
+        f"{DURATION}_*": (
+            "it requires `dataPlane: [traffic]` and exists only for the first Service of each path, with the label "
+            "service"
+        ),
     },
     assumptions={
-        "http_requests_total": "pods on the Model's paths count under this name. With `dataPlane: [traffic]` they "
-        "count the simulated calls, evenly within parts of each phase, with status 500 if no response reaches "
-        "the user in time. Else they count the configured rates, with status 500 if a dependency is down, and "
-        "overload, retries and users who do not reach an edge are left out",
-        f"{DURATION}_*": "the durations are those that users see of answered requests, with the network and retries, "
-        "in the default buckets of Prometheus's clients; a server measures less",
+        "http_requests_total": (
+            "pods on the Model's request paths expose this metric. With `dataPlane: [traffic]` it counts the "
+            "simulated calls, averaged over short intervals, with status 500 if no response reaches the user in time. "
+            "Otherwise it follows the configured rates, with status 500 if a dependency is down; overload, retries "
+            "and users who cannot reach an edge are ignored"
+        ),
+        f"{DURATION}_*": (
+            "durations are those of successful requests as users see them, including network time and retries, in the "
+            "default buckets of the Prometheus clients; a real server measures shorter times"
+        ),
     },
 )

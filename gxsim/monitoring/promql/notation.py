@@ -24,9 +24,9 @@ def labels_in(text: str) -> Labels:
         return ()
     selector = parse(re.sub(r"\{", '{__series__="1",', text, count=1))  # A selector needs one non-empty matcher.
     if not isinstance(selector, Selector) or selector != Selector(selector.matchers):
-        raise QueryError(f'{text} is no series; write name{{label="value"}}')
+        raise QueryError(f'{text} is not a series; use name{{label="value"}}')
     if wrong := [matcher for matcher in selector.matchers if matcher.operator != "="]:
-        raise QueryError(f"{wrong[0]} is no label of a series; write = in place of {wrong[0].operator}")
+        raise QueryError(f"{wrong[0]} is not a series label; use = instead of {wrong[0].operator}")
     return labels_of({name: value for name, _, value in selector.matchers if name != "__series__"})
 
 
@@ -43,10 +43,10 @@ def series_of(labels_text: str, values_text: str, *, step_ms: int, start_ms: int
     for word in values_text.split():
         term = _VALUES.fullmatch(word)
         if term is None:
-            raise QueryError(f"{word} is no value of a series; write a number, 1+2x5, 1x5, _, _x5 or stale")
+            raise QueryError(f"{word} is not a series value; use a number, 1+2x5, 1x5, _, _x5 or stale")
         count = int(term["gaps"] or 1) if term["gap"] else int(term["more"] or 0) + 1
         if abs(start_ms) + (position + count) * step_ms >= 2**53:
-            raise QueryError(f"{word} ends later than a sample can be; write fewer samples")
+            raise QueryError(f"{word} ends after the latest possible timestamp; use fewer samples")
         if term["value"]:
             runs += _runs(position, count, float(term["value"]), float(term["increment"] or 0))
         elif not term["gap"]:

@@ -65,7 +65,7 @@ class Evaluation:
     def _samples(self, expression: str) -> list[Sample]:
         """Implement ``query``: evaluate *expression* and return its samples."""
         if self.query is None:
-            raise TemplateError("gxsim runs no queries in this template")
+            raise TemplateError("gxsim cannot run queries in this template")
         try:
             labels, values, present, _ = self.query(expression)
         except NotSupported:

@@ -214,7 +214,7 @@ class _Evaluation:
                 self._outcomes[scheduled] = self._evaluate(scheduled)
             if all(map(_are_equal, before, map(self._outcomes.get, cycle))):
                 return
-        problem = f"gxsim follows a rule that reads its own series for at most {MOST_ROUNDS} evaluations in a row"
+        problem = f"gxsim evaluates a rule that reads its own series for at most {MOST_ROUNDS} consecutive evaluations"
         for scheduled in cycle:
             self._outcomes[scheduled], self._refusals[scheduled.rule] = None, NotSupported(problem)
 

@@ -119,7 +119,7 @@ def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
     if names_api_server(run, host):
         return _at_api_server(run, from_pod)
     if hosts.is_inside(host):
-        return Destination(doubt="no Service of the input has this name, so it is assumed to be down")
+        return Destination(doubt="no Service in the input has this name, so it is assumed to be down")
     external = Endpoint(port=port, host=host if is_address(host) else "")
     return route_to(run, external, from_pod=from_pod)._replace(doubt=OUTSIDE)
 
@@ -254,7 +254,7 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
         aliased = service_at(run, service.external_name, service.namespace)
         if aliased is None or not aliased.external_name:
             return addressed(run, service.external_name, port, from_pod=from_pod)
-        return Destination(doubt="its externalName is that of another such Service, so it is assumed to be down")
+        return Destination(doubt="its externalName points to another ExternalName Service, so it is assumed to be down")
     first_label = host.partition(".")[0]
     pod_name = "" if is_address(host) or first_label == service.name else first_label
     service_ports = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]

@@ -63,5 +63,5 @@ def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
         reason = "scrapes over slow or lossy links are assumed to succeed within their timeout"
         yield Note(category=ASSUMED, subject=f"fault {fault}", reason=reason)
     for change in run.state.records.take(AppliedObjects).services:
-        reason = "discovery does not see the labels and annotations that a manifest gives it in the run"
+        reason = "discovery ignores the labels and annotations that are applied to it during the run"
         yield Note(category=NOT_MODELLED, subject=f"Service {change.after.key}", reason=reason)

@@ -1,4 +1,4 @@
-"""From a fault to a notification: replicas, restarts, inhibition, mute times, and what a notification needs."""
+"""From fault to notification: replicas, restarts, inhibition, mute times and the dependencies of a notification."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""``gxsim alerts``: what fires for a failure, who is notified, why a rule is silent, and what to write instead."""
+"""``gxsim alerts``: which alerts fire, who is notified, why a rule is silent, and how to correct it."""
 
 import gc
 import json
@@ -480,7 +480,7 @@ def test_a_metric_that_its_exporter_has_lost_is_there_only_in_an_older_release(t
     (tmp_path / "input.json").write_text(json.dumps(objects).replace("v2.14.0", tag))
     answer = gxsim.alerts(tmp_path / "input.json", matrix=False)
     assert bool(len(answer.alerts)) == fires
-    assert any("it ended with 2.14" in note.reason for note in answer.notes)
+    assert any("it was removed in kube-state-metrics 2.14" in note.reason for note in answer.notes)
 
 
 def test_rules_without_a_cluster_are_refused_with_what_to_add(tmp_path):

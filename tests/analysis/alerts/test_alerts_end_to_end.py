@@ -1,4 +1,4 @@
-"""From a fault to a notification, with the settings of Prometheus and Alertmanager that change when one comes."""
+"""From fault to notification, under the Prometheus and Alertmanager settings that affect its timing."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Routes of an Alertmanager, and who is notified of the alerts of a run."""
+"""Alertmanager routing, and which receivers are notified of the alerts of a run."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Signals equal what is worked out by hand."""
+"""Signal operations match values computed by hand."""
 
 import numpy as np
 from numpy.testing import assert_allclose

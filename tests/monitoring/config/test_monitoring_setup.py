@@ -1,4 +1,4 @@
-"""Each Prometheus of an input is found with its jobs, its rules and its Alertmanagers."""
+"""Every Prometheus in an input is found with its jobs, rules and Alertmanagers."""
 
 import gzip
 import subprocess
@@ -95,7 +95,7 @@ def test_bad_promql_in_an_object_is_a_note(setup_of):
     [
         ("", "it has no ruleSelector; ruleSelector: {} selects all"),
         ("ruleSelector: {matchLabels: {release: kps}}", "its ruleSelector requires the label release: kps"),
-        ("ruleSelector: {}", "without a ruleNamespaceSelector it looks in its own namespace only; {} selects all"),
+        ("ruleSelector: {}", "without a ruleNamespaceSelector it selects only from its own namespace; {} selects all"),
     ],
 )
 def test_rules_that_are_not_selected_are_named_first(setup_of, spec, reason):
@@ -197,7 +197,7 @@ def test_a_tab_is_not_blamed_on_helm(setup_of):
 @pytest.mark.parametrize(
     ("document", "reason"),
     [
-        ("groups:", "it has no rule under groups"),
+        ("groups:", "it has no rules under groups"),
         (GROUPS.replace("kubelet", "{{ .Values.job }}"), "helm template"),
         (secret("own", "rules.yml", "groups:\n\t- rules:\n\t\t- expr: up"), "not YAML"),
     ],

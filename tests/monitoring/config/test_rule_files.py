@@ -64,7 +64,7 @@ def test_a_file_may_have_no_rules(tmp_path, text):
         ("for: 5m", "expr: up", "11: the key 'expr' is given twice"),
         ("up == 0", "up ==", "10: groups[0].rules[1].expr: not PromQL: "),
         ("up == 0", "", "10: groups[0].rules[1].expr: expected a PromQL expression"),
-        ("alert: Down", "record: down", "11: groups[0].rules[1].for: only an alert has this field"),
+        ("alert: Down", "record: down", "11: groups[0].rules[1].for: only alerting rules allow this field"),
         ("alert: Down", "alert:", "9: groups[0].rules[1]: expected one of alert (its name) and record"),
         ("tier: 1.0", "__name__: x", "13: groups[0].rules[1].labels.__name__: no label may have the name '__name__'"),
         ("limit: 5", "limit: [5]", "5: groups[0].limit: expected a whole number, got a list"),

@@ -1,4 +1,4 @@
-"""The metrics of nodes, kubelets, containers and the control plane, as their programs would answer."""
+"""Metrics of nodes, kubelets, containers and the control plane."""
 
 import numpy as np
 import pytest

@@ -9,7 +9,7 @@ from gxsim.monitoring.exporters.kube_state.families import snapshot_s, unix_s
 from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus
 from gxsim.monitoring.promql.series import Floats
 
-ASSUMED_AGE = "a pod whose times the input lacks, as one of a manifest, is three days old at the start"
+ASSUMED_AGE = "a pod without timestamps in the input, such as one from a manifest, is three days old at the start"
 
 
 def created_time(pod: PodStatus) -> Signal:

@@ -170,24 +170,34 @@ OBJECTS = Exporter(
     serves=lambda run, endpoint: endpoint.process == KUBE_STATE_METRICS and not _is_telemetry(run, endpoint),
     metrics={name: _metric(name, family) for kind in KINDS for name, family in kind.FAMILIES.items()},
     not_simulated={
-        "kube_pod_init_container_*": "init containers that run or fail by themselves",
-        "kube_horizontalpodautoscaler_status_condition": "the conditions of an HPA",
-        "kube_horizontalpodautoscaler_status_target_metric": "the values that an HPA has read",
+        "kube_pod_init_container_*": "the status of individual init containers",
+        "kube_horizontalpodautoscaler_status_condition": "HPA conditions",
+        "kube_horizontalpodautoscaler_status_target_metric": "the metric values that an HPA observes",
         "kube_horizontalpodautoscaler_status_desired_replicas": "an HPA that fails to scale its target",
         "kube_persistentvolume_status_phase": "a PV whose deletion or recycling fails",
-        "kube_endpointslice_*": "the division of endpoints into slices",
-        "kube_*_annotations": "annotations as labels",
+        "kube_endpointslice_*": "EndpointSlices",
+        "kube_*_annotations": "annotations exposed as labels",
     },
     assumptions={
         **dict.fromkeys(("kube_pod_created", "kube_pod_*_time", "kube_pod_container_state_started"), ASSUMED_AGE),
-        "kube_pod_container_status_*": "all containers of a pod start and end together; one that waits for a Service "
-        "that it needs is in CrashLoopBackOff without further restarts",
-        "kube_cronjob_status_last_*": "a CronJob of a manifest has succeeded when it was last due before the run",
-        "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",
-        "kube_endpoint_address_*": "it ended with 2.14, and an image without a version is assumed to be later",
-        "kube_endpoint_*": "2.18 and later need --resources for it; an image without a version is assumed to have it",
-        "kube_*_labels": "2.10 and later need an allowlist of labels; an image without a version is assumed to have it",
-        "kube_resourcequota": "objects that the input lacks use what the quota's status shows, or nothing",
+        "kube_pod_container_status_*": (
+            "all containers of a pod start and exit together; one that waits for a dependency stays in "
+            "CrashLoopBackOff without further restarts"
+        ),
+        "kube_cronjob_status_last_*": "a CronJob from a manifest succeeded at its last scheduled time before the run",
+        "kube_node_status_capacity": "capacity equals allocatable if the input has none",
+        "kube_endpoint_address_*": (
+            "it was removed in kube-state-metrics 2.14; an image without a version is assumed to be newer"
+        ),
+        "kube_endpoint_*": (
+            "kube-state-metrics 2.18 and later expose it only with --resources; an image without a version is assumed "
+            "to expose it"
+        ),
+        "kube_*_labels": (
+            "kube-state-metrics 2.10 and later require a label allowlist; an image without a version is assumed to "
+            "expose it"
+        ),
+        "kube_resourcequota": "the usage of objects missing from the input comes from the quota's status, or else is 0",
     },
 )
 TELEMETRY = Exporter(
@@ -200,9 +210,11 @@ TELEMETRY = Exporter(
         "kube_state_metrics_total_shards": lambda *_: [Exposed({}, ALWAYS)],
     },
     not_simulated={
-        "kube_state_metrics_*shard*": "shards of kube-state-metrics, each of which is assumed to see all objects"
+        "kube_state_metrics_*shard*": "kube-state-metrics sharding; each shard is assumed to see all objects"
     },
     assumptions={
-        "kube_state_metrics_*_total": "requests come at the pace of client-go, and fail only without the API server"
+        "kube_state_metrics_*_total": (
+            "requests follow client-go's intervals and fail only while the API server is unreachable"
+        )
     },
 )

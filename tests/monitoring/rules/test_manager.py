@@ -1,4 +1,4 @@
-"""Rule groups over time: states of alerts, recorded series, restarts, and the evaluations that are inferred."""
+"""Rule evaluation over time: alert states, recorded series, restarts and interpolated evaluations."""
 
 import numpy as np
 import pytest

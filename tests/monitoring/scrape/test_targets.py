@@ -1,4 +1,4 @@
-"""The jobs of the usual installations find the targets that they have on a real cluster."""
+"""The jobs of common installations discover the same targets as on a real cluster."""
 
 from pathlib import Path
 

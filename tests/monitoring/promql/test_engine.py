@@ -1,4 +1,4 @@
-"""The PromQL engine: against the scripts of Prometheus, and on runs against single samples."""
+"""The PromQL engine agrees with the test scripts of Prometheus, and runs of samples with single samples."""
 
 import re
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Templates of labels and annotations give the text that Prometheus gives."""
+"""Label and annotation templates expand to the same text as in Prometheus."""
 
 import json
 import shutil

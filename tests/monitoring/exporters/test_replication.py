@@ -1,4 +1,4 @@
-"""The roles, the lag and the slots of PostgreSQL, as postgres-exporter reads them."""
+"""PostgreSQL roles, replication lag and slots, as postgres-exporter reports them."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""An exporter beside its application: which failures it outlives, and what it then reports."""
+"""Which failures an exporter sidecar survives, and what it reports during them."""
 
 import json
 

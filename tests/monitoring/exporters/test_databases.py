@@ -1,4 +1,4 @@
-"""The metrics of a cache and of the queries behind it, against what follows from their Model."""
+"""Cache and query metrics match the values that follow from the Model."""
 
 import pytest
 import yaml

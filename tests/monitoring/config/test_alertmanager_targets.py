@@ -1,4 +1,4 @@
-"""The objects of the Prometheus operator without their StatefulSets, as Git or Helm has them."""
+"""Alerts reach the right Alertmanager when the input has operator objects but not their StatefulSets."""
 
 import json
 
@@ -68,7 +68,7 @@ def test_a_service_that_leads_to_the_pods_notifies(tmp_path, entries):
         ({"entries": [OPERATED | {"port": "http"}]}, 0, "alertmanager-operated with the port web"),
         ({"entries": [OPERATED | {"namespace": "shop"}]}, 0, "Service shop/alertmanager-operated"),
         ({"entries": [{"name": "other", "port": "http"}]}, 0, "Service monitoring/other"),
-        ({"entries": [{"name": "lacking", "port": "web"}]}, None, "the input does not show"),
+        ({"entries": [{"name": "lacking", "port": "web"}]}, None, "may not lead to"),
         ({"entries": []}, 0, "names no Alertmanager under alerting"),
         ({"alertmanager": {"portName": "api"}}, 0, "with the port api"),
         ({"alertmanager": {"replicas": 0}}, 0, "replicas: 0"),
@@ -169,7 +169,7 @@ def noted(setup, category):
         ({"pagerdutyConfigs": [{}]}, [root()], 1, "left out", "no routingKey or serviceKey; the operator rejects"),
         ({"slackConfigs": [{}]}, [root()], None, "left out", "global has no slack_api_url"),
         ({"slackConfigs": [{}]}, [root(**{"global": {"slack_api_url_file": "/a"}})], 2, "left out", ""),
-        ({"slackConfigs": [{}]}, [], 2, "assumed", "assumed to be under global"),
+        ({"slackConfigs": [{}]}, [], 2, "assumed", "assumed to be set under global"),
         ({}, [root({"webhook_configs": [{}]})], None, "left out", "it has no url"),
         ({}, [root({"email_configs": [{"to": "a", "smarthost": "b:25"}]})], None, "left out", "no smtp_from"),
     ],
@@ -187,7 +187,7 @@ def test_a_given_file_may_lack_its_secret_addresses(tmp_path):
     file.write_text("route: {receiver: chat}\nreceivers:\n- name: chat\n  slack_configs: [{channel: a}]\n")
     setup = monitoring_setup(case_of([written(tmp_path, secret("other")), file]))
     assert [*setup.prometheuses[0].alertmanagers[0].routing.receivers] == ["chat"]
-    assert "global has no slack_api_url; it is assumed to be removed" in noted(setup, "assumed")
+    assert "global has no slack_api_url; it is assumed to be redacted" in noted(setup, "assumed")
 
 
 @pytest.mark.parametrize(("key", "jobs"), [("url", 1), ("other", 0)])
@@ -205,14 +205,14 @@ DROP_PODS = [{"action": "drop", "sourceLabels": ["__meta_kubernetes_namespace"],
 @pytest.mark.parametrize(
     ("entry", "prometheus", "alertmanager", "words"),
     [
-        ({}, {}, {"routePrefix": "/am"}, "write pathPrefix: /am"),
-        ({"pathPrefix": "/am"}, {}, {"externalUrl": "https://a.example/am"}, "write pathPrefix: / "),
+        ({}, {}, {"routePrefix": "/am"}, "set pathPrefix: /am"),
+        ({"pathPrefix": "/am"}, {}, {"externalUrl": "https://a.example/am"}, "set pathPrefix: / "),
         ({"pathPrefix": "am/"}, {}, {"routePrefix": "/am"}, ""),
-        ({"apiVersion": "v1"}, {"version": "v2.55.0"}, {}, "the API v1"),
+        ({"apiVersion": "v1"}, {"version": "v2.55.0"}, {}, "API v1"),
         ({"apiVersion": "v1"}, {"version": "v2.55.0"}, {"version": "v0.26.0"}, ""),
         ({"apiVersion": "v1"}, {"version": "v3.1.0"}, {}, ""),
         ({"alertRelabelings": DROP}, {}, {}, "alert_relabel_configs drop it"),
-        ({"relabelings": DROP_PODS}, {}, {}, "drop each pod of Alertmanager monitoring/main"),
+        ({"relabelings": DROP_PODS}, {}, {}, "drop every pod of Alertmanager monitoring/main"),
     ],
 )
 def test_an_alert_is_sent_only_where_the_entry_fits(tmp_path, entry, prometheus, alertmanager, words):
@@ -239,7 +239,7 @@ def test_fields_that_are_set_and_not_read_are_named(tmp_path):
 @pytest.mark.parametrize(
     ("arguments", "entry", "words"),
     [
-        (["--web.external-url=https://a.example/am"], {}, "write path_prefix: /am"),
+        (["--web.external-url=https://a.example/am"], {}, "set path_prefix: /am"),
         (["--web.external-url=https://a.example/am"], {"path_prefix": "/am"}, ""),
         (["--web.external-url=https://a.example/am", "--web.route-prefix=/"], {}, ""),
         ([], {"api_version": "v1"}, "Prometheus 3 does not start"),

@@ -1,4 +1,4 @@
-"""The series of kube-state-metrics: equal to the statuses in real snapshots, and as the API has them after faults."""
+"""kube-state-metrics series match the statuses in real snapshots and the API state after faults."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""Targets, scrapes and staleness, relabeling, and what the monitoring programs say of themselves."""
+"""Targets, scrapes, staleness, relabeling and the self-metrics of the monitoring programs."""
 
 from functools import cache
 from pathlib import Path
