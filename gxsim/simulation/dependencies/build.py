@@ -1,4 +1,8 @@
-"""The graph of a cluster and its Model, from all that tells what needs what."""
+"""Build the dependency graph of a cluster and its Model.
+
+Edges come from the Model's ``needs``, request paths, channels, host names in manifests, and the objects themselves. For
+one workload and one Service, the first of these sources wins.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -17,7 +21,7 @@ from gxsim.model.spec.dependencies import ALIVE, ANSWER, READY, START, TELEMETRY
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.calls import Calls
 from gxsim.simulation.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
-from gxsim.simulation.dependencies.cluster_names import host_vertex, named_service
+from gxsim.simulation.dependencies.cluster_names import host_vertex, named_service, with_wrong_addresses
 from gxsim.simulation.dependencies.declared import Stated, stated_needs
 from gxsim.simulation.dependencies.entry_nodes import entry_dependencies, entry_vertices
 from gxsim.simulation.dependencies.file_servers import file_server_dependencies
@@ -53,27 +57,26 @@ from gxsim.simulation.dependencies.refused_needs import RefusedNeeds, is_disprov
 from gxsim.simulation.dependencies.separate_databases import behind_one_name, find_unreplicated_pods, on_pods_with_data
 from gxsim.simulation.dependencies.stores import claims_on, group_of, has_several, stores
 from gxsim.simulation.dependencies.workloads import TO_AN_END, Workloads, workloads_of
-from gxsim.simulation.dependencies.wrong_addresses import with_wrong_addresses
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import listed
 
-# The Service of the cluster's DNS: of kubeadm, K3s and managed clusters; of Kubespray; of RKE2's chart; of OpenShift.
+# The cluster DNS Service of: kubeadm, K3s and managed clusters; Kubespray; RKE2's chart; OpenShift.
 DNS_SERVICES = (
     "kube-system/kube-dns",
     "kube-system/coredns",
     "kube-system/rke2-coredns-rke2-coredns",
     "openshift-dns/dns-default",
 )
-OF_PODS = (START, READY, ALIVE)  # kinds of need that leave open whether requests are answered
-JOB_ENDS_AFTER_S = 1.0  # chosen: a connection that is refused; a time-out takes longer, and ends the same way
+OF_PODS = (START, READY, ALIVE)  # dependency kinds that affect pods but say nothing about serving requests
+JOB_ENDS_AFTER_S = 1.0  # assumed: connection refused; a timeout takes longer but has the same result
 
 
 @dataclass(slots=True)
 class BuiltGraph:
-    """The graph, and of which Model, objects and number of workloads it is; a record of the state.
+    """State record that caches the graph, with the Model, cluster and owner count that it was built from.
 
-    ``found`` are the edges that the manifests have given at any time of the run.
+    ``ever_inferred`` holds every edge that the manifests have implied at any time in the run.
     """
 
     graph: Graph | None = None
@@ -84,43 +87,46 @@ class BuiltGraph:
 
 
 def graph_of(state: ClusterState, model: Model) -> Graph:
-    """The graph of *state* under *model*; copies of the state share it until a manifest is applied.
+    """Return the dependency graph of *state* under *model*, building it if necessary.
 
-    Raises ScenarioError for needs that name what is not there.
+    Copies of the state share the graph until a manifest is applied. Raise ScenarioError if the Model's ``needs`` name
+    an unknown object.
     """
-    built = state.records.take(BuiltGraph)
-    has_new = any(owner.parent == NO_OWNER for owner in state.owners[built.owners :])
-    if built.graph is None or built.model is not model or built.cluster is not state.cluster or has_new:
+    cached = state.records.take(BuiltGraph)
+    has_new_workloads = any(owner.parent == NO_OWNER for owner in state.owners[cached.owners :])
+    if cached.graph is None or cached.model is not model or cached.cluster is not state.cluster or has_new_workloads:
         workloads = workloads_of(state)
         inferred = list(inferred_dependencies(state.cluster, workloads))
-        built.found = built.found.union(map(_as_listed, inferred))
-        build = partial(_build, state, model, workloads, inferred=inferred, found=built.found)
-        earlier = built.graph if built.model is model else None
-        built.graph = _under_policies(state, model, workloads, build=build, earlier=earlier)
-        built.model, built.cluster = model, state.cluster
-    built.owners = len(state.owners)
-    return built.graph
+        cached.found = cached.found.union(map(_as_listed, inferred))
+        build = partial(_build, state, model, workloads, inferred=inferred, ever_inferred=cached.found)
+        earlier = cached.graph if cached.model is model else None
+        cached.graph = _under_policies(state, model, workloads, build=build, earlier=earlier)
+        cached.model, cached.cluster = model, state.cluster
+    cached.owners = len(state.owners)
+    return cached.graph
 
 
 def _under_policies(
     state: ClusterState, model: Model, workloads: Workloads, *, build: Callable[..., Graph], earlier: Graph | None
 ) -> Graph:
-    """What *build* gives, without the inferred edges that policies have refused since the start.
+    """Call *build* and apply NetworkPolicies, dropping the inferred edges that they deny from the start.
 
-    What they refused then is known from an *earlier* graph of the run.
+    The cluster works without such a connection, so the inference was wrong. If the graph is rebuilt during a run, the
+    *earlier* graph says what was denied at the start.
     """
     graph = build()
     if not (state.cluster.network_policies or (earlier and earlier.restrictions.refused)):
         return graph
-    needs = RefusedNeeds(Calls(state, graph, model), workloads)
-    refusable = list(needs.refusable())
-    refused = {dependency: one for dependency in refusable if (one := needs.refused(dependency))}
-    removed = [dependency for dependency, one in refused.items() if is_disproved(dependency, one)]
+    checker = RefusedNeeds(Calls(state, graph, model), workloads)
+    deniable = list(checker.refusable())
+    denied = {dependency: denial for dependency in deniable if (denial := checker.refused(dependency))}
+    removed = [dependency for dependency, denial in denied.items() if is_disproved(dependency, denial)]
     if earlier:
-        refused, removed = dict(earlier.restrictions.refused), [d for d in removed if d in earlier.restrictions.removed]
+        denied = dict(earlier.restrictions.refused)
+        removed = [dependency for dependency in removed if dependency in earlier.restrictions.removed]
     graph = build(removed=frozenset(removed)) if removed else graph
-    graph.restrictions = Restrictions(refused, tuple(removed), frozenset(refusable).difference(removed))
-    graph.notes += tuple(dict.fromkeys((*notes_on_refusals(refused, removed), *needs.notes_on_webhooks())))
+    graph.restrictions = Restrictions(denied, tuple(removed), frozenset(deniable).difference(removed))
+    graph.notes += tuple(dict.fromkeys((*notes_on_refusals(denied, removed), *checker.notes_on_webhooks())))
     return graph
 
 
@@ -130,36 +136,43 @@ def _build(
     workloads: Workloads,
     *,
     inferred: Sequence[Dependency],
-    found: Collection[Dependency],
+    ever_inferred: Collection[Dependency],
     removed: Collection[Dependency] = (),
 ) -> Graph:
-    groups, of_groups = _groups(state, model, workloads)
-    every_group = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
+    """Combine the edges from all sources into a graph, leaving out those in *removed*."""
+    groups, group_edges = _groups(state, model, workloads)
+    all_groups = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
     projections = {projection_vertex(ledger): ledger for ledger in model.ledgers}
     later = list(_applied_later(state.cluster))
-    stated = stated_needs(model.needs, workloads, [*every_group, *projections], later, found=found)
+    declared = stated_needs(model.needs, workloads, [*all_groups, *projections], later, found=ever_inferred)
     dns = [vertex for vertex in map(service_vertex, DNS_SERVICES) if workloads.backends.get(vertex)][:1]
-    of_channel = partial(channel_dependencies, groups=groups, services=state.cluster.services)
-    channels = [d for ledger in model.ledgers for d in of_channel(ledger, model, workloads)]
-    asked = dict.fromkeys(d.target for d in stated.dependencies if d.target in projections)
-    channels += [d for vertex in asked for d in projection_dependencies(projections[vertex], model, workloads.owners)]
-    of_paths = list(path_dependencies(model, workloads.backends, dns))
-    paths = list(dict.fromkeys(d.source for d in of_paths if d.source.kind == PATH))
-    played = [*of_paths, *entry_dependencies(model, state.cluster, paths), *channels]
-    stated.dependencies = list(_following_manifests(stated.dependencies, inferred, found))
-    named = list(_as_in_manifests(_by_precedence(stated, played, inferred), inferred))
-    named = list(with_wrong_addresses(named, inferred))
-    named = [_ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in named]
-    named = [dependency for dependency in named if dependency not in removed]
+    edges_for_channel = partial(channel_dependencies, groups=groups, services=state.cluster.services)
+    channels = [d for ledger in model.ledgers for d in edges_for_channel(ledger, model, workloads)]
+    probed_projections = dict.fromkeys(d.target for d in declared.dependencies if d.target in projections)
+    channels += [
+        d
+        for vertex in probed_projections
+        for d in projection_dependencies(projections[vertex], model, workloads.owners)
+    ]
+    path_edges = list(path_dependencies(model, workloads.backends, dns))
+    paths = list(dict.fromkeys(d.source for d in path_edges if d.source.kind == PATH))
+    data_plane_edges = [*path_edges, *entry_dependencies(model, state.cluster, paths), *channels]
+    declared.dependencies = list(_following_manifests(declared.dependencies, inferred, ever_inferred))
+    app_edges = list(_as_in_manifests(_by_precedence(declared, data_plane_edges, inferred), inferred))
+    app_edges = list(with_wrong_addresses(app_edges, inferred))
+    app_edges = [
+        _ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in app_edges
+    ]
+    app_edges = [dependency for dependency in app_edges if dependency not in removed]
     databases = list(behind_one_name(state, model))
     dependencies = [
-        *on_pods_with_data(named, databases),
-        *of_groups,
+        *on_pods_with_data(app_edges, databases),
+        *group_edges,
         *_of_objects(workloads),
         *file_server_dependencies(state, workloads),
         *_of_aliases(state.cluster, workloads),
         *_of_webhooks(state.cluster),
-        *(lookup for lookup in _of_dns(workloads, named, dns) if lookup not in removed),
+        *(lookup for lookup in _of_dns(workloads, app_edges, dns) if lookup not in removed),
     ]
     hosts = [Vertex(kind, "", node.name) for node in state.nodes for kind in (NODE, DISK)]
     zones = [Vertex(ZONE, "", zone) for node in state.nodes if (zone := zone_of(node))]
@@ -179,58 +192,66 @@ def _build(
         dependencies,
         workloads=workloads.owners,
         backends=workloads.backends,
-        known=_known(workloads, named, stated),
-        notes=[*stated.notes, *_notes_on_names(dependencies)],
+        known=_known(workloads, app_edges, declared),
+        notes=[*declared.notes, *_notes_on_names(dependencies)],
     )
     graph.unreplicated = find_unreplicated_pods(databases, graph)
     return graph
 
 
 def zone_of(node: Node) -> str:
-    """The zone of *node*; empty without one."""
+    """Return the zone of *node*, or an empty string if it has none."""
     return place_of(node, "Zone")
 
 
 def _applied_later(cluster: Cluster) -> Iterator[Vertex]:
+    """Yield the workloads and Services of the manifests that are applied during the run."""
     for objects in cluster.later_manifests.values():
         yield from (Vertex(*workload.full_key) for workload in objects.workloads)
         yield from (service_vertex(service.key) for service in objects.services)
 
 
 def _as_listed(dependency: Dependency) -> Dependency:
-    """*dependency* without its reason, and without what an entry of ``needs`` cannot say."""
+    """Strip the reason and the fields that a ``needs`` entry cannot express, so that edges can be compared."""
     return replace(dependency, why="", pods=(), name_only=False, port=0)
 
 
 def _following_manifests(
-    entries: Iterable[Dependency], inferred: Iterable[Dependency], found: Collection[Dependency]
+    entries: Iterable[Dependency], inferred: Iterable[Dependency], ever_inferred: Collection[Dependency]
 ) -> Iterator[Dependency]:
-    """*entries* of a Model; one that only repeats an edge that was *found* is that edge, while it is *inferred*."""
+    """Yield the Model's *entries*, replacing each one that merely repeats an inferred edge by that edge.
+
+    Such an entry disappears once the manifests no longer imply the edge.
+    """
     present = defaultdict[Dependency, list[Dependency]](list)
     for dependency in inferred:
         present[_as_listed(dependency)].append(dependency)
     for entry in entries:
-        yield from present[_as_listed(entry)] if _as_listed(entry) in found else [entry]
+        yield from present[_as_listed(entry)] if _as_listed(entry) in ever_inferred else [entry]
 
 
-def _by_precedence(stated: Stated, played: Sequence[Dependency], inferred: Iterable[Dependency]) -> list[Dependency]:
-    """What the Model states; what paths and channels add to that; and what is inferred of all other pairs."""
-    given = [d for d in stated.dependencies if d.origin == INFERRED]
-    decided = stated.wrong | {_pair(d) for d in stated.dependencies if d.origin == FROM_MODEL and d.kind not in OF_PODS}
-    dependencies = [d for d in played if _pair(d) not in decided]
-    answering = decided | {_pair(d) for d in (*dependencies, *given) if d.kind not in OF_PODS}
-    starting = stated.wrong | {_pair(d) for d in stated.dependencies if d.is_at_start}
-    hints = [d for d in inferred if d.source not in stated.complete]
-    hints = [d for d in hints if _pair(d) not in (starting if d.is_at_start else answering)]
-    hints = sorted([*given, *hints], key=lambda d: (d.source, d.target, d.kind))
-    return [*(d for d in stated.dependencies if d.origin == FROM_MODEL), *dependencies, *hints]
+def _by_precedence(
+    declared: Stated, data_plane_edges: Sequence[Dependency], inferred: Iterable[Dependency]
+) -> list[Dependency]:
+    """Merge the edges: the Model's first, then those of paths and channels, then inferred ones for other pairs."""
+    declared_hints = [d for d in declared.dependencies if d.origin == INFERRED]
+    declared_pairs = declared.wrong | {
+        _pair(d) for d in declared.dependencies if d.origin == FROM_MODEL and d.kind not in OF_PODS
+    }
+    dependencies = [d for d in data_plane_edges if _pair(d) not in declared_pairs]
+    serving_pairs = declared_pairs | {_pair(d) for d in (*dependencies, *declared_hints) if d.kind not in OF_PODS}
+    startup_pairs = declared.wrong | {_pair(d) for d in declared.dependencies if d.is_at_start}
+    hints = [d for d in inferred if d.source not in declared.complete]
+    hints = [d for d in hints if _pair(d) not in (startup_pairs if d.is_at_start else serving_pairs)]
+    hints = sorted([*declared_hints, *hints], key=lambda d: (d.source, d.target, d.kind))
+    return [*(d for d in declared.dependencies if d.origin == FROM_MODEL), *dependencies, *hints]
 
 
-def _as_in_manifests(named: Iterable[Dependency], inferred: Sequence[Dependency]) -> Iterator[Dependency]:
-    """*named* with what a Model cannot say: the pods and port that manifests name, and waits for a name only."""
+def _as_in_manifests(edges: Iterable[Dependency], inferred: Sequence[Dependency]) -> Iterator[Dependency]:
+    """Yield *edges* with the details that only manifests give: pod names, ports and DNS-only waits."""
     calls = {_pair(d): d for d in inferred if d.kind == ANSWER}
     waits = {_pair(d): d for d in inferred if d.kind == START}
-    for dependency in named:
+    for dependency in edges:
         call, wait = calls.get(_pair(dependency)), waits.get(_pair(dependency))
         if wait and dependency.kind == START:
             yield replace(dependency, pods=wait.pods, name_only=wait.name_only and dependency.origin == INFERRED)
@@ -241,7 +262,7 @@ def _as_in_manifests(named: Iterable[Dependency], inferred: Sequence[Dependency]
 
 
 def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:
-    """One note on the names of the cluster that are needed, and that no Service of the input has."""
+    """Yield one note that lists the cluster DNS names which are called but match no Service."""
     hosts = sorted({d.target.name for d in dependencies if d.target.kind == UNRESOLVED and d.kind != TELEMETRY})
     if hosts:
         reason = f"no Service in the input has {'this name' if len(hosts) == 1 else 'these names'}"
@@ -249,7 +270,7 @@ def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:
 
 
 def _ending(dependency: Dependency) -> Dependency:
-    """A Job cannot do its work without what it needs to answer: its containers end with an error."""
+    """Make the edge fatal: a Job's containers exit with an error when a serving dependency is down."""
     return replace(dependency, ends_after_s=JOB_ENDS_AFTER_S)
 
 
@@ -257,17 +278,18 @@ def _pair(dependency: Dependency) -> tuple[Vertex, Vertex]:
     return dependency.source, dependency.target
 
 
-def _known(workloads: Workloads, named: Sequence[Dependency], stated: Stated) -> dict[Vertex, str]:
-    """What is known of the needs of each workload; not enough where it needs a name that the input lacks.
+def _known(workloads: Workloads, edges: Sequence[Dependency], declared: Stated) -> dict[Vertex, str]:
+    """Classify how much is known about each workload's dependencies. An unresolved name makes them unknown.
 
-    A host outside may be a mere link, and a Job with the image of a database is its client.
+    An inferred external host does not count, as it may be a mere link. A Job with a database image is a client of the
+    database, so it is not self-contained.
     """
     origins: dict[Vertex, str] = {}
-    for dependency in named:
+    for dependency in edges:
         if dependency.kind != TELEMETRY and (dependency.origin, dependency.target.kind) != (INFERRED, EXTERNAL):
             origins.setdefault(dependency.source, INFERRED if dependency.origin == INFERRED else FROM_MODEL)
-    origins |= dict.fromkeys(stated.complete, ALL_STATED)
-    origins |= {d.source: UNKNOWN for d in named if d.target.kind == UNRESOLVED and d.kind != TELEMETRY}
+    origins |= dict.fromkeys(declared.complete, ALL_STATED)
+    origins |= {d.source: UNKNOWN for d in edges if d.target.kind == UNRESOLVED and d.kind != TELEMETRY}
     return {
         workload: origins.get(workload)
         or (NONE_FOUND if workload.kind not in TO_AN_END and is_self_contained(templates[0]) else UNKNOWN)
@@ -276,11 +298,15 @@ def _known(workloads: Workloads, named: Sequence[Dependency], stated: Stated) ->
 
 
 def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[list[Vertex], list[Dependency]]:
-    """The consensus groups with a member in the input, what they need, and what needs them."""
+    """Return the consensus groups with a member in the input, and the edges from and to them."""
     groups, dependencies, voting = list[Vertex](), list[Dependency](), set[Vertex]()
     for group in model.consensus_groups:
         vertex, nodes = group_vertex(group.name), member_nodes(state, group)
-        members = [w for w, own in workloads.templates.items() if group.selects_pod(w.namespace, own[0].labels)]
+        members = [
+            w
+            for w, pod_templates in workloads.templates.items()
+            if group.selects_pod(w.namespace, pod_templates[0].labels)
+        ]
         voting.update(members)
         groups += [vertex] if nodes or members else []
         dependencies += [Dependency(source=member, target=vertex, why="its pods are members") for member in members]
@@ -288,13 +314,13 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
         dependencies += _on_nodes(vertex, [state.nodes[node].name for node in nodes], enough, "hosts a member")
         if group.control_plane and (nodes or members):
             dependencies.append(Dependency(source=CONTROL_PLANE, target=vertex, why="stores all API objects"))
-    servers = () if model.control_plane.servers_outside else model.control_plane.servers
-    dependencies += _on_nodes(CONTROL_PLANE, servers, 1, "hosts an API server")
+    api_servers = () if model.control_plane.servers_outside else model.control_plane.servers
+    dependencies += _on_nodes(CONTROL_PLANE, api_servers, 1, "hosts an API server")
     by_row = {row: workload for workload, rows in workloads.owners.items() for row in rows}
     replicated = [store for store in stores(state) if has_several(state, store)]
-    known = [store for store in replicated if not voting.intersection(map(by_row.get, store.voters))]
-    for store in known:
-        vertex, certain = group_vertex(store.name), store.quorum.stops_all  # else some of what callers ask goes on
+    detected = [store for store in replicated if not voting.intersection(map(by_row.get, store.voters))]
+    for store in detected:
+        vertex, certain = group_vertex(store.name), store.quorum.stops_all  # otherwise some requests succeed
         why = f"without {store.kind} quorum, {store.quorum.effect}"
         groups.append(vertex)
         members = [by_row[row] for row in store.voters if row in by_row]
@@ -309,6 +335,7 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
 
 
 def _on_nodes(source: Vertex, nodes: Sequence[str], enough: int, why: str) -> list[Dependency]:
+    """Return a group of edges that makes *source* depend on *enough* of the *nodes*."""
     targets = [Vertex(NODE, "", name) for name in nodes] if enough > 0 else []
     return [Dependency(source=source, target=target, why=why, group="nodes", enough=enough) for target in targets]
 
@@ -318,7 +345,7 @@ def _claims(templates: Iterable[PodTemplate]) -> list[str]:
 
 
 def _of_objects(workloads: Workloads) -> Iterator[Dependency]:
-    """What the objects say themselves: the workloads of Services, and the volumes of workloads."""
+    """Yield the edges from Services to their workloads, and from workloads to their volumes."""
     for service, backends in workloads.backends.items():
         yield from (
             Dependency(source=service, target=workload, why="selects its pods", group="pods") for workload in backends
@@ -331,7 +358,10 @@ def _of_objects(workloads: Workloads) -> Iterator[Dependency]:
 
 
 def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
-    """A webhook needs its Service. Pods that run need no webhook; admission asks for each new one."""
+    """Yield an edge from each admission webhook to its Service.
+
+    Workloads get no edge to the webhook: running pods do not need it, and admission checks it for each new pod.
+    """
     for webhook in cluster.webhooks:
         why = f"called by {webhook.kind} {webhook.configuration} for new pods"
         yield Dependency(
@@ -340,7 +370,7 @@ def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
 
 
 def _of_aliases(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:
-    """A Service of type ExternalName needs what it names: another Service, or a host outside."""
+    """Yield an edge from each ExternalName Service to the Service or external host that it names."""
     for service in (service for service in cluster.services if service.external_name):
         target, pods = named_service(service.external_name)
         if target is None or target not in workloads.backends:
@@ -348,25 +378,28 @@ def _of_aliases(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:
         yield Dependency(source=service_vertex(service.key), target=target, why="target of its externalName", pods=pods)
 
 
-def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Vertex]) -> Iterator[Dependency]:
-    """DNS needs its Service. What calls others by name may fail without it: open connections and caches go on.
+def _of_dns(workloads: Workloads, edges: Sequence[Dependency], dns: Sequence[Vertex]) -> Iterator[Dependency]:
+    """Yield the edges from DNS to its Service, and to DNS from each workload that calls others by name.
 
-    A pod that waits for a Service before it starts has neither, and waits for DNS, too.
+    A running caller is only at risk without DNS, because open connections and caches keep working. A pod that waits for
+    a Service before it starts has neither, so it also waits for DNS.
     """
     for service in dns:
         yield Dependency(source=DNS, target=service, why="serves DNS queries")
-        asking = {workload for workload, templates in workloads.templates.items() if asks_cluster_dns(templates[0])}
-        asking -= set(workloads.backends[service])
-        by_name = [d for d in named if d.source in asking and d.target.kind in (SERVICE, *HOSTS)]
+        dns_clients = {
+            workload for workload, templates in workloads.templates.items() if asks_cluster_dns(templates[0])
+        }
+        dns_clients -= set(workloads.backends[service])
+        by_name = [d for d in edges if d.source in dns_clients and d.target.kind in (SERVICE, *HOSTS)]
         for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY, ALIVE)):
             yield Dependency(source=workload, target=DNS, why="resolves the hosts that it calls", certain=False)
-        stated = {d.source for d in by_name if d.is_at_start and d.is_certain}
+        certain_waiters = {d.source for d in by_name if d.is_at_start and d.is_certain}
         for workload in dict.fromkeys(d.source for d in by_name if d.is_at_start):
             why = "resolves the hosts that it waits for"
-            yield Dependency(source=workload, target=DNS, kind=START, why=why, certain=workload in stated)
+            yield Dependency(source=workload, target=DNS, kind=START, why=why, certain=workload in certain_waiters)
 
 
 def asks_cluster_dns(template: PodTemplate) -> bool:
-    """Whether pods of *template* send lookups to the cluster's DNS (getPodDNSType in pkg/kubelet/network/dns)."""
+    """Return True if pods of *template* send lookups to cluster DNS (getPodDNSType in pkg/kubelet/network/dns)."""
     policy = (template.manifest.get("spec") or {}).get("dnsPolicy")
     return policy == "ClusterFirstWithHostNet" or not (template.host_network or policy in ("Default", "None"))

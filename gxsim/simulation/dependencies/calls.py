@@ -1,4 +1,4 @@
-"""The connections behind each dependency: who opens them, to which ports, and what network policies say of them."""
+"""The network connections behind each dependency: who opens them, on which ports, and whether policies allow them."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -38,24 +38,26 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 API_SERVICE = "default/kubernetes"
 HTTPS_PORT = 443
-USERS = Vertex("Users", "", "outside")  # who calls the first step of a path
-FROM_OUTSIDE = ("LoadBalancer", "NodePort")  # types of Service
+USERS = Vertex("Users", "", "outside")  # the caller of a path's first step
+FROM_OUTSIDE = ("LoadBalancer", "NodePort")  # Service types
 
 
 class Judged(NamedTuple):
-    """The *verdict* on a connection to this *port*."""
+    """The NetworkPolicy verdict for a connection to one port."""
 
     verdict: Verdict
     port: Port
 
     @property
     def state(self) -> int:
-        """``FAILS`` where it is refused, ``MAY_FAIL`` where it may be, else ``WORKS``."""
-        return FAILS if not self.verdict.allowed else WORKS if self.verdict.is_certain else MAY_FAIL
+        """The state of the connection: FAILS if denied, MAY_FAIL if uncertain, and WORKS otherwise."""
+        if not self.verdict.allowed:
+            return FAILS
+        return WORKS if self.verdict.is_certain else MAY_FAIL
 
 
 def callers_of(graph: Graph, model: Model, dependency: Dependency) -> list[Vertex]:
-    """Whose pods make the calls of *dependency*; the lookups of a path are made by several of its steps."""
+    """Return the vertices whose pods make the calls of *dependency*. Several steps may make a path's DNS lookups."""
     source = dependency.source
     if dependency.caller:
         return [dependency.caller]
@@ -70,9 +72,9 @@ def _path(model: Model, vertex: Vertex) -> Path:
 
 
 class Calls:
-    """The connections of the dependencies of *graph*, between the pods and nodes of *state*.
+    """Resolves the dependencies of *graph* to connections between the pods and nodes of *state*.
 
-    Its Services are as they are now, or as they were in *period*.
+    It uses the current Services, or their versions during *period* if one is given.
     """
 
     def __init__(self, state: ClusterState, graph: Graph, model: Model, period: Period | None = None):
@@ -81,7 +83,10 @@ class Calls:
         self.services |= period.services if period else {}
 
     def callers(self, dependency: Dependency) -> list[Vertex]:
-        """Who connects for *dependency*: a workload, the pods of a Service, a proxy, the API servers, or ``USERS``."""
+        """Return who opens the connections: a workload, a Service's pods, a proxy, the API servers or ``USERS``.
+
+        The list is empty if policies do not apply to *dependency* or the caller is unknown.
+        """
         source, target = dependency.source, dependency.target
         if not dependency.is_direct or not (target == DNS or target.kind in (SERVICE, GROUP, EXTERNAL)):
             return []
@@ -92,12 +97,12 @@ class Calls:
         return callers_of(self.graph, self.model, dependency)
 
     def _callers_of_step(self, path: Path, step: str) -> list[Vertex]:
-        """Users come from outside only where the Service lets them; else the path leaves out what calls it."""
+        """Return the caller of *step*. Users count only if the Service is exposed; otherwise the caller is unknown."""
         if step in path.indirect:
             return []
         caller = caller_of(path, step)
         while caller and (cache := self.model.station_of(caller)) and cache.passed_over:
-            caller = caller_of(path, caller)  # which goes on to the step by itself
+            caller = caller_of(path, caller)  # on a cache miss, the cache's caller calls the step itself
         if self._proxies.get(caller):
             return [Vertex(PROXY, "", caller)]
         if caller and caller not in self._proxies:
@@ -109,29 +114,30 @@ class Calls:
         return {edge.name: edge.nodes for edge in self.model.edges}
 
     def nodes(self, caller: Vertex) -> list[int]:
-        """Rows of the nodes on which a *caller* runs that is in no pod."""
+        """Return the node rows of a *caller* that runs outside pods (API servers or a proxy); else an empty list."""
         if caller == CONTROL_PLANE and not self.model.control_plane.servers_outside:
             return list(control_plane_roles(self.state, self.model).api_servers)
         names = self._proxies[caller.name] if caller.kind == PROXY else ()
         return [self.state.node_index[name] for name in names if name in self.state.node_index]
 
     def hosts(self, dependency: Dependency) -> list[End]:
-        """What answers for *dependency* and is no pod."""
+        """Return the targets of *dependency* that are not pods, such as external hosts and the API server."""
         target, _ = self.graph.called(dependency)
         service = self.services.get(target.key) if target.kind == SERVICE else None
         if service is None:
             return [_host(target.name)] if target.kind == EXTERNAL else []
         if service.external_name:
-            return [_host(need.target.name) for need in self.graph.needs(target) if need.target.kind == EXTERNAL]
+            return [_host(edge.target.name) for edge in self.graph.needs(target) if edge.target.kind == EXTERNAL]
         addresses = service.outside_endpoints
         if service.key == API_SERVICE and not addresses:
             addresses = self.state.cluster.api_servers or ("",)
         return [_host(address) for address in addresses]
 
     def ports(self, dependency: Dependency, target: End) -> list[Port]:
-        """The ports of *target* of which the calls of *dependency* go to one.
+        """Return the candidate ports on *target* for the calls of *dependency*. The calls use one of them.
 
-        Of a host outside it is not known which: it is reached for certain if HTTPS is, and not at all if no port is.
+        The port of an external host is unknown. It is certainly reachable if HTTPS is allowed, and unreachable if no
+        port is.
         """
         called, _ = self.graph.called(dependency)
         service = self.services.get(called.key) if called.kind == SERVICE else None
@@ -143,11 +149,14 @@ class Calls:
         return [ANY_PORT, (HTTPS_PORT, "TCP")] if target.is_outside and ports == [ANY_PORT] else ports
 
     def judge(self, policies: Policies, dependency: Dependency, source: End, target: End) -> Judged:
-        """What *policies* say of a call from *source* to *target*; it may be refused where some of its ports are."""
+        """Return the verdict of *policies* on a call from *source* to *target*.
+
+        The verdict is uncertain if only some of the candidate ports are denied.
+        """
         ports = self.ports(dependency, target)
-        judged = [Judged(policies.verdict(source, target, *port), port) for port in ports]
-        worst = max(judged, key=lambda one: one.state)
-        if worst.state != FAILS or all(one.state == FAILS for one in judged):
+        verdicts = [Judged(policies.verdict(source, target, *port), port) for port in ports]
+        worst = max(verdicts, key=lambda port_verdict: port_verdict.state)
+        if worst.state != FAILS or all(port_verdict.state == FAILS for port_verdict in verdicts):
             return worst
         clause = (*worst.verdict.clause, ", and the target port is unknown")
         return worst._replace(verdict=replace(worst.verdict, allowed=True, is_certain=False, clause=clause))
@@ -155,15 +164,19 @@ class Calls:
     def states(
         self, policies: Policies, dependency: Dependency, sources: Sequence[End], targets: Sequence[End]
     ) -> NDArray[np.int64]:
-        """(sources, targets) ``Judged.state`` of each pair; the places of pods are asked only where they decide."""
+        """Return a (sources, targets) matrix with the ``PortVerdict.state`` of each connection.
+
+        Pods are evaluated per template. Their nodes and addresses are considered only if that leaves the verdict
+        uncertain.
+        """
         states = np.full((len(sources), len(targets)), WORKS)
-        columns_of = _by_template(targets)
+        columns_by_template = _by_template(targets)
         for source, rows in _by_template(sources).items():
-            for target, columns in columns_of.items():
+            for target, columns in columns_by_template.items():
                 state = self.judge(policies, dependency, source, target).state
                 if state == MAY_FAIL:
-                    own = [sources[row] for row in rows], [targets[column] for column in columns]
-                    states[np.ix_(rows, columns)] = self._by_place(policies, dependency, *own)
+                    ends = [sources[row] for row in rows], [targets[column] for column in columns]
+                    states[np.ix_(rows, columns)] = self._by_place(policies, dependency, *ends)
                 elif state:
                     states[np.ix_(rows, columns)] = state
         if not states.any():
@@ -180,32 +193,36 @@ class Calls:
     def _by_place(
         self, policies: Policies, dependency: Dependency, sources: Sequence[End], targets: Sequence[End]
     ) -> NDArray[np.int64]:
-        """The same for the ends of two templates; one is asked for all whose places the policies do not tell apart."""
+        """Return the state matrix for the pods of two templates, evaluating one pod per policy equivalence class."""
         by_node = sources[0].host_network
         (callers, rows), (called, columns) = (_examples(policies, ends, by_node=by_node) for ends in (sources, targets))
         states = [[self.judge(policies, dependency, source, target).state for target in called] for source in callers]
         return np.array(states)[np.ix_(rows, columns)]
 
     def _is_local(self, dependency: Dependency) -> bool:
-        """Whether a caller is sent to the pods of its own node only, so that those decide."""
+        """Return True if ``internalTrafficPolicy: Local`` sends each caller only to pods on its own node."""
         service = self.services.get(self.graph.called(dependency)[0].key)
         return service is not None and service.internal_traffic_policy == "Local" and dependency.source.kind != PATH
 
     def refused(
         self, policies: Policies, dependency: Dependency, caller: Vertex, sources: Sequence[End], targets: Sequence[End]
     ) -> RefusedNeed | None:
-        """What *policies* make of *dependency* with these ends of its *caller* and its target; None: they allow it."""
+        """Describe how *policies* deny *dependency* between *sources* (of *caller*) and *targets*; None if allowed."""
         states = self.states(policies, dependency, sources, targets)
         if not states.size or (states.min() == WORKS and states.max() != FAILS):
             return None
         state = int(states.min()) or DEGRADED
         pairs = np.argwhere(states == (FAILS if state == DEGRADED else state)).tolist()
-        judged = (self.judge(policies, dependency, sources[row], targets[column]) for row, column in pairs)
-        verdict, (port, protocol) = next(one for one in judged if one.state != WORKS)
-        calling = "the API server" if caller == CONTROL_PLANE else "users" if caller == USERS else caller.name
+        verdicts = (self.judge(policies, dependency, sources[row], targets[column]) for row, column in pairs)
+        verdict, (port, protocol) = next(candidate for candidate in verdicts if candidate.state != WORKS)
+        calling = {CONTROL_PLANE: "the API server", USERS: "users"}.get(caller, caller.name)
         target = dependency.target
-        called = "DNS" if target == DNS else target.name if target.namespace in ("", caller.namespace) else target.key
-        called += "" if port is None else f":{port}" if protocol == "TCP" else f":{port}/{protocol}"
+        if target == DNS:
+            called = "DNS"
+        else:
+            called = target.name if target.namespace in ("", caller.namespace) else target.key
+        if port is not None:
+            called += f":{port}" if protocol == "TCP" else f":{port}/{protocol}"
         verb = {FAILS: "cannot reach", MAY_FAIL: "may not reach", DEGRADED: "cannot always reach"}[state]
         policy = verdict.policies[0]
         return RefusedNeed(
@@ -223,7 +240,7 @@ def _host(name: str) -> End:
 
 
 def _by_template(ends: Sequence[End]) -> dict[End, list[int]]:
-    """Positions in *ends* by what is known of each without its place; nodes and hosts stay as they are."""
+    """Group the indices of *ends* by pod template, ignoring pod name and node. Nodes and hosts stay separate."""
     positions: dict[End, list[int]] = {}
     for position, end in enumerate(ends):
         template = _any_pod(end.namespace, end.labels, end.named_ports, end.host_network) if end.pod else end
@@ -237,7 +254,10 @@ def _any_pod(namespace: str, labels: tuple[tuple[str, str], ...], ports: tuple[N
 
 
 def _examples(policies: Policies, ends: Sequence[End], *, by_node: bool) -> tuple[list[End], list[int]]:
-    """An end that is no certain pod for each class among *ends*, or each class and node, and which each of them has."""
+    """Return an anonymous representative of each policy class in *ends*, and the representative's index for each end.
+
+    With *by_node*, ends on different nodes get different representatives.
+    """
     keys = [(policies.class_of(end), by_node and end.node) for end in ends]
     examples = dict(zip(keys, ends, strict=True))
     numbers = {key: number for number, key in enumerate(examples)}

@@ -1,4 +1,4 @@
-"""One-way delays between nodes, and between users and nodes, by where they stand."""
+"""One-way network delays between nodes, and between users and nodes, derived from their locations."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,7 +13,7 @@ EARTH_RADIUS_KM = 6371.0088
 
 
 def great_circle_km(latitudes: NDArray, longitudes: NDArray) -> NDArray:
-    """(places, places) distances over the globe (haversine); degrees in."""
+    """Return the matrix of pairwise great-circle distances (haversine) for coordinates in degrees."""
     phi, lam = np.radians(latitudes), np.radians(longitudes)
     half_north = np.sin((phi[:, None] - phi) / 2) ** 2
     half_east = np.sin((lam[:, None] - lam) / 2) ** 2
@@ -22,43 +22,49 @@ def great_circle_km(latitudes: NDArray, longitudes: NDArray) -> NDArray:
 
 
 def region_delays(network: Network) -> NDArray:
-    """(regions, regions) one way: a listed link before the distance, or the distance only, as ``delays`` says."""
+    """Return the (regions, regions) one-way delays in seconds.
+
+    Delays follow from distance. If ``network.delays`` is ``links``, a configured link overrides the distance.
+    """
     delays = _by_distance(network, [(r.latitude, r.longitude) for r in network.regions])
     np.fill_diagonal(delays, network.same_region_delay_s)
     index = {region.name: i for i, region in enumerate(network.regions)}
     for link in network.links if network.delays == "links" else ():
-        one, other = (index[name] for name in link.between)
-        delays[one, other] = delays[other, one] = link.delay_s
+        first, second = (index[name] for name in link.between)
+        delays[first, second] = delays[second, first] = link.delay_s
     return delays
 
 
 def delays_by_region(network: Network | None, nodes: list[Node]) -> ByGroups:
-    """(nodes, nodes) one way; 0 everywhere without a network. Raises ScenarioError for a node without a region."""
+    """Return the one-way delays between *nodes* in seconds, stored by region; all 0 without a network.
+
+    Raise ScenarioError for a node without a known region.
+    """
     if network is None:
         return ByGroups(np.zeros(len(nodes), np.intp), np.zeros((1, 1)), 0.0)
-    where = np.array([_region_of(network, node)[0] for node in nodes], np.intp)
-    return ByGroups(where, region_delays(network), network.same_node_delay_s)
+    region_indices = np.array([_region_of(network, node)[0] for node in nodes], np.intp)
+    return ByGroups(region_indices, region_delays(network), network.same_node_delay_s)
 
 
 def node_delays(network: Network | None, nodes: list[Node]) -> NDArray:
-    """The same as one array."""
+    """Return the (nodes, nodes) one-way delays in seconds as a dense array; all 0 without a network."""
     if network is None:
         return np.zeros((len(nodes), len(nodes)))
     return among(delays_by_region(network, nodes), np.arange(len(nodes)))
 
 
 def user_delays(network: Network | None, populations: tuple[Population, ...], nodes: list[Node]) -> NDArray:
-    """(populations, nodes) one way from users to nodes, by distance; users have no documented link."""
+    """Return the (populations, nodes) one-way delays in seconds. They follow from distance, as users have no links."""
     if network is None:
         return np.zeros((len(populations), len(nodes)))
     regions = [_region_of(network, node)[1] for node in nodes]
-    places = [(p.latitude, p.longitude) for p in populations] + [(r.latitude, r.longitude) for r in regions]
-    delays = _by_distance(network, places)[: len(populations), len(populations) :]
+    coordinates = [(p.latitude, p.longitude) for p in populations] + [(r.latitude, r.longitude) for r in regions]
+    delays = _by_distance(network, coordinates)[: len(populations), len(populations) :]
     return np.maximum(delays, network.same_region_delay_s)
 
 
-def _by_distance(network: Network, places: list[tuple[float, float]]) -> NDArray:
-    degrees = np.array(places, float).reshape(-1, 2)
+def _by_distance(network: Network, coordinates: list[tuple[float, float]]) -> NDArray:
+    degrees = np.array(coordinates, float).reshape(-1, 2)
     return great_circle_km(degrees[:, 0], degrees[:, 1]) * network.route_factor / network.fibre_speed_km_per_s
 
 

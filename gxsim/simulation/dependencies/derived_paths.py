@@ -1,4 +1,8 @@
-"""Request paths from the dependency graph: a request calls each Service that its entry needs to answer, once."""
+"""Derive request paths from the dependency graph.
+
+A request calls each Service that its entry point needs for serving, once. Inferred calls are included and marked,
+because otherwise a request would end at its first Service and a database failure would cost nothing.
+"""
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
@@ -12,12 +16,13 @@ from gxsim.simulation.dependencies.graph import SERVICE, grouped
 
 
 class Calls:
-    """Which Service calls which, from *entries* on, in one order that the *stated* paths of a Model keep, too.
+    """The acyclic graph of calls between Services, starting at *entries*.
 
-    Queues need that order. ``left_out`` has the calls that are not played, as ``caller > called``, by the reason.
+    Queue simulation needs one order of Services, so ``order`` also respects the Model's *declared* paths. ``omitted``
+    maps each reason to the calls (``caller > called``) that are not simulated.
     """
 
-    def __init__(self, services: Entries, entries: Sequence[Entry], stated: Iterable[Path] = ()):
+    def __init__(self, services: Entries, entries: Sequence[Entry], declared: Iterable[Path] = ()):
         self.services, self.left_out = services, dict[str, dict[str, None]]()
         self.graph = nx.DiGraph()
         waiting = [entry.service for entry in entries]
@@ -26,67 +31,73 @@ class Calls:
         for caller in waiting:
             for called, is_certain in sorted(self._called_by(caller).items(), reverse=True):
                 if called not in proxies:
-                    waiting += [] if called in self.graph else [called]
+                    if called not in self.graph:
+                        waiting.append(called)
                     self.graph.add_edge(caller, called, certain=is_certain)
-        self.order = self._order(entries, stated)
+        self.order = self._order(entries, declared)
         for caller, called in list(self.graph.edges):
             if self.order[called] < self.order[caller]:
                 self._leave_out(caller, called, "it would create a cycle")
                 self.graph.remove_edge(caller, called)
 
     def path(self, entry: Entry) -> Path:
-        """The path of *entry*, without a share."""
-        below = sorted(nx.descendants(self.graph, entry.service), key=self.order.__getitem__)
-        stated = nx.subgraph_view(self.graph, filter_edge=lambda *edge: self.graph.edges[edge]["certain"])
-        certain = nx.descendants(stated, entry.service)
+        """Build the request path that starts at *entry*. Its share of the traffic is 0."""
+        steps = sorted(nx.descendants(self.graph, entry.service), key=self.order.__getitem__)
+        certain_calls = nx.subgraph_view(self.graph, filter_edge=lambda *edge: self.graph.edges[edge]["certain"])
+        certain = nx.descendants(certain_calls, entry.service)
         callers, waiting, indirect = {}, [entry.service], list[str]()
-        for step in below:
-            # Only a step that still waits for an answer can call; it does so for those that have answered it.
-            direct = [one for one in waiting if self.graph.has_edge(one, step)]
-            caller = (direct or [one for one in waiting if nx.has_path(self.graph, one, step)])[-1]
-            indirect += [] if direct else [step]
+        for step in steps:
+            # Only a step that is still waiting for a response can call. It also calls on behalf of steps that have
+            # returned.
+            direct = [candidate for candidate in waiting if self.graph.has_edge(candidate, step)]
+            caller = (direct or [candidate for candidate in waiting if nx.has_path(self.graph, candidate, step)])[-1]
+            if not direct:
+                indirect.append(step)
             if caller != waiting[-1]:
                 callers[step] = caller
             waiting = [*waiting[: waiting.index(caller) + 1], step]
         return Path(
             name=entry.service,
-            steps=(*filter(None, [entry.proxy]), entry.service, *below),
+            steps=(*filter(None, [entry.proxy]), entry.service, *steps),
             callers=callers,
-            inferred=tuple(step for step in below if step not in certain),
+            inferred=tuple(step for step in steps if step not in certain),
             indirect=tuple(indirect),
             share=0.0,
             source=f"the dependency graph ({entry.why})",
         )
 
     def _called_by(self, service: str) -> dict[str, bool]:
-        """The Services that pods of *service* need to answer, and whether all of them do for certain."""
+        """Map each Service that the pods of *service* need for serving to whether all of them certainly need it."""
         graph, workloads = self.services.graph, self.services.workloads(service)
         certain = dict[str, set[object]]()
         for workload in workloads:
-            needs = (
-                n for n in graph.needs(workload) if n.target.kind == SERVICE and n.as_need_to_answer().kind == ANSWER
+            serving = (
+                edge
+                for edge in graph.needs(workload)
+                if edge.target.kind == SERVICE and edge.as_need_to_answer().kind == ANSWER
             )
-            for group in grouped(need for need in needs if need.is_direct or need.certain):  # a mount is no call
-                for need in group:
-                    target, pods = graph.called(need)
+            # a volume mount is not a call
+            for group in grouped(dependency for dependency in serving if dependency.is_direct or dependency.certain):
+                for dependency in group:
+                    target, pods = graph.called(dependency)
                     replicas = self.services.replicas(target.key)
                     if not set(workloads).isdisjoint(self.services.workloads(target.key)):
                         continue
                     if not self.services.workloads(target.key):
                         self._leave_out(service, target.key, "it has no pods in the input")
-                    elif len(group) > need.enough or (pods and replicas > 1):
+                    elif len(group) > dependency.enough or (pods and replicas > 1):
                         self._leave_out(service, target.key, "the dependency has alternatives or targets specific pods")
                     else:
-                        certain.setdefault(target.key, set()).update([workload] if need.is_certain else [])
+                        certain.setdefault(target.key, set()).update([workload] if dependency.is_certain else [])
         return {called: len(callers) == len(workloads) for called, callers in certain.items()}
 
-    def _order(self, entries: Sequence[Entry], stated: Iterable[Path]) -> dict[str, int]:
-        """The place of each Service: proxies first, callers before what they call, and that right behind them."""
+    def _order(self, entries: Sequence[Entry], declared: Iterable[Path]) -> dict[str, int]:
+        """Rank the Services so that each caller comes as shortly as possible before the Services that it calls."""
         rooted = self.graph.copy()
         largest = sorted(entries, key=lambda entry: -len(nx.descendants(self.graph, entry.service)))
         rooted.add_edges_from(("", entry.service) for entry in largest)
-        rank = {service: -place for place, service in enumerate(nx.dfs_postorder_nodes(rooted, ""))}
-        ordered = nx.DiGraph(pair for path in stated if path.share > 0 for pair in pairwise(path.steps))
+        rank = {service: -position for position, service in enumerate(nx.dfs_postorder_nodes(rooted, ""))}
+        ordered = nx.DiGraph(pair for path in declared if path.share > 0 for pair in pairwise(path.steps))
         if not ordered or not nx.is_directed_acyclic_graph(ordered):
             return rank
         ordered.add_nodes_from(rank)
@@ -94,7 +105,7 @@ class Calls:
             if rank[caller] < rank[called] and not nx.has_path(ordered, called, caller):
                 ordered.add_edge(caller, called)
         in_order = nx.lexicographical_topological_sort(ordered, key=lambda step: rank.get(step, -len(rank)))
-        return {service: place for place, service in enumerate(in_order)}
+        return {service: position for position, service in enumerate(in_order)}
 
     def _leave_out(self, caller: str, called: str, reason: str) -> None:
         self.left_out.setdefault(reason, {})[f"{caller} > {called}"] = None

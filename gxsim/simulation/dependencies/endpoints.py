@@ -1,4 +1,4 @@
-"""Endpoints of Services over a run: those that answered at the start, that are believed ready, and that answer."""
+"""Endpoint counts of Services during a run: how many are listed as ready, and how many really serve."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -16,19 +16,28 @@ from gxsim.model.k8s.cluster import Service
 from gxsim.util.kernels.intervals import at, combine, count, durations, steps
 
 STATES = ("whole", "degraded", "none")
-WHOLE, DEGRADED, NONE = range(3)  # positions in it
+WHOLE, DEGRADED, NONE = range(3)  # indices into STATES
 Points = tuple[NDArray, NDArray, NDArray]  # times, rows and values of change-points
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServiceSeries:
-    """Endpoint counts of one Service, each holding from its time to the next; all arrays are (changes,).
+    """The endpoint counts of one Service over time. Each array has one value per change, which holds until the next.
 
-    ``believed`` endpoints are ready in the EndpointSlice; of them ``answering`` truly serve, and the rest are dead
-    without the control plane knowing. ``answering_at_start`` is the number that answered when the clock started.
-    ``added`` says that the Service was applied in the run: it is without endpoints only once it has had one.
-    ``autoscaled`` is how many replicas autoscalers and operators have added by then, None where they changed none.
-    ``scaled_to_zero_s`` is the time without an endpoint in which all its workloads are scaled to 0.
+    Attributes
+    ----------
+    answering_at_start
+        The number of serving endpoints when the simulation starts.
+    believed
+        The endpoints that the EndpointSlice lists as ready.
+    answering
+        Those of them that really serve. The rest are down, but the control plane has not noticed.
+    added
+        True if the Service was created during the run. It counts as down only after it has had an endpoint.
+    autoscaled
+        The net number of replicas that HPAs and scale operations have added so far; None if they changed nothing.
+    scaled_to_zero_s
+        The time without endpoints during which all of its workloads are scaled to 0.
     """
 
     name: str
@@ -42,46 +51,51 @@ class ServiceSeries:
 
     @property
     def expected(self) -> NDArray:
-        """The endpoints with which it is whole: those of the start, less what was scaled away.
+        """The endpoint count of a healthy Service at each change: the initial count, less scale-downs.
 
-        What is added again counts once it has answered.
+        A replica that is added back counts once it has served.
         """
         expected = np.full(len(self.times_s), self.answering_at_start)
         if self.autoscaled is not None:
             desired, last = self.answering_at_start + self.autoscaled.clip(max=0), self.answering_at_start
-            for change, (most, answering) in enumerate(zip(desired.tolist(), self.answering.tolist(), strict=True)):
-                expected[change] = last = min(most, max(last, answering))
+            for change, (limit, answering) in enumerate(zip(desired.tolist(), self.answering.tolist(), strict=True)):
+                expected[change] = last = min(limit, max(last, answering))
         return expected
 
     @property
     def undetected(self) -> NDArray:
-        """Endpoints that still get traffic though they are dead."""
+        """The number of endpoints that are down but still receive traffic, at each change."""
         return self.believed - self.answering
 
 
 def service_series(timeline: Timeline) -> list[ServiceSeries]:
-    """The endpoint counts of every Service that has a pod of the run, in the order of the input."""
+    """Return the endpoint counts of every Service that has a pod during the run, in input order."""
     state = timeline.state
     services = {service.key: service for service in state.cluster.services}
     members = lasting_services(state)
-    written = {name: ever(periods) for name, periods in members.items() if services[name].selector is None}
-    written = {name: pods for name, pods in written.items() if pods}
+    selectorless = {name: ever(periods) for name, periods in members.items() if services[name].selector is None}
+    selectorless = {name: pods for name, pods in selectorless.items() if pods}
     endpoints = timeline.changes("pod_endpoint")
     series: list[ServiceSeries] = []
-    for unready_too, listed in ((False, endpoints.values == ENDPOINT_READY), (True, endpoints.values != NO_ENDPOINT)):
-        pods_of = {
+    for includes_unready, listed in (
+        (False, endpoints.values == ENDPOINT_READY),
+        (True, endpoints.values != NO_ENDPOINT),
+    ):
+        periods_by_service = {
             name: periods
             for name, periods in members.items()
-            if name not in written and services[name].publish_not_ready_addresses == unready_too
+            if name not in selectorless and services[name].publish_not_ready_addresses == includes_unready
         }
-        if pods_of:
-            series += _series(timeline, pods_of, (endpoints.times_s, endpoints.rows, listed))
-    if written:
-        pods = np.isin(np.arange(len(state.pod_names)), [pod for own in written.values() for pod in own])
+        if periods_by_service:
+            series += _series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
+    if selectorless:
+        pods = np.isin(
+            np.arange(len(state.pod_names)), [pod for members_ever in selectorless.values() for pod in members_ever]
+        )
         ready, started_up = _ready(timeline.written_endpoints(pods)), _started_up(timeline, pods)
-        for service in _series(timeline, _always(written), ready, started_up):
+        for service in _series(timeline, _always(selectorless), ready, started_up):
             series.append(_with_outside(service, len(services[service.name].outside_endpoints)))
-    order = {name: place for place, name in enumerate(services)}
+    order = {name: position for position, name in enumerate(services)}
     changed = {change.after.key for change in state.records.take(AppliedObjects).services}
     added = {name for name in changed if versions_of(state, services[name])[0][1] is None}
     series = [replace(service, added=True) if service.name in added else service for service in series]
@@ -89,11 +103,12 @@ def service_series(timeline: Timeline) -> list[ServiceSeries]:
 
 
 def _always(members: Mapping[str, list[int]]) -> dict[str, Periods]:
+    """Give each set of pods a single membership period that starts at time 0."""
     return {name: [(0.0, pods)] for name, pods in members.items()}
 
 
 def _with_outside(service: ServiceSeries, count: int) -> ServiceSeries:
-    """The series with *count* endpoints outside the cluster, which nothing in it can take away."""
+    """Add *count* endpoints outside the cluster, which no simulated failure affects."""
     return replace(
         service,
         answering_at_start=service.answering_at_start + count,
@@ -103,9 +118,9 @@ def _with_outside(service: ServiceSeries, count: int) -> ServiceSeries:
 
 
 def ready_series(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ServiceSeries]:
-    """The same for sets of pods without a Service, each the rows of its pods.
+    """Return endpoint counts for named sets of pod rows, as if a Service selected each set.
 
-    Believed are those that are Ready and not being deleted, as a Service would have it.
+    A pod is listed while it is Ready and not terminating.
     """
     changes = [timeline.changes(quantity) for quantity in ("pod_ready", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
@@ -113,7 +128,7 @@ def ready_series(timeline: Timeline, members: Mapping[str, list[int]]) -> list[S
 
 
 def running_series(timeline: Timeline, services: Sequence[Service]) -> list[ServiceSeries]:
-    """The same for *services*, where all pods are believed that have started up and still run, endpoints or not."""
+    """Return counts for *services* that list every pod which has started up and still runs, Ready or not."""
     changes = [timeline.changes(quantity) for quantity in ("pod_running", "pod_answering")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
     members = member_rows(timeline.state, services)
@@ -125,17 +140,19 @@ def _ready(endpoints: Changes) -> Points:
 
 
 def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
-    """When which of *pods*, a mask, serves: from its first readiness after each start on.
+    """Return the change-points at which the pods in the mask *pods* serve: from the first Ready after each start.
 
-    Then its program has started up; no controller withdraws such endpoints to keep clients away before.
+    No controller removes the endpoints of a selectorless Service, so clients reach a pod that is still starting up.
     """
     serving, ready = timeline.changes("pod_serving"), timeline.changes("pod_ready")
     points: list[tuple[float, int, bool]] = []
     for pod in np.flatnonzero(pods).tolist():
         (up_s, up), (ready_s, is_ready) = serving.of(pod), ready.of(pod)
         times_s, answers = np.union1d(up_s, ready_s), False
-        for time_s, serves, readies in zip(times_s, at(up_s, up, times_s), at(ready_s, is_ready, times_s), strict=True):
-            answers = bool(serves) and (answers or bool(readies))
+        for time_s, serves, ready_now in zip(
+            times_s, at(up_s, up, times_s), at(ready_s, is_ready, times_s), strict=True
+        ):
+            answers = bool(serves) and (answers or bool(ready_now))
             points.append((float(time_s), pod, answers))
     times, rows, values = zip(*sorted(points), strict=True) if points else ((), (), ())
     return np.array(times, float), np.array(rows, np.int64), np.array(values, bool)
@@ -144,9 +161,9 @@ def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
 def _series(
     timeline: Timeline, members: Mapping[str, Periods], believed: Points, serving: Points | None = None
 ) -> list[ServiceSeries]:
-    """One series for each set that has a pod; *believed* says when which pod is taken for ready or not.
+    """Build a series for each non-empty set in *members*. *believed* says when each pod is listed as ready.
 
-    *serving* says when which pod answers, if that is not the column of the Timeline.
+    *serving* says when each pod really serves, and defaults to the Timeline's ``pod_serving`` column.
     """
     if serving is None:
         column = timeline.changes("pod_serving")
@@ -159,26 +176,31 @@ def _series(
     if not (scalings := replica_changes(timeline.state)):
         return series
     root = roots(timeline.state)
-    owners = {one.name: set(root[ever(members[one.name])].tolist()) for one in series}
-    return [_with_scalings(one, owners[one.name], scalings, timeline.horizon_s) for one in series]
+    owners = {service.name: set(root[ever(members[service.name])].tolist()) for service in series}
+    return [_with_scalings(service, owners[service.name], scalings, timeline.horizon_s) for service in series]
 
 
 def _with_scalings(
     service: ServiceSeries, owners: set[int], changes: Sequence[Scaling | Resize], horizon_s: float
 ) -> ServiceSeries:
-    """The series with ``autoscaled`` by those *changes* that are of its workloads, the *owners*."""
+    """Fill in ``autoscaled`` and ``scaled_to_zero_s`` from the replica *changes* of the Service's *owners*."""
     if not (scalings := [change for change in changes if change.owner in owners]):
         return service
     scaled_s = np.array([scaling.time_s for scaling in scalings])
-    times_s, added = np.union1d(service.times_s, scaled_s), np.cumsum([one.after - one.before for one in scalings])
+    times_s, added = (
+        np.union1d(service.times_s, scaled_s),
+        np.cumsum([change.after - change.before for change in scalings]),
+    )
     believed, answering = (
         at(service.times_s, levels, times_s).astype(np.int64) for levels in (service.believed, service.answering)
     )
     autoscaled = at(scaled_s, added, times_s, blank=0).astype(np.int64)
-    at_first = {one.owner: one.before for one in reversed(scalings)}
-    replicas = sum(at_first.values())
-    is_off = (replicas + autoscaled == 0) & (answering == 0) & (len(at_first) == len(owners))
-    if any(isinstance(one, Resize) for one in scalings):  # replicas that did not answer at the start go first
+    initial_replicas = {change.owner: change.before for change in reversed(scalings)}
+    replicas = sum(initial_replicas.values())
+    is_off = (replicas + autoscaled == 0) & (answering == 0) & (len(initial_replicas) == len(owners))
+    if any(
+        isinstance(change, Resize) for change in scalings
+    ):  # replicas that did not serve at the start are removed first
         autoscaled += max(0, replicas - service.answering_at_start)
     service = replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
     is_off &= levels(service, answering) == NONE
@@ -186,7 +208,7 @@ def _with_scalings(
 
 
 class Counted:
-    """The steps of pods into a condition and out of it, sorted by pod, as counts of any set of pods."""
+    """Counts how many pods of any set meet a condition over time, from +1/-1 change-points sorted by pod."""
 
     def __init__(self, points: Points, pods: int):
         self._times_s, rows, self._step = points
@@ -195,12 +217,13 @@ class Counted:
         self.changing = frozenset(rows[self._times_s != 0].tolist())
 
     def of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray]:
-        """The times at which the count of *pods* changes, and the count from each on."""
+        """Return the times at which the count for *pods* changes, and the count from each time on."""
         points = [point for pod in pods for point in range(self._first[pod], self._first[pod + 1])]
         return count(self._times_s[points], self._step[points])
 
 
 def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods: Counted) -> ServiceSeries:
+    """Build the series of one Service, whose member pods may differ between *periods*."""
     from_s, pods = periods[0]
     if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
         grid = np.array([from_s])
@@ -209,12 +232,12 @@ def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods
     else:
         counts = [[counted.of(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
         begins_s = np.array([from_s for from_s, _ in periods])
-        changes = (times for of_periods in counts for times, _ in of_periods)
+        changes = (times for period_counts in counts for times, _ in period_counts)
         grid = np.unique(np.concatenate([begins_s[np.isfinite(begins_s)], *changes]))
-        holding = np.searchsorted(begins_s, grid, side="right") - 1, np.arange(len(grid))
+        active_period = np.searchsorted(begins_s, grid, side="right") - 1, np.arange(len(grid))
         believed, answering = (
-            np.array([at(times, levels, grid) for times, levels in of_periods], np.int64)[holding]
-            for of_periods in counts
+            np.array([at(times, levels, grid) for times, levels in period_counts], np.int64)[active_period]
+            for period_counts in counts
         )
     return ServiceSeries(
         name=name, answering_at_start=int(answering[0]), times_s=grid, believed=believed, answering=answering
@@ -222,7 +245,7 @@ def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods
 
 
 def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
-    """The series from *time_s* on; its start is just before."""
+    """Return the series from *time_s* on. Its initial count is the one just before that time."""
     if len(service.times_s) == 1 and service.times_s[0] < time_s and service.autoscaled is None:
         return replace(service, answering_at_start=int(service.answering[0]), times_s=np.array([time_s]))
     before = int(at(service.times_s, service.answering, np.nextafter(time_s, 0.0)))
@@ -245,7 +268,7 @@ def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
 
 
 def levels(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:
-    """(changes,) for each count of *endpoints* of a Service the position in ``STATES``."""
-    some = np.where(endpoints < service.expected, DEGRADED, WHOLE)
-    had_some = np.maximum.accumulate(endpoints) > 0 if service.added else service.answering_at_start > 0
-    return np.where((endpoints == 0) & had_some, NONE, some)
+    """Classify each count in *endpoints* as ``WHOLE``, ``DEGRADED`` or ``NONE`` for *service*."""
+    nonzero_state = np.where(endpoints < service.expected, DEGRADED, WHOLE)
+    had_endpoints = np.maximum.accumulate(endpoints) > 0 if service.added else service.answering_at_start > 0
+    return np.where((endpoints == 0) & had_endpoints, NONE, nonzero_state)

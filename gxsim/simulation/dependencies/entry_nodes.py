@@ -1,4 +1,7 @@
-"""The nodes through which the users of a Model come in: what paths need of them, and when they fail."""
+"""The nodes through which users enter the cluster, and when those nodes cannot serve them.
+
+A node that is only cut off from the control plane still serves users.
+"""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
@@ -6,6 +9,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.state.degradation import Degradation, change_times
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.dependencies import ANSWER, DEGRADES
@@ -15,27 +19,63 @@ from gxsim.simulation.dependencies.delays import user_delays
 from gxsim.simulation.dependencies.failover import changes, checked, first_healthy, named_nodes, preferred
 from gxsim.simulation.dependencies.graph import ENTRY, FROM_PATHS, NODE, Dependency, Vertex
 from gxsim.simulation.dependencies.states import DEGRADED, FAILS, MAY_FAIL, WORKING, WORKS, Steps
-from gxsim.simulation.dependencies.unreachable_nodes import away, node_changes_s, partitions_of
+from gxsim.util.kernels.intervals import at
+
+
+def node_changes_s(timeline: Timeline) -> NDArray:
+    """Return the sorted times, including 0, at which a node fails or recovers or a node partition starts or ends."""
+    levels_s = (timeline.levels(*key)[0] for key in timeline.level_keys if key[0] == "cut_off")
+    down_s = timeline.changes("node_down").times_s
+    return np.unique(np.concatenate([[0.0], down_s, change_times(partitions_of(timeline)), *levels_s]))
+
+
+def away(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
+    """Return a (times, nodes) mask of the nodes that serve no requests because they are down or fully isolated."""
+    faults = np.array([timeline.at("node_down", time_s) for time_s in times_s.tolist()])
+    is_unreachable = faults > cut_off(timeline, times_s)  # being cut off counts as one fault in node_down
+    for partition in partitions_of(timeline):
+        if partition.far is None:
+            is_unreachable[:, list(partition.near.nodes)] |= partition.lasts(times_s)[:, None]
+    return is_unreachable
+
+
+def cut_off(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
+    """Return a (times, nodes) mask of the nodes that a partition cuts off from the control plane."""
+    is_cut_off = np.zeros((len(times_s), len(timeline.node_names)), bool)
+    for key in timeline.level_keys:
+        if key[0] == "cut_off":
+            is_cut_off[:, timeline.node_names.index(key[1])] = at(*timeline.levels(*key), times_s) > 0
+    return is_cut_off
+
+
+def partitions_of(timeline: Timeline) -> list[Degradation]:
+    """Return the faults that block all traffic between nodes. ``hops`` handles partitions between pods."""
+    severing = (fault for fault in timeline.degradations if fault.severs and fault.near.nodes)
+    return [fault for fault in severing if fault.far is None or fault.far.nodes]
 
 
 def senders(model: Model) -> list[Population]:
-    """The populations of *model* that send requests."""
-    return [one for one in model.populations if one.rate or one.users or one.trace is not None]
+    """Return the populations of *model* that send requests."""
+    return [
+        population
+        for population in model.populations
+        if population.rate or population.users or population.trace is not None
+    ]
 
 
 def entry_vertices(model: Model) -> list[Vertex]:
-    """One for each population that sends its requests to a node."""
+    """Return an entry vertex for each active population that sends its requests to a node."""
     return [Vertex(ENTRY, "", users.name) for users in senders(model) if users.edge]
 
 
 def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) -> Iterator[Dependency]:
-    """Each of *paths* needs the entry of some users; an entry needs its node, unless something moves its users."""
+    """Yield the edges from *paths* to the entry points, and from each entry point without failover to its node."""
     populations = senders(model)
-    entering = [one for one in populations if one.edge]
-    are_all = len(entering) == len(populations)
+    entering = [population for population in populations if population.edge]
+    all_use_entries = len(entering) == len(populations)
     for users in entering:
         entry, why = Vertex(ENTRY, "", users.name), f"traffic enters through {users.edge}"
-        kind, group = (ANSWER, "entries") if are_all else (DEGRADES, "")
+        kind, group = (ANSWER, "entries") if all_use_entries else (DEGRADES, "")
         for path in paths:
             yield Dependency(source=path, target=entry, kind=kind, origin=FROM_PATHS, why=why, group=group)
         if entry_nodes(model, cluster, users) == {users.edge}:
@@ -43,7 +83,7 @@ def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) 
 
 
 def entry_nodes(model: Model, cluster: Cluster, users: Population) -> set[str]:
-    """The nodes to which a load balancer or name servers may send *users*."""
+    """Return the names of the nodes to which a load balancer or DNS may send *users*."""
     if balancer := _balancer(model, cluster, users):
         return {users.edge, *(balancer[1] or (node.name for node in cluster.nodes))}
     edges = model.edges if model.dns and changes(model.dns) else ()
@@ -58,25 +98,33 @@ def mean_cached_s(model: Model, cluster: Cluster, users: Population) -> float:
 
 
 def _balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:
-    """Checks and nodes (none: all) of the load balancer of *users*, as ``topology.load_balancers`` describes it."""
-    firsts = dict.fromkeys(path.steps[0] for path in model.paths if path.share > 0)
-    for edge in (edge for step in firsts for edge in model.edges if edge.name == step):
+    """Return the health check and node names (empty: all) of the load balancer of *users*, or None.
+
+    This mirrors ``traffic.topology.load_balancers``.
+    """
+    first_steps = dict.fromkeys(path.steps[0] for path in model.paths if path.share > 0)
+    for edge in (edge for step in first_steps for edge in model.edges if edge.name == step):
         if edge.health_check and users.edge in edge.nodes:
             return edge.health_check, edge.nodes
-    called = (service for service in cluster.services if service.key in firsts)
-    has_own = any(one.type == "LoadBalancer" and one.external_traffic_policy == "Local" for one in called)
-    return (HealthCheck(), ()) if has_own and model.dns is None else None
+    called = (service for service in cluster.services if service.key in first_steps)
+    has_local_balancer = any(
+        service.type == "LoadBalancer" and service.external_traffic_policy == "Local" for service in called
+    )
+    return (HealthCheck(), ()) if has_local_balancer and model.dns is None else None
 
 
 class EntryNodes:
-    """The state of each entry of *model* over *timeline*."""
+    """Computes the state of each entry point of *model* over *timeline*."""
 
     def __init__(self, timeline: Timeline, model: Model):
         self.timeline, self.model, self.state = timeline, model, timeline.state
-        self.populations = {one.name: one for one in model.populations}
+        self.populations = {population.name: population for population in model.populations}
 
     def of(self, entry: Vertex) -> Steps:
-        """The state of the node to which its users are sent; degraded while only some caches name one that fails."""
+        """Return the state of the node that serves *entry* over time.
+
+        The entry is degraded while only some DNS caches still point to a failed node.
+        """
         users = self.populations[entry.name]
         if users.edge not in self.state.node_index or not self._states[:, self.state.node_index[users.edge]].any():
             return WORKING
@@ -86,42 +134,42 @@ class EntryNodes:
         states = self._states[np.searchsorted(self._times_s, times_s, side="right") - 1][:, nodes]
         is_used = (from_s <= times_s[:, None]) & (times_s[:, None] < until_s)
         best, worst = np.where(is_used, states, FAILS).min(axis=1), np.where(is_used, states, WORKS).max(axis=1)
-        certain = MAY_FAIL if self._follows_pods(users) else FAILS
-        return Steps.of(times_s, np.minimum(np.maximum(best, np.minimum(worst, DEGRADED)), certain))
+        cap = MAY_FAIL if self._follows_pods(users) else FAILS
+        return Steps.of(times_s, np.minimum(np.maximum(best, np.minimum(worst, DEGRADED)), cap))
 
     def node(self, entry: Vertex, time_s: float) -> Vertex:
-        """The node in the worst state of those to which users of *entry* are sent at *time_s*."""
+        """Return the least healthy of the nodes to which users of *entry* are sent at *time_s*."""
         from_s, nodes, until_s = self._answers(self.populations[entry.name])
         used = nodes[(from_s <= time_s) & (time_s < until_s)]
         states = self._states[np.searchsorted(self._times_s, time_s, side="right") - 1, used]
         return Vertex(NODE, "", self.state.nodes[used[states.argmax()]].name)
 
     def _answers(self, users: Population) -> tuple[NDArray, NDArray, NDArray]:
-        """(changes,) from when on *users* are sent to which node, and until when caches keep that."""
-        state, dns, kept_s = self.state, self.model.dns, 0.0
-        own, delays_s = state.node_index[users.edge], user_delays(self.model.network, (users,), state.nodes)[0]
+        """Return the routing of *users* as three arrays: start time, node row, and the time when caches expire."""
+        state, dns, cached_s = self.state, self.model.dns, 0.0
+        home_node, delays_s = state.node_index[users.edge], user_delays(self.model.network, (users,), state.nodes)[0]
         if balancer := _balancer(self.model, state.cluster, users):
             check, names = balancer
             rows = [row for row, node in enumerate(state.nodes) if node.name in names or not names]
-            hosts = preferred(np.array(rows), own, delays_s)
+            hosts = preferred(np.array(rows), home_node, delays_s)
             from_s, nodes = first_healthy(hosts, *checked(check, self._times_s, ~self._away[:, hosts]))
         else:
             from_s, nodes = named_nodes(
                 self.model,
-                own,
+                home_node,
                 names=self.timeline.node_names,
                 delays_s=delays_s,
                 down_s=self._times_s,
                 down=self._away,
             )
-            kept_s = max(dns.ttl_s, dns.overstay_s if dns.overstaying else 0.0) if dns else 0.0
-        return from_s, nodes, np.append(from_s[1:] + kept_s, np.inf)
+            cached_s = max(dns.ttl_s, dns.overstay_s if dns.overstaying else 0.0) if dns else 0.0
+        return from_s, nodes, np.append(from_s[1:] + cached_s, np.inf)
 
     def _follows_pods(self, users: Population) -> bool:
-        """Whether the checks of their load balancer also ask for pods, so that *users* may be at another node."""
+        """Return True if the load balancer's checks also require a local pod, so *users* may be on another node."""
         steps = {step for path in self.model.paths for step in path.steps[:2]}
-        services = (one for one in self.state.cluster.services if one.key in steps)
-        is_local = any(one.external_traffic_policy == "Local" for one in services)
+        services = (service for service in self.state.cluster.services if service.key in steps)
+        is_local = any(service.external_traffic_policy == "Local" for service in services)
         return is_local and _balancer(self.model, self.state.cluster, users) is not None
 
     @cached_property
@@ -134,10 +182,10 @@ class EntryNodes:
 
     @cached_property
     def _states(self) -> NDArray:
-        """(times, nodes) a node fails for users while it is away, or reaches no other node."""
+        """The (times, nodes) states. A node fails for users while it is unreachable or reaches no other node."""
         fails, rows = self._away.copy(), set(range(len(self.state.nodes)))
         for cut in partitions_of(self.timeline):
-            for one, other in ((cut.near, cut.far), (cut.far, cut.near)) if cut.far else ():
-                alone = [row for row in one.nodes if len(rows) > 1 and rows - {row} <= set(other.nodes)]
-                fails[:, alone] |= cut.lasts(self._times_s)[:, None]
+            for side, other_side in ((cut.near, cut.far), (cut.far, cut.near)) if cut.far else ():
+                isolated = [row for row in side.nodes if len(rows) > 1 and rows - {row} <= set(other_side.nodes)]
+                fails[:, isolated] |= cut.lasts(self._times_s)[:, None]
         return np.where(fails, FAILS, WORKS)

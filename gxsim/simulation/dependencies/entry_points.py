@@ -1,4 +1,4 @@
-"""Where requests of users come into a cluster, as far as its objects say."""
+"""Find the Services through which user requests enter a cluster, using Ingresses, HTTPRoutes and Service types."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -16,14 +16,14 @@ from gxsim.simulation.dependencies.graph import SERVICE, Graph, Vertex, service_
 from gxsim.simulation.dependencies.inferred import is_self_contained
 from gxsim.simulation.dependencies.workloads import TO_AN_END, workloads_of
 
-# The public images of ingress controllers, by a word that the name of their class or its controller has.
+# Public images of ingress controllers, keyed by a word in the name of their class or controller.
 CONTROLLERS = {
     "nginx": ("*ingress-nginx/controller*", "*nginx-ingress*"),
     "traefik": ("traefik", "traefik[:@]*", "*[/-]traefik", "*[/-]traefik[:@]*"),
     "haproxy": ("*haproxy-ingress*", "*haproxytech/kubernetes-ingress*"),
     "kong": ("kong:*", "*/kong:*", "*/kong-gateway:*"),
 }
-# Labels of the pods of a Gateway: of the Gateway API (GEP-1762), and of Envoy Gateway.
+# Pod labels that name a Gateway: the Gateway API's (GEP-1762) and Envoy Gateway's.
 GATEWAY_LABELS = ("gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name")
 CLASS_FLAG = "--ingress-class="
 EXPOSED = ("LoadBalancer", "NodePort")
@@ -31,9 +31,10 @@ UNCALLED = "no callers in the input"
 
 
 class Entry(NamedTuple):
-    """Users call *service*, through the Service of a *proxy* of the kind *product* where there is one; and *why*.
+    """A Service that users call, and *why* it is considered an entry point.
 
-    *route* is the Ingress or HTTPRoute by which they come.
+    *proxy* is the Service of the ingress controller in front of it, if any, and *product* is that controller's
+    software. *route* is the Ingress or HTTPRoute.
     """
 
     service: str
@@ -44,37 +45,50 @@ class Entry(NamedTuple):
 
 
 class Entries:
-    """The Services of *state* that users call; *backends* are those of its Ingresses and HTTPRoutes."""
+    """Finds the Services of *state* that users call. *backends* come from its Ingresses and HTTPRoutes."""
 
     def __init__(self, state: ClusterState, graph: Graph, backends: Sequence[Backend]):
         self.state, self.graph, self.backends = state, graph, backends
-        self.templates = {workload: own[0] for workload, own in workloads_of(state).templates.items()}
+        self.templates = {workload: templates[0] for workload, templates in workloads_of(state).templates.items()}
         webhooks = {webhook.service for webhook in state.cluster.webhooks}
         services = (s for s in state.cluster.services if self.workloads(s.key) and s.key not in webhooks)
         self.services = {service.key: service for service in sorted(services, key=_rank)}
         self.products = {key: product for key in self.services if (product := self._product(key))}
 
     def workloads(self, service: str) -> list[Vertex]:
-        """The workloads behind *service* that answer requests."""
-        return [one for one in self.graph.backends.get(service_vertex(service), ()) if one.kind not in TO_AN_END]
+        """Return the workloads behind *service*, except Jobs and CronJobs."""
+        return [
+            workload
+            for workload in self.graph.backends.get(service_vertex(service), ())
+            if workload.kind not in TO_AN_END
+        ]
 
     def replicas(self, service: str) -> int:
-        """How many pods are to run behind *service*; a DaemonSet and a pod without an owner count as one."""
-        rows = [self.graph.workloads[one] if one.kind != "DaemonSet" else () for one in self.workloads(service)]
-        return sum(sum(self.state.owners[row].replicas for row in own) if own else 1 for own in rows)
+        """Return the desired number of pods behind *service*. A DaemonSet or a bare pod counts as one."""
+        rows_by_workload = [
+            self.graph.workloads[workload] if workload.kind != "DaemonSet" else ()
+            for workload in self.workloads(service)
+        ]
+        return sum(
+            sum(self.state.owners[row].replicas for row in owner_rows) if owner_rows else 1
+            for owner_rows in rows_by_workload
+        )
 
     def routed(self) -> list[Entry]:
-        """One for each route to a Service with pods."""
+        """Return an entry point for each route to a Service with pods."""
         return [self._routed(backend) for backend in self.backends if backend.service in self.services]
 
     def authenticating(self, entry: Entry) -> Vertex | None:
-        """The Service that the ``auth-url`` of its route names; any error of that fails the request (auth_request)."""
+        """Return the Service named in the route's ``auth-url``, or None. Its errors fail the request (auth_request)."""
         url = dict(entry.route.annotations if entry.route else ()).get(f"{NGINX}/{AUTH_URL}", "")
         service, _ = named_service(re.split("[:/?]", url.partition("://")[2])[0])
         return service if service and service.key in self.services else None
 
     def found(self) -> list[Entry]:
-        """Backends of routes and exposed Services; uncalled ones without these, or where a controller lacks routes."""
+        """Return the entry points: route backends and exposed Services.
+
+        Services without callers are added if there are neither, or if an ingress controller has no routes.
+        """
         routed = self.routed()
         proxies = {*self.products, *(entry.proxy for entry in routed), *DNS_SERVICES}
         running = [key for key in self.services if key not in proxies and self.replicas(key)]
@@ -84,25 +98,29 @@ class Entries:
             others += [Entry(key, UNCALLED) for key in self._uncalled(running)]
         entries = {entry.service: entry for entry in reversed(routed)}
         taken = {workload for service in entries for workload in self.workloads(service)}
-        for entry in others:  # one Service for each workload
+        for entry in others:  # one Service per workload
             if not taken.issuperset(self.workloads(entry.service)):
                 entries[entry.service] = entry
                 taken.update(self.workloads(entry.service))
         return sorted(entries.values())
 
     def _uncalled(self, services: Sequence[str]) -> list[str]:
-        """Those of *services* whose pods nothing calls: of applications, if there are any. In a cycle the first."""
+        """Return the *services* that nothing calls, preferring applications. If all are called, return the first."""
         called = {
             workload
-            for need in (*self.graph.dependencies, *self.graph.restrictions.removed)
-            if need.target.kind == SERVICE and need.source in self.graph.workloads and need.source.kind not in TO_AN_END
-            for workload in self.workloads(need.target.key)
-            if workload != need.source
+            for dependency in (*self.graph.dependencies, *self.graph.restrictions.removed)
+            if dependency.target.kind == SERVICE
+            and dependency.source in self.graph.workloads
+            and dependency.source.kind not in TO_AN_END
+            for workload in self.workloads(dependency.target.key)
+            if workload != dependency.source
         }
-        own = [key for key in services if not key.startswith("kube-system/") and _is_for_users(self.services[key])]
-        applications = [key for key in own if not all(map(is_self_contained, self._templates(key)))]
-        uncalled = [key for key in applications or own if called.isdisjoint(self.workloads(key))]
-        return uncalled or (applications or own)[:1]
+        user_facing = [
+            key for key in services if not key.startswith("kube-system/") and _is_for_users(self.services[key])
+        ]
+        applications = [key for key in user_facing if not all(map(is_self_contained, self._templates(key)))]
+        uncalled = [key for key in applications or user_facing if called.isdisjoint(self.workloads(key))]
+        return uncalled or (applications or user_facing)[:1]
 
     def _routed(self, backend: Backend) -> Entry:
         proxy = next(self._proxies(backend), "")
@@ -110,7 +128,7 @@ class Entries:
         return Entry(backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""), backend)
 
     def _proxies(self, backend: Backend) -> Iterator[str]:
-        """The Services of the pods that route to *backend*, the likeliest first."""
+        """Yield the Services whose pods may route to *backend*, most likely first."""
         if backend.kind == HTTP_ROUTE:
             for key in self.services:
                 if any(t.labels.get(name) == backend.parent for t in self._templates(key) for name in GATEWAY_LABELS):
@@ -129,18 +147,20 @@ class Entries:
 
 
 def product_of(image: str) -> str:
-    """The ingress controller of which *image* is one; empty for other software."""
-    return next((name for name, own in CONTROLLERS.items() if any(fnmatchcase(image, one) for one in own)), "")
+    """Return the name of the ingress controller that *image* runs, or "" for other software."""
+    return next(
+        (name for name, patterns in CONTROLLERS.items() if any(fnmatchcase(image, pattern) for pattern in patterns)), ""
+    )
 
 
 def _rank(service: Service) -> tuple[bool, bool, bool, str]:
-    """Of several Services of the same pods, users call the first."""
+    """Return a sort key that puts first the Service which users most likely call, among those with the same pods."""
     is_web = any(port.port in WEB_PORTS for port in service.ports)
     return service.type not in EXPOSED, service.headless, not is_web, service.key
 
 
 def _is_for_users(service: Service) -> bool:
-    """Whether *service* has a port whose name does not say that Prometheus or the API server calls it."""
+    """Return True unless all port names show that only Prometheus or the API server calls *service*."""
     return not service.ports or any(port.is_for_users for port in service.ports)
 
 

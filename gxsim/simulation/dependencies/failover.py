@@ -1,4 +1,7 @@
-"""To which node name servers and load balancers send users while nodes fail; for the graph and for played requests."""
+"""DNS and load-balancer failover: which node receives users while nodes fail.
+
+Both the dependency graph and the request simulation use these rules.
+"""
 
 import math
 from collections.abc import Sequence
@@ -12,37 +15,38 @@ from gxsim.util.kernels.intervals import at
 
 
 def named_nodes(
-    model: Model, own: int, *, names: Sequence[str], delays_s: NDArray, down_s: NDArray, down: NDArray
+    model: Model, home_node: int, *, names: Sequence[str], delays_s: NDArray, down_s: NDArray, down: NDArray
 ) -> tuple[NDArray, NDArray]:
-    """(changes,) times and nodes that name servers answer users whose *own* node it is, and who are *delays_s* away.
+    """Return the times at which the DNS answer for a population changes, and the node row in each answer.
 
-    *down* (times, nodes) says which nodes are away from each of *down_s* on.
+    *home_node* is the population's usual node and *delays_s* its delay to each node. *down* is a (times, nodes) mask of
+    the unreachable nodes from each of *down_s* on. The first time is ``-inf``.
     """
     dns = model.dns
     if dns is None or not changes(dns):
-        return np.array([-np.inf]), np.array([own])
+        return np.array([-np.inf]), np.array([home_node])
     edges = {name for edge in model.edges for name in edge.nodes}
-    hosts = np.array([i for i, name in enumerate(names) if name in edges or i == own])
+    hosts = np.array([i for i, name in enumerate(names) if name in edges or i == home_node])
     nearest_first = hosts[np.argsort(delays_s[hosts], kind="stable")]
-    times_s, nodes = [-np.inf], [own]
+    times_s, nodes = [-np.inf], [home_node]
     for time_s, is_down in zip(down_s.tolist(), down, strict=True):
         if time_s == 0 and not is_down.any():
             continue
         up = nearest_first[~is_down[nearest_first]]
         times_s.append(changed_s(dns, time_s))
-        nodes.append(own if not is_down[own] or len(up) == 0 else int(up[0]))
+        nodes.append(home_node if not is_down[home_node] or len(up) == 0 else int(up[0]))
     return np.array(times_s), np.array(nodes)
 
 
 def changes(dns: Dns) -> bool:
-    """Whether the answer changes when a node fails."""
+    """Return True if the DNS answer changes when a node fails."""
     return dns.change_s is not None or dns.check_interval_s is not None or dns.operator_s > 0
 
 
 def changed_s(dns: Dns, failed_s: float) -> float:
-    """When name servers give another answer because something failed, or came back, at *failed_s*.
+    """Return when the DNS answer changes after a node fails or recovers at *failed_s*.
 
-    Detected by checks, decided by a person, published: what there is of the three.
+    The delay adds up health-check detection, an operator's reaction and publication, as far as they are configured.
     """
     if dns.change_s is not None:
         return failed_s + dns.change_s
@@ -52,28 +56,34 @@ def changed_s(dns: Dns, failed_s: float) -> float:
     return noticed_s + dns.operator_s + dns.publish_s
 
 
-def preferred(hosts: NDArray, own: int, delays_s: NDArray) -> NDArray:
-    """*hosts* in the order in which a load balancer takes them: the users' *own*, then the nearest."""
-    return hosts[np.lexsort((delays_s[hosts], hosts != own))]
+def preferred(hosts: NDArray, home_node: int, delays_s: NDArray) -> NDArray:
+    """Sort *hosts* in a load balancer's order of preference: the users' *home_node* first, then the nearest."""
+    return hosts[np.lexsort((delays_s[hosts], hosts != home_node))]
 
 
 def first_healthy(hosts: NDArray, changes_s: NDArray, healthy: NDArray) -> tuple[NDArray, NDArray]:
-    """(changes,) times and the first of *hosts* that is *healthy* from each on; the very first where none is."""
+    """Return the times at which the chosen host changes, and the first healthy one of *hosts* from each time on.
+
+    *healthy* is a (changes, hosts) mask. If no host is healthy, the first one is chosen.
+    """
     nodes = hosts[np.argmax(healthy, axis=1)]
     differs = np.diff(nodes, prepend=-1) != 0
     return changes_s[differs], nodes[differs]
 
 
 def checked(check: HealthCheck, times_s: NDArray, passes: NDArray) -> tuple[NDArray, NDArray]:
-    """(changes,) times from ``-inf`` on, and (changes, hosts) which count as healthy, by what *passes* at *times_s*."""
+    """Apply a health *check* with its thresholds to *passes*, a (times, hosts) mask of whether a probe would succeed.
+
+    Return the times at which a verdict changes, starting at ``-inf``, and a (changes, hosts) mask of healthy hosts.
+    """
     verdicts = [_verdicts(check, times_s, column) for column in passes.T]
     changes_s = np.unique(np.concatenate([changes_s for changes_s, _ in verdicts]))
     return changes_s, np.array([at(*verdict, changes_s) for verdict in verdicts], bool).T
 
 
 def _verdicts(check: HealthCheck, times_s: NDArray, passes: NDArray) -> tuple[NDArray, NDArray]:
-    """(changes,) from when on a node counts as healthy or not, which *passes* checks from each of *times_s* on."""
-    first = np.ceil(times_s / check.interval_s)  # the number of the first check that sees each
+    """Return the times and results of the health verdicts for one node, whose probes succeed where *passes* is True."""
+    first = np.ceil(times_s / check.interval_s)  # the index of the first probe that sees each change
     is_seen = np.diff(first, append=np.inf) > 0
     first, results = first[is_seen], passes[is_seen]
     differs = np.append(True, results[1:] != results[:-1])

@@ -1,4 +1,8 @@
-"""The graph itself: objects, and what each of them needs."""
+"""The dependency graph: its vertices (Services, workloads, nodes and so on) and its edges.
+
+The graph uses plain dictionaries. Its rules (k of n, at risk, the workloads behind a Service) are not reachability
+questions, so a graph library would not shorten them.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -11,27 +15,27 @@ from gxsim.model.base.notes import Note
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, DEGRADES, READY, START
 from gxsim.util.graph_search import reachable
 
-# Kinds of vertex beside those of workloads. A Proxy is an entry of a Model's ``edges``, a Link a partition.
+# Vertex kinds other than workload kinds. A Proxy is an entry of a Model's ``edges``. A Link is a network fault.
 SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "Zone", "Link"
 GROUP, CHANNEL, ORGANISATION, PATH, PROXY = "ConsensusGroup", "Channel", "Organisation", "Path", "Proxy"
 EXTERNAL, WEBHOOK, DOMAIN = "External", "Webhook", "FailureDomain"
-ENTRY = "Entry"  # the way in of a population that has an ``edge``, by the name of the population
-UNRESOLVED = "Unresolved"  # a host name of the cluster that no Service of the input has
-WRONG_ADDRESS = "Address"  # such a name, where the Model has the Service in another namespace; it always fails
-SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, by its name, as a Link is named by its fault
+ENTRY = "Entry"  # the entry point of a user population with an ``edge``, named after the population
+UNRESOLVED = "Unresolved"  # a cluster DNS name that matches no Service in the input
+WRONG_ADDRESS = "Address"  # such a name, when the Model has the Service in another namespace; always down
+SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, named after the fault like a Link
 HOSTS = (EXTERNAL, UNRESOLVED)
 
-ENDED = "DependencyLost"  # reason of the Event of a pod that ends without what it needs; gxsim's own
+ENDED = "DependencyLost"  # Event reason (gxsim's own) for a container that exits because a dependency is down
 
-# Where a dependency comes from. Of the first four, the earliest holds for a workload and a Service.
+# The origin of a dependency. For one workload and one Service, the first four take precedence in this order.
 FROM_MODEL, FROM_PATHS, FROM_CHANNELS, INFERRED, FROM_OBJECTS = "model", "paths", "channels", "inferred", "objects"
 
-# What is known of the needs of a workload, beside FROM_MODEL and INFERRED.
+# How much is known about a workload's dependencies. FROM_MODEL and INFERRED are also possible.
 ALL_STATED, NONE_FOUND, UNKNOWN = "all stated", "none found", "unknown"
 
 
 class Vertex(NamedTuple):
-    """An object of the graph; *namespace* is empty where it has none."""
+    """An object in the dependency graph. *namespace* is empty for cluster-scoped objects."""
 
     kind: str
     namespace: str
@@ -39,17 +43,17 @@ class Vertex(NamedTuple):
 
     @property
     def key(self) -> str:
-        """``shop/cart``, as tables name it."""
+        """The name used in result tables, such as ``shop/cart``."""
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
     @property
     def written(self) -> str:
-        """``shop/Service/cart``, ``Node/worker-2``: a name that no other object has."""
+        """A name that is unique across kinds, such as ``shop/Service/cart`` or ``Node/worker-2``."""
         return "/".join(filter(None, (self.namespace, self.kind, self.name)))
 
     @property
     def title(self) -> str:
-        """``Service shop/cart``, as sentences name it."""
+        """The name used in messages, such as ``Service shop/cart``."""
         return TITLES.get(self) or f"{self.kind} {self.key}"
 
 
@@ -58,29 +62,47 @@ TITLES = {DNS: "DNS", CONTROL_PLANE: "the control plane"}
 
 
 def service_vertex(key: str) -> Vertex:
-    """The Service that is written ``namespace/name``."""
+    """Return the vertex of the Service with the key ``namespace/name``."""
     namespace, _, name = key.partition("/")
     return Vertex(SERVICE, namespace, name)
 
 
 def group_vertex(name: str) -> Vertex:
-    """The consensus group of a Model with this *name*, or the datastore that is written ``namespace/name``."""
-    namespace, _, own = name.rpartition("/")
-    return Vertex(GROUP, namespace, own)
+    """Return the vertex of a consensus group, given its name in the Model or a datastore's ``namespace/name``."""
+    namespace, _, short_name = name.rpartition("/")
+    return Vertex(GROUP, namespace, short_name)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dependency:
-    """*source* needs *target*; *kind*, *start*, *group* and *enough* are as in a Model's ``needs``.
+    """An edge of the graph: *source* depends on *target*.
 
-    *why* says where that is written. The source of one that is not *certain* may fail with its target, as what was
-    inferred does. Its containers end *ends_after_s* after the target has failed; None: they run on.
-    It calls only these *pods* of a Service, of which one is enough; none: any. They are named *by_data* where it
-    calls all, and only these have what it asks for.
-    A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
-    *port* is the port of a Service that its settings name; 0: none. Unless it *is_direct*, others connect for it.
-    Its probe fails only once the target has failed for *older_than_s*; None: at once.
-    The pods of *caller* connect for a source that has none. Its target serves it only while that reaches *onward*.
+    Attributes
+    ----------
+    kind, start, group, enough
+        As in a Model's ``needs``.
+    origin, why
+        Where the edge comes from: a constant such as ``FROM_MODEL``, and a description for the reader.
+    certain
+        If False, the source is only at risk while the target is down, as with an inferred edge.
+    ends_after_s
+        The source's containers exit this long after the target goes down. None if they keep running.
+    pods
+        The pods of the target Service that the source calls; one of them is enough. Empty for any pod.
+    by_data
+        The source calls all pods, but only *pods* hold the data that it asks for.
+    name_only
+        The source only waits for a DNS name. A Service with a cluster IP resolves even without endpoints.
+    port
+        The Service port named in the source's settings; 0 if none is named.
+    is_direct
+        If False, something else (the kubelet, an intermediate Service) opens the connection.
+    older_than_s
+        The source's probe fails only after the target has been down this long. None if it fails at once.
+    caller
+        The object whose pods open the connection, if the source has no pods.
+    onward
+        The target can serve the source only while the target reaches this vertex.
     """
 
     source: Vertex
@@ -104,28 +126,29 @@ class Dependency:
 
     @property
     def is_certain(self) -> bool:
-        """Whether its source is known to fail with its target."""
+        """True if the source is known to fail when the target fails."""
         return self.certain and self.origin != INFERRED
 
     @property
     def is_at_start(self) -> bool:
-        """Whether pods ask for its target before they start; for volumes the kubelet sees to that itself."""
+        """True if pods contact the target before they start. The kubelet handles volumes itself."""
         return (self.start or self.kind == START) and self.target.kind != VOLUME
 
     @property
     def holds_start(self) -> bool:
-        """Whether pods do not start while its target fails."""
+        """True if pods cannot start while the target is down."""
         return self.is_at_start and not self.name_only
 
     @property
     def acts_on_pods(self) -> bool:
-        """Whether pods do not start, are not Ready, or end without its target."""
+        """True if pods cannot start, become unready or exit while the target is down."""
         return self.holds_start or self.kind in (READY, ALIVE) or self.ends_after_s is not None
 
     def as_need_to_answer(self) -> "Dependency":
-        """The same once probes have had their time: what is not Ready, or is restarted, does not answer.
+        """Return the edge as it acts in the long run, once probes have reached their thresholds.
 
-        What may lag answers with what it has.
+        A readiness or liveness dependency becomes a serving dependency, because an unready or restarting pod does not
+        serve. One that tolerates lag only degrades the source, which serves stale data.
         """
         if self.older_than_s is not None:
             return replace(self, kind=DEGRADES, group="")
@@ -145,10 +168,10 @@ class DenialMessage(NamedTuple):
 
 
 class RefusedNeed(NamedTuple):
-    """What network policies make of a dependency: a *state* of ``STATES``, and *why*, in a sentence.
+    """A dependency that NetworkPolicies deny, may deny, or deny between some pods.
 
-    It is degraded where they refuse it between some pods only. The *policy* that decides is written at *source*.
-    *reached* are the workloads behind its target that may still be called. The *verdict* is on one *port*.
+    *state* is FAILS, MAY_FAIL or DEGRADED respectively. *policy* is the deciding policy and *source* its file and line.
+    *verdict* applies to *port*. The last field lists the workloads behind the target that can still be called.
     """
 
     state: int
@@ -165,9 +188,10 @@ class RefusedNeed(NamedTuple):
 
 
 class Restrictions(NamedTuple):
-    """The dependencies that policies have *refused* at the start, and those of them that are *removed* from the graph.
+    """The effect of NetworkPolicies on the graph.
 
-    Under the present policies, only the *refusable* ones can be refused, wherever pods run.
+    *denied* holds the dependencies that are denied at the start. *removed* lists those of them that were only inferred
+    and are dropped from the graph. *deniable* holds all that the current policies could deny under any pod placement.
     """
 
     refused: Mapping[Dependency, RefusedNeed]
@@ -176,12 +200,22 @@ class Restrictions(NamedTuple):
 
 
 class Graph:
-    """All *vertices* of a cluster and its Model, and their *dependencies*; it does not change.
+    """The objects of a cluster and its Model, and the dependencies between them. Immutable once built.
 
-    ``workloads`` has the rows of the topmost owners of each, none for a pod without one; ``backends`` the workloads
-    that each Service selects; ``known`` what is known of the needs of each workload; ``notes`` what has no effect;
-    ``restrictions`` what network policies make of the dependencies; ``unreplicated`` the names of the pods behind each
-    Service that hold the only copy of their data.
+    Attributes
+    ----------
+    workloads
+        The rows of each workload's top-level owners; empty for a bare pod.
+    backends
+        The workloads that each Service selects.
+    known
+        How much is known about each workload's dependencies, such as ``ALL_STATED`` or ``UNKNOWN``.
+    notes
+        Remarks for the reader, such as Model entries that have no effect.
+    restrictions
+        The dependencies that NetworkPolicies deny.
+    unreplicated
+        For each Service, the names of the pods that hold the only copy of their data.
     """
 
     def __init__(
@@ -201,50 +235,53 @@ class Graph:
         self.workloads, self.backends, self.known = workloads or {}, backends or {}, known or {}
         self.notes, self.restrictions = tuple(notes), restrictions or Restrictions({}, (), frozenset())
         self.unreplicated: Mapping[Vertex, tuple[str, ...]] = {}
-        self._needs, self._needed_by = (
-            defaultdict[Vertex, list[Dependency]](list),
-            defaultdict[Vertex, list[Vertex]](list),
-        )
+        self._needs = defaultdict[Vertex, list[Dependency]](list)
+        self._needed_by = defaultdict[Vertex, list[Vertex]](list)
         for dependency in self.dependencies:
             self._needs[dependency.source].append(dependency)
             self._needed_by[dependency.target].append(dependency.source)
 
     def needs(self, vertex: Vertex) -> list[Dependency]:
-        """The dependencies of *vertex*."""
+        """Return the outgoing edges of *vertex*."""
         return self._needs.get(vertex, [])
 
     def needed_by(self, vertex: Vertex) -> list[Vertex]:
-        """What has a dependency on *vertex*."""
+        """Return the vertices that depend directly on *vertex*."""
         return self._needed_by.get(vertex, [])
 
     def called(self, dependency: Dependency) -> tuple[Vertex, tuple[str, ...]]:
-        """To what the source of *dependency* connects, and to which pods of that (none: any).
+        """Return the vertex that the source of *dependency* connects to, and the pods it calls (empty: any).
 
-        That is its target, or the Service behind it where it is DNS or an ExternalName.
+        DNS and ExternalName Services resolve to the Service behind them.
         """
         target, pods, seen = dependency.target, () if dependency.by_data else dependency.pods, set[Vertex]()
         while target not in seen and (target == DNS or target.kind == SERVICE):
             seen.add(target)
-            for need in (need for need in self.needs(target) if need.target.kind == SERVICE):
-                target, pods = need.target, need.pods
+            for alias in (alias for alias in self.needs(target) if alias.target.kind == SERVICE):
+                target, pods = alias.target, alias.pods
         return target, pods
 
     def onward_needs(self, dependency: Dependency) -> list[Dependency]:
-        """For each workload behind the target of *dependency* its need for ``onward``; none unless each has one."""
-        behind = self.backends.get(dependency.target, ()) if dependency.onward else ()
-        needs = {one: need for one in behind for need in self.needs(one) if need.target == dependency.onward}
-        return list(needs.values()) if len(needs) == len(behind) else []
+        """Return the edge from each backend of the target to ``dependency.onward``; empty unless all have one."""
+        backends = self.backends.get(dependency.target, ()) if dependency.onward else ()
+        edges = {
+            backend: edge for backend in backends for edge in self.needs(backend) if edge.target == dependency.onward
+        }
+        return list(edges.values()) if len(edges) == len(backends) else []
 
     def looks_up(self, workload: Vertex) -> bool:
-        """Whether the pods of *workload* ask the cluster's DNS for what they call."""
-        return any(need.target == DNS and need.kind == ANSWER for need in self.needs(workload))
+        """Return True if the pods of *workload* use cluster DNS to resolve the hosts that they call."""
+        return any(dependency.target == DNS and dependency.kind == ANSWER for dependency in self.needs(workload))
 
     def first_lookup(self, workload: Vertex) -> Dependency | None:
-        """The need for DNS that *workload* has while none of its pods has a connection to what it is stated to need."""
-        stated = (
+        """Return the DNS dependency that applies to *workload* while none of its pods has an open connection.
+
+        Return None if it does not use cluster DNS, or has no declared dependency on a Service or host.
+        """
+        declared = (
             d.target for d in self.needs(workload) if d.origin in (FROM_MODEL, FROM_CHANNELS) and d.kind == ANSWER
         )
-        called = next((target for target in stated if target.kind in (SERVICE, *HOSTS)), None)
+        called = next((target for target in declared if target.kind in (SERVICE, *HOSTS)), None)
         if called is None or not self.looks_up(workload):
             return None
         why = f"its pods started while DNS was down and cannot resolve {called.title}"
@@ -253,14 +290,14 @@ class Graph:
     def below(self, vertex: Vertex) -> list[Vertex]:
         """Return *vertex* and the transitive dependencies that it needs to serve requests, except DNS."""
         return self.with_dependencies(
-            [vertex], lambda need: need.as_need_to_answer().kind == ANSWER and need.target != DNS
+            [vertex], lambda edge: edge.as_need_to_answer().kind == ANSWER and edge.target != DNS
         )
 
     def with_dependencies(
         self, vertices: Iterable[Vertex], follow: Callable[[Dependency], bool] | None = None
     ) -> list[Vertex]:
         """Return *vertices* and their transitive dependencies, breadth first. *follow* selects the edges."""
-        return reachable(vertices, lambda source: (need.target for need in filter(follow, self.needs(source))))
+        return reachable(vertices, lambda source: (edge.target for edge in filter(follow, self.needs(source))))
 
     def subgraph(self, sources: Iterable[Vertex]) -> "Graph":
         """Return the graph of *sources* and their transitive dependencies."""
@@ -274,12 +311,12 @@ class Graph:
         )
 
     def above(self, vertices: Iterable[Vertex]) -> list[Vertex]:
-        """Those of *vertices* that the graph has and all that needs them, itself or through others, in its order."""
+        """Return *vertices* and their transitive dependents, in graph order. Unknown vertices are ignored."""
         reached = reachable((vertex for vertex in vertices if vertex in self.vertices), self.needed_by)
         return sorted(reached, key=self._positions.__getitem__)
 
     def selecting(self, workload: Vertex) -> list[Vertex]:
-        """The Services that select *workload*."""
+        """Return the Services that select *workload*."""
         return self._selecting.get(workload, [])
 
     @cached_property
@@ -295,11 +332,11 @@ class Graph:
         return services
 
     def of_kind(self, kind: str) -> list[Vertex]:
-        """The vertices of one *kind*."""
+        """Return all vertices of the given *kind*."""
         return [vertex for vertex in self.vertices if vertex.kind == kind]
 
     def workloads_named(self, key: str) -> list[Vertex]:
-        """The workloads that are written ``namespace/name``."""
+        """Return the workloads of any kind whose ``namespace/name`` is *key*."""
         return [workload for workload in self.workloads if workload.key == key]
 
     def __repr__(self) -> str:
@@ -307,7 +344,7 @@ class Graph:
 
 
 def grouped(dependencies: Iterable[Dependency]) -> Iterator[list[Dependency]]:
-    """*dependencies* of one source, those of a group together and each other one alone."""
+    """Yield the dependencies of one source as lists: each ungrouped one alone, then each k-of-n group."""
     groups = defaultdict[str, list[Dependency]](list)
     for dependency in dependencies:
         if dependency.group:

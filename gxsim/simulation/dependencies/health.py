@@ -1,4 +1,7 @@
-"""When each object of the graph worked in a run; all that is computed from a Timeline asks here."""
+"""The health of every object in the dependency graph during a run.
+
+Every result that asks whether an object worked uses ``Health``, so all commands agree.
+"""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
@@ -30,7 +33,7 @@ from gxsim.util.kernels.uptime import Windows, windows_of
 
 
 class Interval(NamedTuple):
-    """A time in which an object has one *state*, a position in ``STATES``; it ends with the run at the latest."""
+    """A period with a constant *state* (an index into ``STATES``). It ends at the horizon at the latest."""
 
     from_s: float
     to_s: float
@@ -38,7 +41,7 @@ class Interval(NamedTuple):
 
 
 class Health:
-    """The state of every vertex over *timeline*; *services* are its endpoints, where they are worked out already."""
+    """The state of every vertex over *timeline*. Pass *services* to reuse endpoint counts that are already computed."""
 
     def __init__(self, timeline: Timeline, model: Model, services: Sequence[ServiceSeries] | None = None):
         self.timeline, self.model, self.graph = timeline, model, graph_of(timeline.state, model)
@@ -47,27 +50,31 @@ class Health:
 
     @cached_property
     def states(self) -> States:
-        """What follows from all dependencies."""
-        entries = {entry: self.own(entry) for entry in self.graph.of_kind(ENTRY)}  # users reach a node that is cut off
+        """The states after failures have propagated along all dependencies."""
+        # users can still reach a node that is cut off from the control plane
+        entries = {entry: self.own(entry) for entry in self.graph.of_kind(ENTRY)}
         states = States(self.graph, self.own, cuts=self._cuts, caps=caps_of_paths(self.own) | entries)
         return with_kept_connections(states, self.own, self.model)
 
     @cached_property
     def refusals(self) -> Refusals:
-        """What the network policies of the run refuse."""
+        """The connections that NetworkPolicies deny during the run."""
         return Refusals(self.timeline)
 
     @property
     def vertices(self) -> list[Vertex]:
-        """Those of the graph, and the links and disks that faults of the run have cut or slowed down."""
+        """The vertices of the graph, plus the links and disks that faults cut or slowed down."""
         return [*self.graph.vertices, *dict.fromkeys(filter(None, map(vertex_of_fault, self.timeline.degradations)))]
 
     def works(self, vertex: Vertex) -> Windows:
-        """When *vertex* does not fail for certain; always for what the input does not have."""
+        """Return the time windows in which *vertex* is not certainly down. An unknown vertex is always up."""
         return _windows(self.states.of(vertex))
 
     def needs_met(self, workload: Vertex) -> Windows:
-        """When *workload* has what it needs to answer, apart from what request paths and channels play themselves."""
+        """Return the time windows in which the serving dependencies of *workload* are up.
+
+        Dependencies that request paths and channels simulate themselves are ignored.
+        """
         return _windows(self.unplayed.by_needs(workload))
 
     def status(self, vertex: Vertex) -> Steps:
@@ -105,63 +112,67 @@ class Health:
 
     def failing_s(self, vertex: Vertex, from_s: float = 0.0) -> float:
         """Return how long after *from_s* *vertex* has endpoints but lacks a dependency or data."""
-        by_needs = worst(self.states.by_needs(vertex), self.missing_data(vertex))
-        if by_needs is WORKING or by_needs.states.max() != FAILS:
+        from_dependencies = worst(self.states.by_needs(vertex), self.missing_data(vertex))
+        if from_dependencies is WORKING or from_dependencies.states.max() != FAILS:
             return 0.0
-        times_s, (needs, own) = on_one_grid([by_needs, self.own(vertex)])
-        lasts_s = durations(np.maximum(times_s, from_s), self.timeline.horizon_s)
-        return float(lasts_s[(needs == FAILS) & (own != FAILS)].sum())
+        times_s, (dependency_states, intrinsic_states) = on_one_grid([from_dependencies, self.own(vertex)])
+        durations_s = durations(np.maximum(times_s, from_s), self.timeline.horizon_s)
+        return float(durations_s[(dependency_states == FAILS) & (intrinsic_states != FAILS)].sum())
 
     def cut(self, dependency: Dependency, time_s: float) -> Severed | None:
-        """The partition or policies that keep the source of *dependency* from its target at *time_s*, most of all."""
-        cuts = (one for one in self._severed.get(dependency, ()) if one.steps.at(time_s))
-        return max(cuts, key=lambda one: int(one.steps.at(time_s)), default=None)
+        """Return the partition or policy restriction that most severely blocks *dependency* at *time_s*, or None."""
+        active = (block for block in self._severed.get(dependency, ()) if block.steps.at(time_s))
+        return max(active, key=lambda block: int(block.steps.at(time_s)), default=None)
 
     def refused(self, dependency: Dependency, time_s: float) -> RefusedNeed | None:
-        """Which network policy refuses the calls of *dependency* at *time_s*; None where none is what stops them."""
-        severed = self.cut(dependency, time_s)
-        if severed is None or not isinstance(severed.cut, Restriction) or not severed.directly.at(time_s):
+        """Return the NetworkPolicy denial that directly blocks *dependency* at *time_s*, or None."""
+        block = self.cut(dependency, time_s)
+        if block is None or not isinstance(block.cut, Restriction) or not block.directly.at(time_s):
             return None
-        return severed.cut.refused(dependency, severed.caller, time_s)
+        return block.cut.refused(dependency, block.caller, time_s)
 
     def restricted(self) -> Iterator[tuple[Dependency, Vertex, Restriction, Steps]]:
-        """Each dependency whose own calls policies refuse, with who calls, under which policies, and when."""
-        for dependency, several in self._severed.items():
-            for one in several:
-                if isinstance(one.cut, Restriction):
-                    yield dependency, one.caller, one.cut, one.directly
+        """Yield (dependency, caller, policy period, state over time) for each dependency that policies affect."""
+        for dependency, blocks in self._severed.items():
+            for block in blocks:
+                if isinstance(block.cut, Restriction):
+                    yield dependency, block.caller, block.cut, block.directly
 
     @cached_property
     def unplayed(self) -> States:
-        """What follows from the dependencies that request paths and channels do not play themselves."""
+        """The states that follow from all dependencies except those of request paths and channels."""
         dependencies = (d for d in self.graph.dependencies if d.origin not in (FROM_PATHS, FROM_CHANNELS))
         return with_kept_connections(States(self.graph, self.own, dependencies, self._cuts), self.own)
 
     @cached_property
     def _cuts(self) -> dict[Dependency, Steps]:
-        """When the source of a dependency lacks what it calls: it is cut off or refused, or those pods are away."""
-        cuts = {dependency: worst(*(one.steps for one in severed)) for dependency, severed in self._severed.items()}
-        for named in (dependency for dependency in self.graph.dependencies if dependency.pods):
-            times_s, states = away = self.own.of_named_pods(named.target, named.pods)
-            away = away if away is WORKING else Steps.of(times_s, np.where(states == DEGRADED, WORKS, states))
-            cuts[named] = worst(cuts.get(named, WORKING), away)
+        """The times at which each dependency is out of reach: partitioned, denied, or its named pods are down."""
+        cuts = {dependency: worst(*(block.steps for block in blocks)) for dependency, blocks in self._severed.items()}
+        for dependency in self.graph.dependencies:
+            if not dependency.pods:
+                continue
+            pods_down = self.own.of_named_pods(dependency.target, dependency.pods)
+            if pods_down is not WORKING:  # one of the named pods is enough
+                times_s, states = pods_down
+                pods_down = Steps.of(times_s, np.where(states == DEGRADED, WORKS, states))
+            cuts[dependency] = worst(cuts.get(dependency, WORKING), pods_down)
         return cuts
 
     @cached_property
     def _severed(self) -> dict[Dependency, list[Severed]]:
-        severed: dict[Dependency, list[Severed]] = {}
+        blocks: dict[Dependency, list[Severed]] = {}
         by_partitions = severed_dependencies(self.own, self.model, self.partitions)
-        for dependency, one in (*by_partitions, *refused_dependencies(self.own, self.model, self.refusals)):
-            severed.setdefault(dependency, []).append(one)
-        for dependency in self.graph.dependencies if severed else ():
-            onward = [severed.get(need, []) for need in self.graph.onward_needs(dependency)]
+        for dependency, block in (*by_partitions, *refused_dependencies(self.own, self.model, self.refusals)):
+            blocks.setdefault(dependency, []).append(block)
+        for dependency in self.graph.dependencies if blocks else ():
+            onward = [blocks.get(edge, []) for edge in self.graph.onward_needs(dependency)]
             if onward and all(onward):
-                severed.setdefault(dependency, []).extend(severed_onward(onward))
-        return severed
+                blocks.setdefault(dependency, []).extend(severed_onward(onward))
+        return blocks
 
     @cached_property
     def partitions(self) -> list[Partition]:
-        """What pods reach during each partition between some and others."""
+        """The reachability during each partial network partition."""
         return [Partition(self.own, cut) for cut in self.timeline.degradations if cut.is_partial]
 
 
@@ -177,8 +188,8 @@ def _windows(steps: Steps) -> Windows:
 
 
 def health_at_rest(state: ClusterState, model: Model) -> Health:
-    """That of a run from *state* in which nothing happens."""
+    """Return the health of *state* if nothing happens."""
     timeline = Timeline(state)
     timeline.record(0.0)
-    timeline.close(1.0)  # what is refused has to last for a time
+    timeline.close(1.0)  # a denial needs a non-empty interval to show up
     return Health(timeline, model)

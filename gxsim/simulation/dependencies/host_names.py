@@ -1,8 +1,8 @@
-"""The host names in a text, such as the value of a variable, a command line or a file of settings.
+"""Extract host names from text such as an environment variable, a command line or a configuration file.
 
-A word alone is no host name: ``cart`` may be a feature, ``wordpress`` a user. It is one by its place: in a URL, before
-a port, behind a program that takes a host, or as the value of a setting whose name says so. The rules were measured on
-the manifests of eleven public applications (docs/dependencies.md).
+A bare word is not a host name: ``cart`` may be a feature and ``wordpress`` a user. Context makes it one: a URL, a
+following port, a program that takes a host, or a setting whose name says so. The rules were measured on the manifests
+of eleven public applications.
 """
 
 import re
@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 
 class Host(NamedTuple):
-    """A host name in lower case, its port (0: none is given), and the name of the setting that has it, if any.
+    """A lower-case host name, its port (0 if none is given), and the name of the setting that contains it, if any.
 
-    *certain* says that nothing but a host stands in such a place. Others may be an image with its tag or a part of a
-    password: they count only if a Service has the name.
+    *certain* is True if only a host can appear in that context. Other matches may be an image with its tag or part of a
+    password, so they count only if a Service has that name.
     """
 
     name: str
@@ -27,7 +27,7 @@ class Host(NamedTuple):
 _NAME = r"[A-Za-z0-9](?:[A-Za-z0-9.-]{0,251}[A-Za-z0-9])?"  # RFC 1123
 _ADDRESS = re.compile(rf"({_NAME})\.?(?::(\d{{1,5}})|:\$[\w({{}})]+|:)?(?:/.*)?")
 _URL = re.compile(r"(?<![\w+.-])([A-Za-z][\w+.-]{0,30})://([^\s\"'`<>|]*)")
-_WITH_PORT = re.compile(rf"(?<![\w./$%{{-])({_NAME}):(\d{{2,5}})(?![\w@.-])")  # before @ stands a password
+_WITH_PORT = re.compile(rf"(?<![\w./$%{{-])({_NAME}):(\d{{2,5}})(?![\w@.-])")  # a password may precede an @
 _IN_CLUSTER = re.compile(rf"(?<![\w.$%-])({_NAME}\.svc(?:\.{_NAME})?)(?::(\d{{1,5}}))?(?![\w@-])")
 _GO_MYSQL = re.compile(rf"@tcp\(({_NAME})(?::(\d{{1,5}}))?\)")  # go-sql-driver/mysql, "DSN (Data Source Name)"
 _BASH_SOCKET = re.compile(rf"/dev/tcp/({_NAME})/(\d{{1,5}})?")  # Bash Reference Manual, "Redirections"
@@ -55,11 +55,11 @@ _SEPARATORS = re.compile(r"[\s,;\"'\[\]{}]+")
 _AUTHORITY = re.compile(r"[^/?#]*")
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 
-# Ends of the names of settings that hold a host; and of those that may hold one, or the name of a product.
+# Name suffixes of settings that hold a host, and of those that hold either a host or a product name.
 _OF_HOSTS = re.compile(r"(?:(?<!V)HOST|HOST_?NAME|ADDR|ADDRESS|ADDRESSE|URL|URI|ENDPOINT|DSN)S?$")
 _PERHAPS_OF_HOSTS = re.compile(r"(?:SERVER|BROKER|NODE|SEED|UPSTREAM|BACKEND|SERVICE|SERVICE_NAME|SVC)S?$")
 _SECRET = re.compile(r"(?:PASSWORD|PASSWD|PASS|PWD|TOKEN|SECRET|KEY|USER|USERNAME|IMAGE)$")
-# Settings that say how a program is reached, or by which clients, not what it calls.
+# Settings that say how a program is reached, or by whom, rather than what it calls.
 _NOT_CALLED = re.compile(
     r"NO_?PROXY|ALLOWED|WHITELIST|CORS|ORIGINS|ADVERTISE|LISTEN|(?:^|_)BIND|REDIRECT|VIRTUAL_HOST"
     r"|(?:^|_)(?:PUBLIC|SITE|CANONICAL)_(?:BASE_)?UR[LI]$"
@@ -71,27 +71,27 @@ _NO_NAMES = frozenset("localhost true false yes no on off none null nil auto def
 
 @lru_cache(maxsize=4096)
 def setting_words(name: str) -> str:
-    """The name of a setting in one spelling: ``DB_HOST`` for ``db.host``, ``--db-host`` and ``dbHost``."""
+    """Normalise a setting name: ``db.host``, ``--db-host`` and ``dbHost`` all become ``DB_HOST``."""
     return "_".join(_WORD.findall(name)).upper()
 
 
 def host_names(text: str, setting: str = "") -> list[Host]:
-    """The hosts that *text* names, each once; *setting* is the name of the variable whose value it is."""
+    """Return the distinct hosts mentioned in *text*. *setting* is the name of the variable that holds the text."""
     words = setting_words(setting)
     if _is_ignored(words):
         return []
     if "\n" in text:
         text = _COMMENT.sub("", text)
-    found = [*_of_setting(text, setting, words)] if len(text) < 2000 and "\n" not in text.strip() else []
+    mentions = [*_of_setting(text, setting, words)] if len(text) < 2000 and "\n" not in text.strip() else []
     if not text.replace("-", "").isalnum():
-        found += (host for line in text.splitlines() for host in _of_line(line, setting))
+        mentions += (host for line in text.splitlines() for host in _of_line(line, setting))
     if upstreams := _UPSTREAM.findall(text) if "upstream" in text else ():
-        groups = {name.lower() for name, _ in upstreams}  # in proxy_pass these stand for their servers
-        found = [host for host in found if host.name not in groups or host.port]
+        groups = {name.lower() for name, _ in upstreams}  # in proxy_pass, these names refer to the upstream blocks
+        mentions = [host for host in mentions if host.name not in groups or host.port]
         servers = (server for _, block in upstreams for server in _SERVER.findall(block))
-        found += (Host(name.lower(), int(port or 0), setting) for name, port in servers)
+        mentions += (Host(name.lower(), int(port or 0), setting) for name, port in servers)
     hosts: dict[tuple[str, int], Host] = {}
-    for host in found:
+    for host in mentions:
         key = host.name, host.port
         if _is_name(host.name) and (key not in hosts or host.certain > hosts[key].certain):
             hosts[key] = host
@@ -104,17 +104,17 @@ def _is_ignored(words: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def _is_telling(words: str) -> bool:
-    """Whether the name of a setting says that its value is a host, or that it is none to call."""
+    """Return True if a normalised setting name shows that its value is a host, or that it must be ignored."""
     return _is_ignored(words) or bool(_OF_HOSTS.search(words) or _PERHAPS_OF_HOSTS.search(words))
 
 
 def _is_name(name: str) -> bool:
-    """Whether *name* may be that of another machine: no address, number or truth value."""
+    """Return True if *name* can be the name of another machine, and is not an IP address, number or keyword."""
     return name not in _NO_NAMES and not name.rpartition(".")[2].isdigit() and ".." not in name
 
 
 def _of_setting(value: str, setting: str, words: str) -> Iterator[Host]:
-    """The hosts in the *value* of a setting whose name says that it has some: one, or a list."""
+    """Yield the hosts in *value* if the setting's normalised name (*words*) says that it holds one or more hosts."""
     certain = bool(_OF_HOSTS.search(words))
     if not certain and not _PERHAPS_OF_HOSTS.search(words):
         return
@@ -126,16 +126,16 @@ def _of_setting(value: str, setting: str, words: str) -> Iterator[Host]:
     is_sentence = " " in value.strip() and "," not in value and not all(match[2] for match in matches)
     if is_sentence or "{{" in value or "${" in value.partition(":")[0]:
         return
-    is_own = words in ("HOST", "HOSTNAME", "HOST_NAME")  # as often the name of the program's own machine
+    may_be_local = words in ("HOST", "HOSTNAME", "HOST_NAME")  # often the name of the program's own machine
     for match in matches:
-        if match[2] or "/" not in match[0] or "." in match[1]:  # else a path
-            yield Host(match[1].lower(), int(match[2] or 0), setting, bool(match[2]) or (certain and not is_own))
+        if match[2] or "/" not in match[0] or "." in match[1]:  # otherwise it is a path
+            yield Host(match[1].lower(), int(match[2] or 0), setting, bool(match[2]) or (certain and not may_be_local))
 
 
 def _of_line(line: str, setting: str) -> Iterator[Host]:
-    """The hosts in one line of a value, a script or a file."""
+    """Yield the hosts in one line of a value, script or file."""
     if "=" in line or ":" in line or "--" in line:
-        kept, end = [], 0  # the line without the values of settings that name nothing to call
+        kept, end = [], 0  # the line without the values of ignored settings
         for match in _ASSIGNMENT.finditer(line):
             key = match[1] or match[2]
             words = setting_words(key)
@@ -144,7 +144,7 @@ def _of_line(line: str, setting: str) -> Iterator[Host]:
                 continue
             if not _is_ignored(words):
                 yield from _of_setting(value[0], setting or key, words)
-            elif not line.endswith("://", 0, match.start()):  # else the user of a URL
+            elif not line.endswith("://", 0, match.start()):  # otherwise it is the user name in a URL
                 kept.append(line[end : value.start()])
                 end = value.end()
         line = " ".join([*kept, line[end:]])
@@ -163,16 +163,16 @@ def _of_line(line: str, setting: str) -> Iterator[Host]:
 
 
 def _operands(arguments: str) -> list[str]:
-    """The arguments of a program that are written like a host without a port."""
+    """Return the program arguments that look like a host without a port."""
     matches = (_ADDRESS.fullmatch(word.strip("\"'")) for word in arguments.split())
     return [match[1] for match in matches if match and not match[2] and match[1][0].isalpha() and _is_name(match[1])]
 
 
 def _of_urls(text: str, setting: str, *, certain: bool) -> Iterator[Host]:
-    """The hosts of the URLs in *text*; one URL may have several (``mongodb://a:1,b:2/db``).
+    """Yield the hosts of the URLs in *text*. One URL may have several (``mongodb://a:1,b:2/db``).
 
-    A password may have ``/`` and ``@`` in it although RFC 3986 forbids that. Where it is unclear which part is the
-    host, none is certain.
+    Passwords may contain ``/`` and ``@`` although RFC 3986 forbids it. If the host is ambiguous, no candidate is
+    certain.
     """
     for match in _URL.finditer(re.sub(r"[,;](?=[\w+:]{1,30}://)", " ", text)):
         scheme, rest = match[1].lower(), match[2]

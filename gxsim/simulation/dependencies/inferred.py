@@ -1,4 +1,8 @@
-"""Dependencies that the manifests hint at: nearly all are true, and many are missing."""
+"""Infer dependencies from the host names in manifests.
+
+Nearly all inferred edges are true, but many dependencies are missed. In 11 public applications, 99% of the inferred
+edges were true, and 217 of 297 dependencies were not named in the manifests at all.
+"""
 
 import re
 from collections.abc import Iterator
@@ -13,21 +17,21 @@ from gxsim.simulation.dependencies.graph import INFERRED, SERVICE, Dependency, V
 from gxsim.simulation.dependencies.references import References
 from gxsim.simulation.dependencies.workloads import Workloads
 
-# Caches, brokers, databases and monitoring beside those of ``DATASTORES``, as shell patterns of their public images.
+# Shell patterns for the public images of caches, brokers, databases and monitoring that ``DATASTORES`` lacks.
 SELF_CONTAINED = (
     *("memcached", "keydb", "dragonfly", "mosquitto", "eclipse-mosquitto", "emqx", "activemq*", "redpanda"),
     *("cassandra", "scylla", "clickhouse-server", "influxdb", "neo4j", "minio", "couchbase", "solr", "qdrant"),
     *("alertmanager", "node-exporter", "kube-state-metrics", "pushgateway", "victoria-metrics", "tempo"),
     *("jaeger", "all-in-one", "zipkin*", "opentelemetry-collector*", "promtail", "fluent-bit", "fluentd"),
 )
-# What runs beside those and is no application: exporters, reloaders of configuration, and the proxy of Istio.
+# Sidecars that are not applications: exporters, configuration reloaders and the Istio proxy.
 COMPANIONS = ("*[-_]exporter", "*config-reloader", "configmap-reload", "k8s-sidecar", "kube-rbac-proxy", "proxyv2")
 
 
 def inferred_dependencies(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:
-    """An edge for each Service and each outside host that the present template of a workload names.
+    """Yield an edge for each Service and external host that a workload's current template names.
 
-    Its own Services are left out: it names them to tell others, or to find its peers.
+    The workload's own Services are skipped: it names them to advertise itself or to find its peers.
     """
     references = References(cluster.services, cluster.configurations)
     for workload, templates in workloads.templates.items():
@@ -50,9 +54,9 @@ def inferred_dependencies(cluster: Cluster, workloads: Workloads) -> Iterator[De
 
 
 def is_self_contained(template: PodTemplate) -> bool:
-    """Whether pods of *template* run a database, cache, broker or monitoring, which as a rule need no other Service.
+    """Return True if *template* runs a database, cache, broker or monitoring, which usually needs no other Service.
 
-    All containers count, in any order: an application may have a cache or a log shipper beside it.
+    All containers count, in any order, because an application may have a cache or a log shipper as a sidecar.
     """
     datastores = (pattern for datastore in datastores_of(template, has_volume=True) for pattern in datastore.images)
     patterns, images = (*datastores, *SELF_CONTAINED), [container.image_name for container in template.containers]

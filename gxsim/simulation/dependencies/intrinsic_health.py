@@ -1,4 +1,4 @@
-"""What each object did by itself in a run, whatever it needs: had it endpoints, ready pods, a majority, a node."""
+"""The health of each object regardless of its dependencies: its endpoints, Ready pods, quorum or node status."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence
@@ -43,8 +43,8 @@ from gxsim.simulation.dependencies.states import DEGRADED, FAILING, FAILS, WORKI
 from gxsim.simulation.dependencies.stores import Store, member_count, stores, voting_groups
 from gxsim.simulation.dependencies.voter_links import VoterLinks, linked_count, linked_members
 from gxsim.simulation.dependencies.workloads import TO_AN_END, workloads_of_pods
-from gxsim.simulation.raft.leaderless import LEADERLESS
 from gxsim.simulation.raft.members import Members, member_nodes, member_pods
+from gxsim.simulation.raft.slow_disks import LEADERLESS
 from gxsim.util.kernels.intervals import combine, count, steps
 from gxsim.util.kernels.quorum import majority
 
@@ -53,7 +53,7 @@ DISK_PRESSURE = "node.kubernetes.io/disk-pressure"
 
 
 class Votes(NamedTuple):
-    """Of so many *members* of a consensus group, (changes,) *up* can vote from each of *times_s* on."""
+    """How many of a consensus group's *members* can vote: ``up[i]`` from ``times_s[i]`` on."""
 
     members: int
     times_s: NDArray
@@ -61,14 +61,14 @@ class Votes(NamedTuple):
 
     @property
     def needed(self) -> int:
-        """How many make a majority."""
+        """The quorum size."""
         return int(majority(self.members))
 
 
 class OwnStates:
-    """The own state of each vertex of *graph* over *timeline*, worked out when it is first asked for.
+    """The intrinsic state of each vertex of *graph* over *timeline*. Call it with a vertex; results are cached.
 
-    *services* are the endpoints of the run.
+    *services* are the endpoint counts of the run.
     """
 
     def __init__(self, timeline: Timeline, graph: Graph, model: Model, services: Sequence[ServiceSeries]):
@@ -79,14 +79,14 @@ class OwnStates:
         self.domains = {domain.name: domain for domain in model.failure_domains}
         self.entries = EntryNodes(timeline, model)
         self._known: dict[Vertex, Steps] = dict.fromkeys(quiet_projections(model), FAILING)
-        self._nodes: dict[Hashable, list[Vertex]] = {}  # these three by _nodes_key
+        self._nodes: dict[Hashable, list[Vertex]] = {}  # this and the next two caches are keyed by _nodes_key
         self._lost_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
         self._all_down: dict[Hashable, Steps] = {}
 
     def __call__(self, vertex: Vertex) -> Steps:
         if vertex not in self._known:
-            of_kind = OF_KIND.get(vertex.kind, OwnStates._of_workload if vertex in self.graph.workloads else None)
-            steps = of_kind(self, vertex) if of_kind else WORKING
+            compute = OF_KIND.get(vertex.kind, OwnStates._of_workload if vertex in self.graph.workloads else None)
+            steps = compute(self, vertex) if compute else WORKING
             self._known[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
         return self._known[vertex]
 
@@ -94,12 +94,12 @@ class OwnStates:
 
     @cached_property
     def pod_workloads(self) -> list[Vertex]:
-        """(pods,) the workload of each pod."""
+        """The workload of every pod, indexed by pod row."""
         return workloads_of_pods(self.state, self.graph)
 
     @cached_property
     def answering(self) -> tuple[NDArray, NDArray, NDArray]:
-        """Times, pods, and +1 or -1: when which pod began or ceased to answer as a Ready replica; sorted by pod."""
+        """The times, pod rows and +1/-1 steps at which pods start or stop serving as Ready replicas, sorted by pod."""
         changes = [self.timeline.changes(quantity) for quantity in ANSWERING]
         times_s, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0, 0])
         return steps(times_s, rows, (values[:, 0] > 0) & (values[:, 1] > 0) & (values[:, 2] == 0))
@@ -112,7 +112,7 @@ class OwnStates:
         return pods
 
     def pods(self, vertex: Vertex) -> list[int]:
-        """Rows of all pods that a workload, Service or consensus group has had."""
+        """Return the rows of all pods that a workload, Service or consensus group has had during the run."""
         if vertex not in self._pods:
             self._pods[vertex] = self._members_of(vertex)
         return self._pods[vertex]
@@ -127,7 +127,7 @@ class OwnStates:
         return []
 
     def points_of(self, pods: Sequence[int]) -> NDArray[np.intp]:
-        """Positions in ``answering`` of the changes of *pods*."""
+        """Return the indices into ``serving_changes`` that belong to *pods*."""
         firsts = self._first_points
         return np.array([point for pod in pods for point in range(firsts[pod], firsts[pod + 1])], np.intp)
 
@@ -136,12 +136,15 @@ class OwnStates:
         return np.searchsorted(self.answering[1], np.arange(len(self.state.pod_names) + 1)).tolist()
 
     def answering_of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
-        """What ``answering`` has of *pods*."""
+        """Return the part of ``serving_changes`` that belongs to *pods*."""
         (times_s, rows, step), points = self.answering, self.points_of(pods)
         return times_s[points], rows[points], step[points]
 
     def stops(self, vertex: Vertex) -> tuple[NDArray, NDArray]:
-        """When which pods of *vertex* ceased to answer, in the order of time; a voter need not be Ready."""
+        """Return the times, in order, at which pods of *vertex* stopped serving, and the rows of those pods.
+
+        Members of a consensus group count even if they are not Ready.
+        """
         pods = self.pods(vertex)
         if vertex in self.groups:
             serving = self.timeline.changes("pod_serving")
@@ -161,15 +164,16 @@ class OwnStates:
         return worst(_by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._of_writes(pods))
 
     def of_named_pods(self, service: Vertex, names: Sequence[str]) -> Steps:
-        """It fails while none of the pods of *service* with these *names* answers, if it has had such pods.
+        """Return a state that fails while no pod of *service* with one of these *names* serves.
 
-        A pod with the same volumes, as the one by which a Deployment replaces it, stands for it.
+        It always works if the Service never had such a pod. A pod with the same PVCs, such as a Deployment's
+        replacement pod, counts as the named pod.
         """
         state = self.state
-        claims = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.pods(service)}
-        named = {pod for pod in claims if state.pod_names[pod] in names}
-        volumes = {claims[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
-        pods = [pod for pod in claims if pod in named or claims[pod] in volumes]
+        pvcs = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.pods(service)}
+        named = {pod for pod in pvcs if state.pod_names[pod] in names}
+        volumes = {pvcs[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
+        pods = [pod for pod in pvcs if pod in named or pvcs[pod] in volumes]
         times_s, _, step = self.answering_of(pods)
         return _by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
 
@@ -178,7 +182,8 @@ class OwnStates:
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
             return WORKING
         if series is not None:
-            is_new = series.added & (np.maximum.accumulate(series.answering) == 0)  # it fails only once it has worked
+            # a new Service fails only after it has served
+            is_new = series.added & (np.maximum.accumulate(series.answering) == 0)
             return _by_count(series.times_s, np.where(is_new, 1, series.answering), 1)
         known = self.services.get(service.key)
         is_empty = known is not None and known.selector is not None and known.owner is None
@@ -188,22 +193,24 @@ class OwnStates:
 
     @cached_property
     def stores(self) -> dict[Vertex, Store]:
-        """The datastores that need a majority and are known by their images."""
+        """The quorum-based datastores that were recognised by their images."""
         return {group_vertex(store.name): store for store in stores(self.state)}
 
     @cached_property
     def voter_links(self) -> dict[Vertex, VoterLinks]:
-        """The connections within each consensus group and store of pods; none in a run without network policies."""
-        refusals = Refusals(self.timeline)
-        groups = [group for group in {**self.groups, **self.stores} if self.pods(group)] if refusals else []
-        return {one: VoterLinks(self.timeline, refusals, self.pods(one), self.groups.get(one)) for one in groups}
+        """The connections within each consensus group that runs in pods. Empty without NetworkPolicies."""
+        denials = Refusals(self.timeline)
+        groups = [group for group in {**self.groups, **self.stores} if self.pods(group)] if denials else []
+        return {
+            vertex: VoterLinks(self.timeline, denials, self.pods(vertex), self.groups.get(vertex)) for vertex in groups
+        }
 
     def members(self, group: Vertex) -> Members:
-        """The voters of a consensus group of the Model."""
+        """Return the voters of a configured consensus group over time, with NetworkPolicies applied."""
         return linked_members(self.timeline, self.groups[group])
 
     def votes(self, group: Vertex) -> Votes:
-        """The count by which a consensus group or store has its majority or not, in every answer."""
+        """Return the number of available voters of a consensus group or datastore. All commands use this count."""
         if group in self.groups:
             voters = self.members(group)
             return Votes(len(voters.names), voters.times_s, voters.up.sum(axis=1))
@@ -220,9 +227,9 @@ class OwnStates:
         return worst(_by_count(votes.times_s, votes.up, votes.needed), self.without_leader(group))
 
     def without_leader(self, group: Vertex) -> Steps:
-        """It fails while a consensus group has its majority and keeps no leader (``raft.leaderless``)."""
-        times_s, is_so = self.timeline.levels(LEADERLESS, group.key)
-        return Steps.of(times_s, np.where(is_so > 0, FAILS, WORKS)) if len(times_s) else WORKING
+        """Return a state that fails while *group* has quorum but cannot keep a leader (see ``raft.write_stalls``)."""
+        times_s, is_leaderless = self.timeline.levels(LEADERLESS, group.key)
+        return Steps.of(times_s, np.where(is_leaderless > 0, FAILS, WORKS)) if len(times_s) else WORKING
 
     def _of_control_plane(self, _: Vertex) -> Steps:
         times_s, works = self.timeline.levels("control_plane")
@@ -231,34 +238,35 @@ class OwnStates:
     # ---- nodes, links and disks ---------------------------------------------------------------------------------
 
     def _of_node(self, node: Vertex) -> Steps:
-        """It fails while it is down or cut off, and is degraded while it is cordoned or its kubelet is stopped."""
-        row, several = self.state.node_index.get(node.name, PENDING), []
+        """Return FAILS while *node* is down or cut off, and DEGRADED while it is cordoned or its kubelet is stopped."""
+        row, series = self.state.node_index.get(node.name, PENDING), []
         for quantity, state in (("node_down", FAILS), ("node_kubelet_down", DEGRADED), ("unschedulable", DEGRADED)):
             times_s, values = self.timeline.changes(quantity).of(row)
-            several += [Steps.of(times_s, np.where(values > 0, state, WORKS))] if len(times_s) else []
-        return worst(*several)
+            if len(times_s):
+                series.append(Steps.of(times_s, np.where(values > 0, state, WORKS)))
+        return worst(*series)
 
     def nodes(self, vertex: Vertex) -> list[Vertex]:
-        """The nodes of a zone, a failure domain or a consensus group, or those that alone reach a volume."""
+        """Return the nodes of a zone, failure domain or consensus group, or the nodes to which a volume is pinned."""
         key = self._nodes_key(vertex)
         if key not in self._nodes:
             self._nodes[key] = self._nodes_of(vertex)
         return self._nodes[key]
 
     def lost_node(self, vertex: Vertex, time_s: float) -> Vertex | None:
-        """``last_down`` of the ``nodes`` of *vertex*."""
+        """Return the most recently failed node of *vertex* that is down at *time_s*, or None."""
         key = self._nodes_key(vertex), time_s
         if key not in self._lost_nodes:
             self._lost_nodes[key] = self.last_down(self.nodes(vertex), time_s)
         return self._lost_nodes[key]
 
     def last_down(self, nodes: Iterable[Vertex], time_s: float) -> Vertex | None:
-        """The last of *nodes* that went down until *time_s*, and is so then."""
+        """Return the most recently failed of the *nodes* that are down at *time_s*, or None."""
         down = [node for node in nodes if self(node).at(time_s) == FAILS]
         return max(down, key=lambda node: self(node).since_s(time_s), default=None)
 
     def _nodes_key(self, vertex: Vertex) -> Hashable:
-        """What decides the nodes of *vertex*: the many volumes of a zone have one affinity."""
+        """Return a cache key for the nodes of *vertex*. All volumes with the same node affinity share one."""
         volume = self._volume(vertex) if vertex.kind == VOLUME else None
         return volume.node_affinity if volume else vertex
 
@@ -285,10 +293,12 @@ class OwnStates:
         return worst(*(during(cut.begin_s, cut.end_s, FAILS if cut.severs else DEGRADED) for cut in cuts))
 
     def _of_disk(self, disk: Vertex) -> Steps:
-        """It fails while it is full, and is degraded while its kubelet finds it short or it has DiskPressure."""
+        """Return FAILS while *disk* is full, and DEGRADED while it is low on space or has DiskPressure."""
         keys = (("disk_short", disk.name), ("taint", disk.name, DISK_PRESSURE, "NoSchedule"))
         levels = (self.timeline.levels(*key) for key in keys)
-        short = (Steps.of(times_s, np.where(is_so > 0, DEGRADED, WORKS)) for times_s, is_so in levels if len(times_s))
+        short = (
+            Steps.of(times_s, np.where(is_short > 0, DEGRADED, WORKS)) for times_s, is_short in levels if len(times_s)
+        )
         return worst(self._full(disk.name), *short)
 
     def _full(self, node: str) -> Steps:
@@ -300,35 +310,35 @@ class OwnStates:
         return any(self._full(key[1]).states.any() for key in self.timeline.level_keys if key[0] == "writable")
 
     def _of_writes(self, pods: Sequence[int]) -> Steps:
-        """Degraded while one of *pods* answers on a full disk, and refuses or drops what it is to write."""
-        state, several = self.state, []
+        """Return DEGRADED while one of *pods* serves on a full disk and rejects or drops writes."""
+        state, series = self.state, []
         for pod in pods if self._has_full_disk else ():
             at_full = software_of(state.templates[state.pod_template[pod]]).at_full
             if at_full in ("refuses", "drops") and state.pod_node[pod] != PENDING:
                 disk = self._full(state.nodes[state.pod_node[pod]].name)
                 times_s, states = on_one_grid([disk, Steps.of(*self.timeline.changes("pod_serving").of(pod))])
-                several.append(Steps.of(times_s, np.where(states.all(axis=0), DEGRADED, WORKS)))
-        return worst(*several)
+                series.append(Steps.of(times_s, np.where(states.all(axis=0), DEGRADED, WORKS)))
+        return worst(*series)
 
     def _of_volume(self, vertex: Vertex) -> Steps:
-        """It fails while no node that reaches it is up, and while it is lost; full or emptied, it is degraded."""
+        """Return FAILS while the volume is lost or all its nodes are down, and DEGRADED while it is full or wiped."""
         volume, full = self._volume(vertex), self.full_claim(vertex)
         if volume is None or not self.nodes(vertex):
             return full
-        several = [self._unreached(vertex), full]
+        series = [self._unreached(vertex), full]
         for lost in self.lost_volumes.get(vertex.key, ()):
-            several.append(during(lost.lost_s, lost.replaced_s, DEGRADED if lost.starts_empty else FAILS))
+            series.append(during(lost.lost_s, lost.replaced_s, DEGRADED if lost.starts_empty else FAILS))
         for row in disk_nodes(self.state, volume) if self._has_full_disk else ():
             disk = self._full(self.state.nodes[row].name)
-            several.append(Steps.of(disk.times_s, np.minimum(disk.states, DEGRADED)))
-        return worst(*several)
+            series.append(Steps.of(disk.times_s, np.minimum(disk.states, DEGRADED)))
+        return worst(*series)
 
     def _volume(self, vertex: Vertex) -> Volume | None:
-        claim = self.state.storage.claims.get(vertex.key)
-        return self.state.storage.volumes.get(claim.volume) if claim else None
+        pvc = self.state.storage.claims.get(vertex.key)
+        return self.state.storage.volumes.get(pvc.volume) if pvc else None
 
     def _unreached(self, volume: Vertex) -> Steps:
-        """It fails while all nodes of *volume* do."""
+        """Return a state that fails while all nodes of *volume* are down."""
         key = self._nodes_key(volume)
         if key not in self._all_down:
             times_s, states = on_one_grid([self(node) for node in self.nodes(volume)])
@@ -337,13 +347,13 @@ class OwnStates:
         return self._all_down[key]
 
     def full_claim(self, volume: Vertex) -> Steps:
-        """Degraded while a volume with a size of its own is full."""
+        """Return a state that is DEGRADED while *volume*, a PVC with its own capacity, is full."""
         times_s, writable = self.timeline.levels("writable_claim", volume.key)
         return Steps.of(times_s, np.where(writable > 0, WORKS, DEGRADED)) if len(times_s) else WORKING
 
     @cached_property
     def lost_volumes(self) -> dict[str, list[LostVolume]]:
-        """The lost volumes of each claim."""
+        """The volumes that were destroyed during the run, by PVC key."""
         lost: dict[str, list[LostVolume]] = {}
         for volume in self.state.records.take(LostDisks).volumes.values():
             lost.setdefault(volume.claim, []).append(volume)
@@ -361,25 +371,28 @@ OF_KIND = {
     SLOW_DISK: OwnStates._of_link,
     DISK: OwnStates._of_disk,
     VOLUME: OwnStates._of_volume,
-    ENTRY: lambda own, vertex: own.entries.of(vertex),
-    WRONG_ADDRESS: lambda own, vertex: FAILING,
+    ENTRY: lambda intrinsic, vertex: intrinsic.entries.of(vertex),
+    WRONG_ADDRESS: lambda intrinsic, vertex: FAILING,
 }
 
 
 def vertex_of_fault(degradation: Degradation) -> Vertex | None:
-    """The links or disks that *degradation* acts on; None where it acts on something else."""
-    kind = LINK if degradation.action in LINK_ACTIONS else SLOW_DISK if degradation.action == DISK_SLOW else ""
-    return Vertex(kind, "", degradation.fault) if kind else None
+    """Return the Link or SlowDisk vertex of *degradation*, or None if it affects neither links nor disks."""
+    if degradation.action in LINK_ACTIONS:
+        return Vertex(LINK, "", degradation.fault)
+    if degradation.action == DISK_SLOW:
+        return Vertex(SLOW_DISK, "", degradation.fault)
+    return None
 
 
 def during(begin_s: float, end_s: float, state: int) -> Steps:
-    """*state* from *begin_s* to *end_s*, which may be infinite."""
+    """Return a series that has *state* from *begin_s* to *end_s* (which may be infinite), and works otherwise."""
     times_s = np.array([begin_s, end_s])
     return Steps.of(times_s[np.isfinite(times_s)], np.array([state, WORKS])[np.isfinite(times_s)])
 
 
 def _by_count(times_s: NDArray, counts: NDArray, needed: int) -> Steps:
-    """It fails with fewer than *needed*, and is degraded with fewer than at the start."""
+    """Return FAILS while *counts* is below *needed*, and DEGRADED while it is below its initial value."""
     if len(counts) == 1 and counts[0] >= needed:
         return WORKING
     return Steps.of(times_s, np.where(counts < needed, FAILS, np.where(counts < counts[0], DEGRADED, WORKS)))

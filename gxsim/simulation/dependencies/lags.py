@@ -1,6 +1,7 @@
-"""What grows old: a projection that saves no event, and what a pod keeps of a target that fails.
+"""Replication and projection lag, for probes that fail only once their data is too old.
 
-A need with ``olderThan`` is unmet only once that age is reached. The same rules hold for the clock and for a whole run.
+A dependency with ``olderThan`` is unmet only after that age is reached, and is met again as soon as its target is back.
+The time to catch up is not modelled.
 """
 
 import math
@@ -13,11 +14,11 @@ from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Dependency, Vertex
 from gxsim.simulation.dependencies.states import FAILS, States
 
-EVERY_POD = -1  # in place of a pod: the target fails for all, and so for a pod that comes later
+EVERY_POD = -1  # stands for all pods, including future ones, when the target itself is down
 
 
 class Stages(NamedTuple):
-    """Whether commands are *written*, the channel *commits*, and the projector *projects*."""
+    """Which stages of a ledger work: commands are *written*, the channel *commits*, and the projector *projects*."""
 
     written: bool
     commits: bool
@@ -25,35 +26,38 @@ class Stages(NamedTuple):
 
 
 class Projection(NamedTuple):
-    """When a projection saved its last event, None while events come; and whether commands or blocks wait for it."""
+    """When a projection last saved an event (None while events flow), and whether commands or blocks are queued."""
 
     saved_s: float | None
     has_commands: bool = False
     has_blocks: bool = False
 
     def under(self, stages: Stages, now: float) -> "Projection":
-        """The same from *now* on. What has waited is an event, too: it makes the projection new once."""
+        """Return the state from *now* on with these *stages*. Draining a backlog refreshes the projection once."""
         has_commands = self.has_commands or stages.written
         has_blocks = self.has_blocks or (has_commands and stages.commits)
         is_saved = has_blocks and stages.projects
-        saved_s = None if all(stages) else now if is_saved or self.saved_s is None else self.saved_s
+        if all(stages):
+            saved_s = None
+        else:
+            saved_s = now if is_saved or self.saved_s is None else self.saved_s
         return Projection(saved_s, has_commands and not stages.commits, has_blocks and not stages.projects)
 
 
-def stages_of(of_projection: Sequence[Dependency], states: States, time_s: float) -> Stages:
-    """What works at *time_s* of the needs of a projection."""
-    projection = of_projection[0].source
-    needs = [(d.target.kind, states.of(d.target).at(time_s) != FAILS) for d in of_projection]
-    paths = [works for kind, works in needs if kind == PATH]
+def stages_of(dependencies: Sequence[Dependency], states: States, time_s: float) -> Stages:
+    """Return which stages work at *time_s*, given the *dependencies* of one projection."""
+    projection = dependencies[0].source
+    targets = [(d.target.kind, states.of(d.target).at(time_s) != FAILS) for d in dependencies]
+    paths = [works for kind, works in targets if kind == PATH]
     return Stages(
         written=bool(states.own(projection).at(time_s) != FAILS) and (any(paths) or not paths),
-        commits=all(works for kind, works in needs if kind == CHANNEL),
-        projects=all(works for kind, works in needs if kind not in (PATH, CHANNEL)),
+        commits=all(works for kind, works in targets if kind == CHANNEL),
+        projects=all(works for kind, works in targets if kind not in (PATH, CHANNEL)),
     )
 
 
 class Lag(NamedTuple):
-    """From *since_s* until *until_s* a *pod*, or ``EVERY_POD``, gets nothing new of the target of *need*."""
+    """A period in which *pod* (or ``EVERY_POD``) receives no updates from the target of a dependency."""
 
     need: Dependency
     pod: int
@@ -62,15 +66,16 @@ class Lag(NamedTuple):
 
     @property
     def limit_s(self) -> float:
-        """When the probe begins to fail, if the lag lasts."""
+        """The time at which the probe starts to fail if the lag continues."""
         return self.since_s + (self.need.older_than_s or 0.0)
 
 
 @dataclass(slots=True)
 class Lags:
-    """The lags of a run, and the projections behind them; a record of the state.
+    """State record of the ``ongoing`` and ``ended`` lags of a run.
 
-    ``projections`` has for each how it was before an instant, that instant, and how it is since.
+    For each projection, ``projections`` holds its state before the latest update, the time of that update, and its
+    state since.
     """
 
     lasting: dict[tuple[Dependency, int], Lag] = field(default_factory=dict)
@@ -78,43 +83,47 @@ class Lags:
     projections: dict[Vertex, tuple[Projection, float, Projection]] = field(default_factory=dict)
 
     def saved_s(self, vertex: Vertex, stages: Stages, now: float, *, age_s: float) -> float | None:
-        """When a projection saved its last event, which at 0 was *age_s* ago; of one instant the last *stages* hold."""
+        """Update the projection *vertex* and return when it last saved an event; None while events flow.
+
+        *age_s* is its age at time 0. If called several times at one instant, the last *stages* win.
+        """
         first = Projection(-age_s)
         before, instant_s, since = self.projections.get(vertex, (first, now, first))
         before = since if now > max(instant_s, SOONEST_S) else before  # a fault at 0 leaves no time for an event
         self.projections[vertex] = before, now, before.under(stages, now)
         return self.projections[vertex][2].saved_s
 
-    def note(self, need: Dependency, pod: int, since_s: float | None, now: float) -> None:
-        """Take note that *pod* lags behind the target of *need* from *since_s* on; None: it does not."""
-        lag = self.lasting.get((need, pod))
+    def note(self, dependency: Dependency, pod: int, since_s: float | None, now: float) -> None:
+        """Record that *pod* has lagged behind the target of *dependency* since *since_s*. None ends the lag."""
+        lag = self.lasting.get((dependency, pod))
         if lag and lag.since_s != since_s:
-            del self.lasting[need, pod]
-            self.ended += [lag._replace(until_s=now)] if now > max(lag.since_s, SOONEST_S) else []
+            del self.lasting[dependency, pod]
+            if now > max(lag.since_s, SOONEST_S):
+                self.ended.append(lag._replace(until_s=now))
         if since_s is not None:
-            self.lasting[need, pod] = Lag(need, pod, since_s)
+            self.lasting[dependency, pod] = Lag(dependency, pod, since_s)
 
-    def since_s(self, need: Dependency, pod: int, now: float) -> float:
-        """Since when *pod* lags behind the target of *need*, by itself or with all pods; *now* where it does not."""
-        return min((lag.since_s for lag in self._of(need, pod)), default=now)
+    def since_s(self, dependency: Dependency, pod: int, now: float) -> float:
+        """Return when *pod* started to lag behind the target of *dependency*; *now* if it does not lag."""
+        return min((lag.since_s for lag in self._of(dependency, pod)), default=now)
 
-    def is_too_old(self, need: Dependency, pod: int, now: float) -> bool:
-        """Whether what *pod* has of the target of *need* is as old as its probe allows, or older."""
-        return any(lag.limit_s <= now + TOLERANCE_S for lag in self._of(need, pod))
+    def is_too_old(self, dependency: Dependency, pod: int, now: float) -> bool:
+        """Return True if the lag of *pod* behind the target of *dependency* has reached its limit."""
+        return any(lag.limit_s <= now + TOLERANCE_S for lag in self._of(dependency, pod))
 
     def too_old(self, now: float) -> list[Lag]:
-        """The lags that are as long as their probes allow, or longer."""
+        """Return the ongoing lags that have reached their limits."""
         return [lag for lag in self.lasting.values() if lag.limit_s <= now + TOLERANCE_S]
 
-    def was_too_old(self, need: Dependency, time_s: float) -> bool:
-        """Whether a lag of *need* was past its limit at *time_s*."""
-        lags = (lag for lag in (*self.ended, *self.lasting.values()) if lag.need == need)
+    def was_too_old(self, dependency: Dependency, time_s: float) -> bool:
+        """Return True if any lag of *dependency* was at or past its limit at *time_s*."""
+        lags = (lag for lag in (*self.ended, *self.lasting.values()) if lag.need == dependency)
         return any(lag.limit_s - TOLERANCE_S <= time_s <= lag.until_s for lag in lags)
 
     def next_limit_s(self, after_s: float) -> float:
-        """When the next lag reaches its limit."""
+        """Return the first time after *after_s* at which a lag reaches its limit; inf if none does."""
         limits_s = (lag.limit_s for lag in self.lasting.values())
         return min((limit_s for limit_s in limits_s if limit_s > after_s + TOLERANCE_S), default=math.inf)
 
-    def _of(self, need: Dependency, pod: int) -> Iterator[Lag]:
-        return (self.lasting[key] for key in ((need, EVERY_POD), (need, pod)) if key in self.lasting)
+    def _of(self, dependency: Dependency, pod: int) -> Iterator[Lag]:
+        return (self.lasting[key] for key in ((dependency, EVERY_POD), (dependency, pod)) if key in self.lasting)

@@ -1,4 +1,4 @@
-"""Who answers the name lookups of pods, and whether network policies keep a pod from all of these."""
+"""The DNS servers that pods query, and whether NetworkPolicies block a pod from all of them."""
 
 from dataclasses import replace
 from typing import NamedTuple
@@ -12,15 +12,15 @@ from gxsim.kube.state.selection import selected
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.refusals import LOOKUP, LOOKUP_PROTOCOL, Port, lookup_ports
 
-# The label of its pods, and the address that is recommended for it ("Using NodeLocal DNSCache in Kubernetes Clusters").
+# NodeLocal DNSCache's pod label and recommended address ("Using NodeLocal DNSCache in Kubernetes Clusters").
 NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
-# The pods that openshift/cluster-dns-operator makes.
+# The pods that openshift/cluster-dns-operator creates.
 OPENSHIFT_DNS = End(namespace="openshift-dns", labels=(("dns.operator.openshift.io/daemonset-dns", "default"),))
 OPENSHIFT_LOOKUP: Port = (5353, LOOKUP_PROTOCOL)
 
 
 class NameServer(NamedTuple):
-    """It answers at *port* of *end*; *name* is its workload, or what stands in its place."""
+    """A DNS server that listens on *port* of *end*. *name* is its workload, or a placeholder."""
 
     name: str
     end: End
@@ -28,7 +28,7 @@ class NameServer(NamedTuple):
 
 
 def name_servers(state: ClusterState) -> list[NameServer]:
-    """All pods that the cluster's DNS has had, or the usual ones where the input has none; then the caches on nodes."""
+    """Return every pod that cluster DNS has had (standard ones if the input has none), then the node-local cache."""
     services, servers = {service.key: service for service in state.cluster.services}, list[NameServer]()
     for service in filter(None, map(services.get, DNS_SERVICES)):
         for pod in np.flatnonzero(selected(state, service)).tolist():
@@ -42,8 +42,8 @@ def name_servers(state: ClusterState) -> list[NameServer]:
 
 
 def refused_lookup(policies: Policies, source: End, servers: list[NameServer]) -> Verdict | None:
-    """The verdict on the first of *servers*, where *policies* keep *source* from all of them for certain."""
-    if not policies or any(policies.verdict(source, one.end, *one.port).allowed for one in servers):
+    """Return the verdict for the first of *servers* if *policies* deny *source* all of them; else None."""
+    if not policies or any(policies.verdict(source, server.end, *server.port).allowed for server in servers):
         return None
     verdict = policies.verdict(source, servers[0].end, *servers[0].port)
     is_assumed = servers[0].end is USUAL_DNS

@@ -1,7 +1,8 @@
-"""What partitions and network policies do to the graph beyond the nodes that the control plane loses.
+"""The effect of network partitions and NetworkPolicies on dependencies during a run.
 
-Policies, and a partition between some nodes or pods and others, keep callers from Services that answer all the rest.
-And users still reach nodes that are cut off from other nodes only.
+Policies and partial partitions block some callers from a Service that still serves all others. Users can also still
+reach nodes that are cut off only from other nodes. Each partition and the policies are evaluated separately, so a
+caller keeps a dependency if each of them leaves it some pod.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -46,9 +47,10 @@ from gxsim.simulation.dependencies.states import (
 
 
 class Severed(NamedTuple):
-    """A partition or policies, *cut*, leave a *caller* no way to what it needs while *steps* say that it fails.
+    """A partition or policy restriction (*cut*) that blocks *caller* from a dependency while *steps* is FAILS.
 
-    While it does not fail *directly*, too, it reaches pods of that, and those lack what they need in turn.
+    *directly* is FAILS while the caller reaches no pod of the target. At other times it reaches only pods whose own
+    dependencies are blocked.
     """
 
     cut: "Partition | Restriction"
@@ -58,77 +60,84 @@ class Severed(NamedTuple):
 
 
 class _Span:
-    """The times from *begin_s* until *end_s* at which a node goes down or comes back, or that are among *more_s*."""
+    """The sample times from *begin_s* to *end_s*: every node failure or recovery, and the times in *more_s*."""
 
-    def __init__(self, own: OwnStates, begin_s: float, end_s: float, more_s: Sequence[NDArray]):
-        self.own, self.end_s, timeline = own, end_s, own.timeline
-        changes_s = np.unique(np.concatenate([*more_s, timeline.changes("node_down").times_s]))
+    def __init__(self, intrinsic: OwnStates, begin_s: float, end_s: float, extra_times_s: Sequence[NDArray]):
+        self.own, self.end_s, timeline = intrinsic, end_s, intrinsic.timeline
+        changes_s = np.unique(np.concatenate([*extra_times_s, timeline.changes("node_down").times_s]))
         self.times_s = np.append(begin_s, changes_s[(changes_s > begin_s) & (changes_s < end_s)])
         self.column = cache(self._column)
-        self.moments = Moments(own.state, self.column("pod_serving") > 0, own.pods, cache(self._voters))
+        self.moments = Moments(intrinsic.state, self.column("pod_serving") > 0, intrinsic.pods, cache(self._voters))
 
     def steps(self, states: NDArray) -> Steps:
-        """(times,) *states* as steps, which work outside the span."""
+        """Convert one state per sample time into a series that works outside the period."""
         if not states.any():
             return WORKING
         times_s, states = np.append(self.times_s, self.end_s), np.append(states, WORKS)
         return Steps.of(times_s[np.isfinite(times_s)], states[np.isfinite(times_s)])
 
     def _column(self, quantity: str) -> NDArray:
-        """(pods, times) values of *quantity*."""
+        """Return the (rows, times) values of the Timeline column *quantity*."""
         return np.array([self.own.timeline.at(quantity, time_s) for time_s in self.times_s]).T
 
     def _voters(self, group: Vertex) -> Voters | None:
-        own = self.own
-        if group.kind != GROUP or not (group in own.groups or group in own.stores):
+        intrinsic = self.own
+        if group.kind != GROUP or not (group in intrinsic.groups or group in intrinsic.stores):
             return None
-        nodes, pods, needed = own.nodes(group), np.array(own.pods(group), np.intp), own.votes(group).needed
-        needed -= own.groups[group].outside if group in own.groups else 0
+        nodes, pods, needed = (
+            intrinsic.nodes(group),
+            np.array(intrinsic.pods(group), np.intp),
+            intrinsic.votes(group).needed,
+        )
+        needed -= intrinsic.groups[group].outside if group in intrinsic.groups else 0
         if not nodes:
             return Voters(self.moments.places(pods), self.moments.serving[pods], needed)
-        members = outside_pods([own.state.node_index[node.name] for node in nodes])
-        up = np.array([own(node).at(self.times_s) != FAILS for node in nodes])
+        members = outside_pods([intrinsic.state.node_index[node.name] for node in nodes])
+        up = np.array([intrinsic(node).at(self.times_s) != FAILS for node in nodes])
         return Voters(members, up, needed)
 
 
 class Partition:
-    """What pods reach while *cut*, a partition between some and others, lasts in the run of *own*."""
+    """The reachability between pods during *cut*, a partial network partition."""
 
-    def __init__(self, own: OwnStates, cut: Degradation):
-        self.own, self.cut = own, cut
-        self._span = _Span(own, cut.begin_s, cut.end_s, [own.timeline.changes("pod_serving").times_s])
-        self._reach = Reach(own.graph, Cut(cut), self._span.moments, own.graph.workloads)
+    def __init__(self, intrinsic: OwnStates, cut: Degradation):
+        self.own, self.cut = intrinsic, cut
+        self._span = _Span(intrinsic, cut.begin_s, cut.end_s, [intrinsic.timeline.changes("pod_serving").times_s])
+        self._reach = Reach(intrinsic.graph, Cut(cut), self._span.moments, intrinsic.graph.workloads)
 
     def severed(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> Steps:
-        """It fails while the cut keeps all of *callers* from the target of *dependency*, as ``Reach.severs`` has it."""
+        """Return a state that fails while the partition blocks all serving *callers* from the dependency.
+
+        With *directly*, ignore that the pods they reach may have blocked dependencies of their own.
+        """
         moments, pods = self._span.moments, np.array(callers, np.intp)
         fails = self._reach.severs(moments.places(pods), moments.serving[pods], dependency, directly=directly)
         return self._span.steps(np.where(fails, FAILS, WORKS))
 
 
 class Restriction:
-    """What pods reach under the network policies of one *period* of the run of *own*.
+    """The reachability between pods under the NetworkPolicies of one *period*.
 
-    Only the *refusable* dependencies are asked for, and those of what needs their sources.
+    Only the *deniable* dependencies are evaluated, plus those of the objects that depend on their sources.
     """
 
-    def __init__(self, own: OwnStates, calls: Calls, period: Period, refusable: Collection[Dependency]):
-        self.own, self.calls, self._policies = own, calls, period.policies
-        self._above = dict.fromkeys(own.graph.above(dependency.source for dependency in refusable))
-        self._needs = [need for source in self._above for need in own.graph.needs(source) if calls.callers(need)]
-        ends = {end for need in self._needs for end in (*calls.callers(need), own.graph.called(need)[0])}
-        pods = [pod for end in ends for pod in own.pods(end)]
-        changes = map(own.timeline.changes, ("pod_serving", "pod_endpoint", "pod_terminating", "pod_node"))
-        changes_s = [one.times_s[np.isin(one.rows, pods)] for one in changes]
-        self._span = _Span(own, period.from_s, period.to_s, changes_s)
+    def __init__(self, intrinsic: OwnStates, calls: Calls, period: Period, deniable: Collection[Dependency]):
+        self.own, self.calls, self._policies = intrinsic, calls, period.policies
+        self._above = dict.fromkeys(intrinsic.graph.above(dependency.source for dependency in deniable))
+        self._needs = [edge for source in self._above for edge in intrinsic.graph.needs(source) if calls.callers(edge)]
+        ends = {end for edge in self._needs for end in (*calls.callers(edge), intrinsic.graph.called(edge)[0])}
+        pods = [pod for end in ends for pod in intrinsic.pods(end)]
+        changes = map(intrinsic.timeline.changes, ("pod_serving", "pod_endpoint", "pod_terminating", "pod_node"))
+        changes_s = [change.times_s[np.isin(change.rows, pods)] for change in changes]
+        self._span = _Span(intrinsic, period.from_s, period.to_s, changes_s)
         moments = self._span.moments._replace(listed=self._listed)
-        workloads = [vertex for vertex in self._above if vertex in own.graph.workloads]
-        self._firewall = Firewall(calls, period.policies, refusable)
-        self._reach = Reach(own.graph, self._firewall, moments, workloads)
-        self._at_worst = Reach(own.graph, self._firewall._replace(stopping=MAY_FAIL), moments, ())
+        workloads = [vertex for vertex in self._above if vertex in intrinsic.graph.workloads]
+        self._firewall = Firewall(calls, period.policies, deniable)
+        self._reach = Reach(intrinsic.graph, self._firewall, moments, workloads)
+        self._at_worst = Reach(intrinsic.graph, self._firewall._replace(stopping=MAY_FAIL), moments, ())
 
     def severed(self) -> Iterator[tuple[Dependency, Severed]]:
-        """The dependencies that the policies refuse at some time, or may, or for some calls."""
+        """Yield the dependencies that the policies deny, may deny or partly deny at some time."""
         for dependency in self._needs:
             for caller in self.calls.callers(dependency):
                 callers = (*self._callers(caller, dependency), dependency)
@@ -144,7 +153,7 @@ class Restriction:
                     yield dependency, Severed(self, caller, self._span.steps(states), self._span.steps(directly))
 
     def refused(self, dependency: Dependency, caller: Vertex, time_s: float) -> RefusedNeed | None:
-        """Which policy keeps *caller* from the target of *dependency* at *time_s*, and how."""
+        """Describe the policy that blocks *caller* from the target of *dependency* at *time_s*; None if none does."""
         moment, firewall = int(np.searchsorted(self._span.times_s, time_s, "right")) - 1, self._firewall
         if (voters := self._span.moments.voters(dependency.target)) is not None:
             called, listed = voters.members, voters.up
@@ -157,14 +166,20 @@ class Restriction:
         return self.calls.refused(self._policies, dependency, caller, sources, targets)
 
     def _is_as_at_start(self, dependency: Dependency, states: NDArray) -> Mask:
-        """Where *states* say nothing new: what was in doubt at the start, or refused and no certain need, worked so."""
-        refused = self.own.graph.restrictions.refused.get(dependency)
-        if refused is None or (dependency.is_certain and refused.state != MAY_FAIL):
+        """Return a mask of the *states* that are no worse than at the start, and are ignored.
+
+        The cluster evidently worked with a denial that was uncertain, or that affected an uncertain dependency.
+        """
+        denial = self.own.graph.restrictions.refused.get(dependency)
+        if denial is None or (dependency.is_certain and denial.state != MAY_FAIL):
             return np.zeros(len(states), bool)
-        return states <= refused.state
+        return states <= denial.state
 
     def _callers(self, caller: Vertex, dependency: Dependency) -> tuple[Places, Mask]:
-        """The processes of *caller*, and (processes, times) when each calls; pods that wait do so, if none serves."""
+        """Return the processes of *caller*, and a (processes, times) mask of when each makes calls.
+
+        For a probe or start-up dependency, scheduled pods that are still waiting count while no pod serves.
+        """
         span, nodes = self._span, self.calls.nodes(caller)
         if caller == USERS:
             return outside_pods([OUTSIDE]), np.ones((1, len(span.times_s)), bool)
@@ -175,11 +190,12 @@ class Restriction:
         if caller.kind == SERVICE and len(pods):
             calling = calling & self._listed(caller, pods)
         elif dependency.acts_on_pods:
-            there = (span.column("pod_exists")[pods] > 0) & (span.column("pod_terminating")[pods] == 0)
-            calling = np.where(calling.any(axis=0), calling, there & (span.column("pod_node")[pods] != PENDING))
+            is_live = (span.column("pod_exists")[pods] > 0) & (span.column("pod_terminating")[pods] == 0)
+            calling = np.where(calling.any(axis=0), calling, is_live & (span.column("pod_node")[pods] != PENDING))
         return span.moments.places(pods), calling
 
     def _listed(self, vertex: Vertex, pods: NDArray) -> Mask:
+        """Return a (pods, times) mask of when the Service *vertex* sends traffic to each of *pods*."""
         span, service = self._span, self.own.services[vertex.key]
         members = members_of(self.own.state, service)
         listed = are_listed(service, span.column("pod_endpoint")[pods], span.column("pod_terminating")[pods] > 0)
@@ -187,77 +203,91 @@ class Restriction:
 
 
 def severed_dependencies(
-    own: OwnStates, model: Model, cuts: Sequence[Partition]
+    intrinsic: OwnStates, model: Model, cuts: Sequence[Partition]
 ) -> Iterator[tuple[Dependency, Severed]]:
-    """The dependencies of which no answering pod of the source reaches the target, at some time."""
-    for dependency in own.graph.dependencies if cuts else ():
-        for caller, partition in product(callers_of(own.graph, model, dependency), cuts):
-            steps = partition.severed(own.pods(caller), dependency)
+    """Yield the dependencies for which one of *cuts* at some time blocks all serving pods of the caller."""
+    for dependency in intrinsic.graph.dependencies if cuts else ():
+        for caller, partition in product(callers_of(intrinsic.graph, model, dependency), cuts):
+            steps = partition.severed(intrinsic.pods(caller), dependency)
             if steps.states.any():
-                directly = partition.severed(own.pods(caller), dependency, directly=True)
+                directly = partition.severed(intrinsic.pods(caller), dependency, directly=True)
                 yield dependency, Severed(partition, caller, steps, directly)
 
 
-def refused_dependencies(own: OwnStates, model: Model, refusals: Refusals) -> Iterator[tuple[Dependency, Severed]]:
-    """The same for the network policies of the run; the graph knows what they may refuse unless objects changed."""
-    if not refusals:
+def refused_dependencies(intrinsic: OwnStates, model: Model, denials: Refusals) -> Iterator[tuple[Dependency, Severed]]:
+    """Yield the dependencies that the NetworkPolicies of the run block at some time.
+
+    The graph knows which ones can be denied, unless the policies changed during the run.
+    """
+    if not denials:
         return
-    calls, refusable = Calls(own.state, own.graph, model), own.graph.restrictions.refusable
-    if len(own.timeline.objects.policies) > 1:
-        refusable = frozenset(filter(calls.callers, own.graph.dependencies))
-    for period in refusals.periods if refusable else ():
+    calls, deniable = Calls(intrinsic.state, intrinsic.graph, model), intrinsic.graph.restrictions.refusable
+    if len(intrinsic.timeline.objects.policies) > 1:
+        deniable = frozenset(filter(calls.callers, intrinsic.graph.dependencies))
+    for period in denials.periods if deniable else ():
         if period.policies:
-            yield from Restriction(own, Calls(own.state, own.graph, model, period), period, refusable).severed()
+            yield from Restriction(
+                intrinsic, Calls(intrinsic.state, intrinsic.graph, model, period), period, deniable
+            ).severed()
 
 
 def severed_onward(by_workload: Sequence[Sequence[Severed]]) -> Iterator[Severed]:
-    """What the cuts of the onward need of each workload behind a Service mean for its caller: all have to lack it."""
-    times_s, states = on_one_grid([worst(*(one.steps for one in cuts)) for cuts in by_workload])
-    of_all = Steps.of(times_s, states.min(axis=0))
-    for one in by_workload[0]:
-        times_s, states = on_one_grid([one.steps, of_all])
-        yield one._replace(steps=Steps.of(times_s, states.min(axis=0)), directly=WORKING)
+    """Yield the blocks that a Service's caller inherits while all backends are blocked from the onward target.
+
+    *by_workload* holds the blocks of each backend's onward dependency.
+    """
+    times_s, states = on_one_grid([worst(*(block.steps for block in cuts)) for cuts in by_workload])
+    all_blocked = Steps.of(times_s, states.min(axis=0))
+    for block in by_workload[0]:
+        times_s, states = on_one_grid([block.steps, all_blocked])
+        yield block._replace(steps=Steps.of(times_s, states.min(axis=0)), directly=WORKING)
 
 
 def cut_from_dns(cuts: Sequence[Partition], pod: int) -> Steps:
-    """It fails while a partition keeps *pod* from all pods of DNS that answer."""
+    """Return a state that fails while a partition blocks *pod* from all serving DNS pods."""
     return worst(*(partition.severed([pod], Dependency(source=DNS, target=DNS)) for partition in cuts))
 
 
-def caps_of_paths(own: OwnStates) -> dict[Vertex, Steps]:
-    """The worst state of each request path: it only may fail while nodes that are cut off have all its steps."""
-    if not any(cut.is_partial for cut in own.timeline.degradations):
+def caps_of_paths(intrinsic: OwnStates) -> dict[Vertex, Steps]:
+    """Return the worst state allowed for each request path during partial partitions.
+
+    A path is only at risk while the partitioned nodes run all of its steps, because they may still serve users.
+    """
+    if not any(cut.is_partial for cut in intrinsic.timeline.degradations):
         return {}
-    far_side = States(own.graph, lambda vertex: _on_far_side(own, vertex))
-    caps = {path: far_side.of(path) for path in own.graph.of_kind(PATH)}
+    far_side = States(intrinsic.graph, lambda vertex: _on_far_side(intrinsic, vertex))
+    caps = {path: far_side.of(path) for path in intrinsic.graph.of_kind(PATH)}
     return {path: Steps.of(s.times_s, np.where(s.states == FAILS, FAILS, MAY_FAIL)) for path, s in caps.items()}
 
 
-def _on_far_side(own: OwnStates, vertex: Vertex) -> Steps:
-    """The own state of *vertex* for users who come to nodes that are cut off from other nodes only."""
+def _on_far_side(intrinsic: OwnStates, vertex: Vertex) -> Steps:
+    """Return the intrinsic state of *vertex* as seen by users of the nodes that are cut off from the control plane."""
     if vertex.kind == NODE:
-        return _reached(own, vertex.name)
-    if vertex.kind != SERVICE or vertex.key not in own.series:
-        return own(vertex) if vertex.kind == SERVICE else WORKING
-    pods = list(_pods_on_far_side(own, vertex))
+        return _reached(intrinsic, vertex.name)
+    if vertex.kind != SERVICE or vertex.key not in intrinsic.series:
+        return intrinsic(vertex) if vertex.kind == SERVICE else WORKING
+    pods = list(_pods_on_far_side(intrinsic, vertex))
     if not pods:
         return FAILING
     times_s, states = on_one_grid(pods)
     return Steps.of(times_s, states.min(axis=0))
 
 
-def _pods_on_far_side(own: OwnStates, service: Vertex) -> Iterator[Steps]:
-    for pod in own.pods(service):
-        if (node := int(own.state.pod_node[pod])) != PENDING:
-            times_s, runs = own.timeline.changes("pod_running").of(pod)
+def _pods_on_far_side(intrinsic: OwnStates, service: Vertex) -> Iterator[Steps]:
+    """Yield a state for each pod of *service* that works while the pod runs on a partitioned node."""
+    for pod in intrinsic.pods(service):
+        if (node := int(intrinsic.state.pod_node[pod])) != PENDING:
+            times_s, runs = intrinsic.timeline.changes("pod_running").of(pod)
             running = Steps.of(np.append(0.0, times_s), np.where(np.append(False, runs), WORKS, FAILS))
-            yield worst(running, _reached(own, own.state.nodes[node].name))
+            yield worst(running, _reached(intrinsic, intrinsic.state.nodes[node].name))
 
 
-def _reached(own: OwnStates, node: str) -> Steps:
-    """It works while *node* is cut off from the control plane, and not from users."""
-    times_s, cut_off = own.timeline.levels("cut_off", node)
-    row = own.state.node_index.get(node)
-    whole = (cut for cut in own.timeline.degradations if cut.severs and cut.far is None and row in cut.near.nodes)
-    alone = Steps.of(np.append(0.0, times_s), np.where(np.append(0.0, cut_off) > 0, WORKS, FAILS))
-    return worst(alone, *(during(cut.begin_s, cut.end_s, FAILS) for cut in whole))
+def _reached(intrinsic: OwnStates, node: str) -> Steps:
+    """Return a state that works only while *node* is cut off from the control plane but not from users."""
+    times_s, cut_off = intrinsic.timeline.levels("cut_off", node)
+    row = intrinsic.state.node_index.get(node)
+    isolations = (
+        cut for cut in intrinsic.timeline.degradations if cut.severs and cut.far is None and row in cut.near.nodes
+    )
+    partitioned = Steps.of(np.append(0.0, times_s), np.where(np.append(0.0, cut_off) > 0, WORKS, FAILS))
+    return worst(partitioned, *(during(cut.begin_s, cut.end_s, FAILS) for cut in isolations))

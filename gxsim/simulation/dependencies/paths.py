@@ -1,4 +1,4 @@
-"""What follows from the request paths of a Model: what each path needs, and each workload on them."""
+"""Dependencies implied by the request paths of a Model, for each path and each workload on it."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,7 +22,7 @@ Backends = Mapping[Vertex, Sequence[Vertex]]  # workloads by Service
 
 
 def caller_of(path: Path, step: str) -> str:
-    """The step of *path* that calls *step*; empty for the first, which users call."""
+    """Return the step of *path* that calls *step*; "" for the first step, which users call."""
     position = path.steps.index(step)
     for parallel in path.parallel:
         if step in parallel.steps[1:] and step not in path.callers:
@@ -31,10 +31,10 @@ def caller_of(path: Path, step: str) -> str:
 
 
 def looks_up(model: Model, path: Path, step: str) -> bool:
-    """Whether each call of *step* begins with a name lookup: a pod makes it, and keeps no connection open.
+    """Return True if every call to *step* starts with a DNS lookup, because the calling pod keeps no connection.
 
-    Users and proxies outside Kubernetes call by address, and so does an nginx ``upstream``, whose names are resolved
-    at its start. Of a step without a station it is not known.
+    Users and proxies outside Kubernetes call by address. So does an nginx ``upstream``, which resolves names at
+    start-up. The result is False for a step without a station, as nothing is known about it.
     """
     station, proxies = model.station_of(step), {edge.name for edge in model.edges}
     if station is None or step in proxies or caller_of(path, step) in ("", *proxies):
@@ -43,20 +43,23 @@ def looks_up(model: Model, path: Path, step: str) -> bool:
 
 
 def is_known_to_look_up(model: Model, path: Path, step: str) -> bool:
-    """Whether the Model says that *step* is called, and how: else its callers may keep their connections."""
+    """Return True if the Model declares both the call to *step* and its station.
+
+    Otherwise its callers may keep their connections open.
+    """
     station = model.station_of(step)
     return step not in path.inferred and station is not None and not station.assumed
 
 
 def looked_up(model: Model, path: Path) -> list[str]:
-    """The steps that *path* cannot do without, and whose names are looked up for each call."""
+    """Return the required steps of *path* that need a DNS lookup for every call."""
     return [step for step in _needed_steps(model, path) if looks_up(model, path, step)]
 
 
 def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -> Iterator[Dependency]:
-    """The dependencies of the paths of *model* that have all their steps in the input, and of the workloads on them.
+    """Yield the edges of the paths whose steps are all in the input, and of the workloads on those paths.
 
-    *dns* are the Services that answer name lookups.
+    *dns* holds the Service of cluster DNS, if the input has one.
     """
     proxies = {edge.name: edge for edge in model.edges}
     paths = [p for p in model.paths if all(step in proxies or service_vertex(step) in backends for step in p.steps)]
@@ -66,13 +69,13 @@ def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -
             yield Dependency(source=source, target=target, origin=FROM_PATHS, why="runs on this node", group="nodes")
     for path in paths:
         yield from _of_path(model, path, has_dns=bool(dns))
-    through = defaultdict[str, list[Path]](list)
+    paths_by_step = defaultdict[str, list[Path]](list)
     for path in paths:
         for step in dict.fromkeys(path.steps):
             if step not in proxies and step not in path.inferred and service_vertex(step) not in dns:
-                through[step].append(path)
-    for step, own in through.items():
-        used = [path for path in own if path.share > 0] or own
+                paths_by_step[step].append(path)
+    for step, step_paths in paths_by_step.items():
+        used = [path for path in step_paths if path.share > 0] or step_paths
         for workload in backends[service_vertex(step)]:
             yield from _of_workload(model, workload, step, used)
 
@@ -82,10 +85,11 @@ def _vertex(model: Model, step: str) -> Vertex:
 
 
 def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]:
+    """Yield the edges from *path* to its steps, to DNS, and to the channels that it writes to."""
     source, needed = Vertex(PATH, "", path.name), _needed_steps(model, path)
-    some = {step: (number, p) for number, p in enumerate(path.parallel) if p.wait_for for step in p.steps}
+    fan_outs = {step: (number, p) for number, p in enumerate(path.parallel) if p.wait_for for step in p.steps}
     for step in dict.fromkeys(path.steps):
-        number, parallel = some.get(step, (0, None))
+        number, parallel = fan_outs.get(step, (0, None))
         yield Dependency(
             source=source,
             target=_vertex(model, step),
@@ -96,10 +100,10 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
             enough=parallel.wait_for if parallel else 1,
             certain=step not in path.inferred,
         )
-    if has_dns and (looking := looked_up(model, path)):
-        known = [step for step in looking if is_known_to_look_up(model, path, step)]
-        why = f"each call resolves {(known or looking)[0]}"
-        yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why, certain=bool(known))
+    if has_dns and (resolved := looked_up(model, path)):
+        certain = [step for step in resolved if is_known_to_look_up(model, path, step)]
+        why = f"each call resolves {(certain or resolved)[0]}"
+        yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why, certain=bool(certain))
     for ledger in model.ledgers if path.writes else ():
         if ledger.outbox in ("", path.steps[-1]):
             target = Vertex(CHANNEL, "", ledger.name)
@@ -107,7 +111,7 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
 
 
 def _needed_steps(model: Model, path: Path) -> list[str]:
-    """The steps without each of which no request of *path* is answered: not caches, nor what these have answers of."""
+    """Return the steps that every request of *path* requires: no optional cache, and nothing behind a cache."""
     optional = {
         step for parallel in path.parallel if 0 < parallel.wait_for < len(parallel.steps) for step in parallel.steps
     }
@@ -122,7 +126,7 @@ def _needed_steps(model: Model, path: Path) -> list[str]:
 
 
 def _called(path: Path, step: str) -> list[str]:
-    """The steps that *step* calls in *path*, itself or through others; without those that are only inferred."""
+    """Return the steps that *step* calls in *path*, directly or indirectly, except inferred ones."""
     called = [step]
     for later in path.steps[path.steps.index(step) + 1 :]:
         if later not in called and caller_of(path, later) in called:
@@ -131,17 +135,18 @@ def _called(path: Path, step: str) -> list[str]:
 
 
 def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:
-    """What *workload*, which is behind *step*, needs for its *paths*: it fails once none of them is answered."""
+    """Yield the edges of *workload*, a backend of *step*, so that it fails once none of its *paths* works."""
     station = model.station_of(step)
     if station and (station.passed_over or station.hit_ratio > 0):
-        return  # a cache calls nothing: its caller goes on
+        return  # a cache calls nothing; on a miss its caller continues
     needed = [[other for other in _called(path, step) if other in _needed_steps(model, path)] for path in paths]
     direct = {
         other: path for path in reversed(paths) for other in _called(path, step) if caller_of(path, other) == step
     }
-    always = [other for other in needed[0] if all(other in own for own in needed)]
-    is_enough = not always and all(own and own[0] in direct for own in needed)  # no path is left without all of these
-    for other, path in sorted(direct.items(), key=lambda item: item[0]):
+    always = [other for other in needed[0] if all(other in required for required in needed)]
+    # every path requires one of the direct callees
+    is_enough = not always and all(required and required[0] in direct for required in needed)
+    for other, path in sorted(direct.items(), key=lambda pair: pair[0]):
         yield Dependency(
             source=workload,
             target=_vertex(model, other),

@@ -1,4 +1,4 @@
-"""Connections from some pods to others over a run: when network policies leave one, and which they refuse."""
+"""Connections between sets of pods during a run: when NetworkPolicies allow them, and which ones they deny."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -15,7 +15,7 @@ from gxsim.util.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 
 
 class Link(NamedTuple):
-    """Each of the pods *callers* connects to *port* of the pods *targets*, from *from_s* to *to_s*."""
+    """Each pod in *callers* connects to *port* of the pods in *targets*, from *from_s* to *to_s*. Pods are rows."""
 
     callers: Sequence[int]
     targets: Sequence[int]
@@ -25,7 +25,7 @@ class Link(NamedTuple):
 
 
 class Refused(NamedTuple):
-    """A *refusal* of the connections of the workload *source* to *port* of *target*: a workload, or what is no pod."""
+    """A denial of connections from the workload *source* to *port* of *target* (a workload or a host)."""
 
     source: str
     target: str
@@ -33,79 +33,82 @@ class Refused(NamedTuple):
     refusal: Refusal
 
 
-def allowed_windows(timeline: Timeline, refusals: Refusals, link: Link) -> Windows:
-    """When some caller of *link* may connect to some target; of each side those count that serve, if any does.
+def allowed_windows(timeline: Timeline, denials: Refusals, link: Link) -> Windows:
+    """Return the time windows in which at least one caller of *link* may connect to at least one target.
 
-    The link begins and ends with a period of *refusals*, and nothing is refused outside that time.
+    On each side, only serving pods count if there are any. The link must start and end at period boundaries of
+    *denials*. Nothing is denied outside the link's lifetime.
     """
     matrices = [
-        refusals.matrix(link.callers, link.targets, *link.port, one.from_s)
-        if link.from_s <= one.from_s < link.to_s
+        denials.matrix(link.callers, link.targets, *link.port, span.from_s)
+        if link.from_s <= span.from_s < link.to_s
         else np.ones((len(link.callers), len(link.targets)), bool)
-        for one in refusals.periods
+        for span in denials.periods
     ]
     if all(matrix.all() for matrix in matrices):
         return ALWAYS
     changes = timeline.changes("pod_serving")
     changes_s = changes.times_s[np.isin(changes.rows, [*link.callers, *link.targets])]
-    times_s = np.unique(np.concatenate([[0.0], changes_s, refusals.change_times_s]))
+    times_s = np.unique(np.concatenate([[0.0], changes_s, denials.change_times_s]))
     allowed = []
-    for time_s, period in zip(times_s.tolist(), refusals.change_times_s.searchsorted(times_s, "right"), strict=True):
+    for time_s, period in zip(times_s.tolist(), denials.change_times_s.searchsorted(times_s, "right"), strict=True):
         serving = timeline.at("pod_serving", time_s) > 0
         calling, called = (serving[list(pods)] | ~serving[list(pods)].any() for pods in (link.callers, link.targets))
         allowed.append(matrices[period][np.ix_(calling, called)].any())
     return windows_of(times_s, np.array(allowed))
 
 
-def refused_on(timeline: Timeline, refusals: Refusals, link: Link) -> Iterator[Refused]:
-    """What policies refuse of *link*, or may, while both its sides have pods.
+def refused_on(timeline: Timeline, denials: Refusals, link: Link) -> Iterator[Refused]:
+    """Yield the certain and possible denials of *link*, limited to when both sides have pods.
 
-    The first pod of a template stands for all, and the last one as its target; on the network of nodes each counts.
+    One pod represents its template: the first as the caller and the last as the target. hostNetwork pods count per
+    node.
     """
     state = timeline.state
     for callers, targets in product(_alike(timeline, link.callers), _alike(timeline, link.targets)):
-        if found := clipped(refusals.between(callers[0], targets[-1], *link.port), link.from_s, link.to_s):
+        if periods := clipped(denials.between(callers[0], targets[-1], *link.port), link.from_s, link.to_s):
             source, target = workload_of(state, callers[0]), workload_of(state, targets[-1])
-            for refusal in while_placed(timeline, found, callers, targets):
-                yield Refused(source, target, link.port, refusal)
+            for denial in while_placed(timeline, periods, callers, targets):
+                yield Refused(source, target, link.port, denial)
 
 
-def clipped(refusals: Sequence[Refusal], from_s: float, to_s: float) -> list[Refusal]:
-    """The parts of *refusals* from *from_s* to *to_s*."""
-    parts = (one._replace(from_s=max(one.from_s, from_s), to_s=min(one.to_s, to_s)) for one in refusals)
+def clipped(denials: Sequence[Refusal], from_s: float, to_s: float) -> list[Refusal]:
+    """Return the parts of *denials* that lie between *from_s* and *to_s*."""
+    parts = (denial._replace(from_s=max(denial.from_s, from_s), to_s=min(denial.to_s, to_s)) for denial in denials)
     return [part for part in parts if part.from_s < part.to_s]
 
 
-def while_placed(timeline: Timeline, refusals: Sequence[Refusal], *sides: Sequence[int]) -> Iterator[Refusal]:
-    """*refusals* from when each of *sides* first has a pod on a node, until when it last has."""
-    for refusal in refusals:
-        windows = np.array([[refusal.from_s, refusal.to_s]])
+def while_placed(timeline: Timeline, denials: Sequence[Refusal], *sides: Sequence[int]) -> Iterator[Refusal]:
+    """Trim each denial to the first and last time at which all *sides* have a pod on a node."""
+    for denial in denials:
+        windows = np.array([[denial.from_s, denial.to_s]])
         for pods in sides:
             windows = both(windows, either([_exists(timeline, pod) for pod in pods]))
         if len(windows):
-            yield refusal._replace(from_s=float(windows[0, 0]), to_s=float(windows[-1, 1]))
+            yield denial._replace(from_s=float(windows[0, 0]), to_s=float(windows[-1, 1]))
 
 
 def lives_of(timeline: Timeline, pod: int) -> Iterator[tuple[float, float]]:
-    """From when to when the containers of *pod* ran, each time."""
+    """Yield the (start, stop) times of each container run of *pod*. The last stop may be inf."""
     times_s, running = timeline.changes("pod_running").of(pod)
     ends_s, restarts_s = np.append(times_s, np.inf), timeline.changes("pod_restarts").of(pod)[0]
     for first, past in zip(*runs(running > 0), strict=True):
-        at_once_s = restarts_s[(ends_s[first] < restarts_s) & (restarts_s < ends_s[past])]
-        yield from pairwise([float(ends_s[first]), *at_once_s.tolist(), float(ends_s[past])])
+        instant_restarts_s = restarts_s[(ends_s[first] < restarts_s) & (restarts_s < ends_s[past])]
+        yield from pairwise([float(ends_s[first]), *instant_restarts_s.tolist(), float(ends_s[past])])
 
 
 def _exists(timeline: Timeline, pod: int) -> Windows:
-    """When *pod* exists and has a node."""
+    """Return the time windows in which *pod* exists and is bound to a node."""
     (times_s, exists), (bound_s, nodes) = (timeline.changes(name).of(pod) for name in ("pod_exists", "pod_node"))
     has_node = windows_of(np.append(-np.inf, bound_s), np.append(False, nodes >= 0))
     return both(windows_of(np.append(-np.inf, times_s), np.append(False, exists > 0)), has_node)
 
 
 def _alike(timeline: Timeline, pods: Sequence[int]) -> list[list[int]]:
-    state, alike = timeline.state, dict[tuple[str, int, int], list[int]]()
+    """Group *pods* that policies treat alike: by workload and template, and by node for hostNetwork pods."""
+    state, groups = timeline.state, dict[tuple[str, int, int], list[int]]()
     for pod in pods:
         template = int(state.pod_template[pod])
         node = int(state.pod_node[pod]) if state.templates[template].host_network else 0
-        alike.setdefault((workload_of(state, pod), template, node), []).append(pod)
-    return list(alike.values())
+        groups.setdefault((workload_of(state, pod), template, node), []).append(pod)
+    return list(groups.values())

@@ -1,4 +1,4 @@
-"""What the graph does to pods while the clock runs: they wait to start, fail their probes, or end."""
+"""Apply dependency failures to pods during a simulation: they wait to start, fail their probes, or exit."""
 
 import math
 from collections import defaultdict
@@ -56,27 +56,27 @@ from gxsim.simulation.raft.slow_disks import is_too_slow
 from gxsim.util.kernels.quorum import majority
 
 Pods = NDArray[np.intp]
-LOOKUP = Dependency(source=DNS, target=DNS)  # of any pod
+LOOKUP = Dependency(source=DNS, target=DNS)  # any pod's DNS lookup
 
 
 @dataclass(slots=True)
 class DueEnds:
-    """When pods end that lack what they need, and why; a record of the state."""
+    """State record that maps each pod row to when its containers will exit, and to the missing dependency."""
 
     pods: dict[int, tuple[float, str]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class Unconnected:
-    """The pods whose containers have not run since before DNS went out of their reach; a record of the state."""
+    """State record of the pods that started while DNS was unreachable, and so have no open connections."""
 
     pods: set[int] = field(default_factory=set)
 
 
 class NeedsOfPods:
-    """Tells kubelets what the pods on their nodes lack, and admission which Services of webhooks fail.
+    """Controller that reports unmet dependencies to the kubelets, and failed webhook Services to admission.
 
-    The graph is asked only when one of the objects that these depend on has begun or ceased to work.
+    It solves the graph only when a watched object fails or recovers.
     """
 
     def __init__(self, state: ClusterState, model: Model):
@@ -87,26 +87,26 @@ class NeedsOfPods:
         self._watch(state, graph_of(state, model))
 
     def _watch(self, state: ClusterState, graph: Graph) -> None:
-        """Find the dependencies that act on the clock, and all that decides whether their targets fail."""
+        """Index the dependencies that affect pods, and everything that decides whether their targets fail."""
         self.graph, self._acting = graph, defaultdict[Vertex, list[Dependency]](list)
         for dependency in graph.dependencies:
             if dependency.acts_on_pods:
                 self._acting[dependency.source].append(dependency)
-        self._lagging = [d for own in self._acting.values() for d in own if d.older_than_s is not None]
+        self._lagging = [d for edges in self._acting.values() for d in edges if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
         self._webhooks = [d for d in graph.dependencies if d.source.kind == WEBHOOK]
-        self._watched = dict.fromkeys(d.target for own in (*self._acting.values(), self._webhooks) for d in own)
+        self._watched = dict.fromkeys(d.target for edges in (*self._acting.values(), self._webhooks) for d in edges)
         self._below = list[Dependency]()
         self._watch_below(list(self._watched))
         if not (self._watched or self._acting):
             return
         self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.first_lookup(vertex))]
-        probing = [d.source for own in self._acting.values() for d in own if d.kind != START and d.is_certain]
+        probing = [d.source for edges in self._acting.values() for d in edges if d.kind != START and d.is_certain]
         self._looking_up = dict.fromkeys([*filter(graph.looks_up, probing), *(d.source for d in self._first_lookups)])
         if self._looking_up and DNS not in self._watched:
             self._watched[DNS] = None
             self._watch_below([DNS])
-        self._names_pods = any(d.pods for own in (*self._acting.values(), self._below) for d in own)
+        self._names_pods = any(d.pods for edges in (*self._acting.values(), self._below) for d in edges)
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
         self._stores = {group_vertex(store.name): store for store in (stores(state) if self._watched else ())}
@@ -116,21 +116,22 @@ class NeedsOfPods:
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states, self._failed = States(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
-        self._last_look: tuple[object, int] = None, 0  # what was so for all pods, and the length of ``touched``
-        self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies keep from the largest part of a group
-        self._linked: dict[Vertex, list[bytes]] = {}  # the pods, their nodes and starts for which that was found
-        refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
+        self._last_look: tuple[object, int] = None, 0  # the inputs shared by all pods, and the length of ``touched``
+        self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies cut off from the largest part of a group
+        self._linked: dict[Vertex, list[bytes]] = {}  # the pods, nodes and start times behind that result
+        deniable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
         self._firewall: Firewall | None = None
-        if any(d.source in watching or d.source.kind == WEBHOOK for d in refusable):
-            self._firewall = Firewall(Calls(state, graph, self.model), policies_of(state.cluster), refusable)
+        if any(d.source in watching or d.source.kind == WEBHOOK for d in deniable):
+            self._firewall = Firewall(Calls(state, graph, self.model), policies_of(state.cluster), deniable)
 
     def _watch_below(self, waiting: list[Vertex]) -> None:
-        """Also watch all with which one of *waiting* fails for certain."""
+        """Also watch the transitive, certain dependencies of the vertices in *waiting*."""
         while waiting:
             for dependency in self.graph.needs(waiting.pop()):
                 if dependency.kind in PROPAGATING and dependency.is_certain:
                     self._below.append(dependency)
-                    waiting += [] if dependency.target in self._watched else [dependency.target]
+                    if dependency.target not in self._watched:
+                        waiting.append(dependency.target)
                     self._watched[dependency.target] = None
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
@@ -148,9 +149,10 @@ class NeedsOfPods:
     def due(self, state: ClusterState, now: float) -> float:
         return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.ends.values())])
 
-    # ---- what works ---------------------------------------------------------------------------------------------
+    # ---- which objects are down ---------------------------------------------------------------------------------
 
     def _follow(self, state: ClusterState, now: float) -> bool:
+        """Recompute which watched objects are down and update the affected pods. Return True on a change."""
         if self._pod_count != len(state.pod_names):
             self._find_pods(state)
         serving = state.pod_serving
@@ -172,76 +174,82 @@ class NeedsOfPods:
             self._follow_lags(state, serving, now)
             return False
         self._reaches = self._reaches_of(state, serving) if has_cut else []
-        severed = [d for d in self._below if self._is_severed(state, d, serving)] if has_cut else []
-        if failing != self._failing or severed != self._severed:
-            self._severed = severed
+        blocked = [d for d in self._below if self._is_severed(state, d, serving)] if has_cut else []
+        if failing != self._failing or blocked != self._severed:
+            self._severed = blocked
             self._solve(failing, self._lookups)
         self._find_unconnected(state, now)
         lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
         if lookups != self._lookups:
             self._solve(failing, lookups)
         self._follow_lags(state, serving, now)
-        called = {d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)}
+        failed_webhooks = {
+            d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)
+        }
         record = state.records.take(FailingServices)
-        changed, record.names = called != record.names, called
-        has_news = self._with_news(state, now, has_cut=has_cut)
+        changed, record.names = failed_webhooks != record.names, failed_webhooks
+        is_stale = self._with_news(state, now, has_cut=has_cut)
         for workload, dependencies in self._acting.items():
             pods = self._pods[workload]
-            if len(pods := pods[has_news[pods]]):
+            if len(pods := pods[is_stale[pods]]):
                 changed |= self._tell(state, pods, dependencies, serving, now)
         return changed
 
     def _with_news(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
-        """(pods,) those that may lack something else than at the last look.
+        """Return a mask of the pods whose unmet dependencies may have changed since the last check.
 
-        While every pod reaches all that works, and the same things fail, these are the pods that have changed.
+        If nothing is partitioned and the same objects are down, only the pods that changed need checking.
         """
-        is_alike = not (has_cut or any(self._apart.values()) or self._has_failed(DNS))
-        common = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_alike else None
+        is_uniform = not (has_cut or any(self._apart.values()) or self._has_failed(DNS))
+        common = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_uniform else None
         (before, touched), self._last_look = self._last_look, (common, len(state.touched))
-        has_news = np.full(len(state.pod_names), common is None or common != before)
-        has_news[state.touched[touched:]] = True
-        return has_news & state.pod_exists
+        is_stale = np.full(len(state.pod_names), common is None or common != before)
+        is_stale[state.touched[touched:]] = True
+        return is_stale & state.pod_exists
 
     def _follow_lags(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
-        """Take note of who gets nothing new of what it may lag behind, and since when."""
+        """Record which pods lag behind their ``olderThan`` dependencies, and since when."""
         lags, present = self.lags, set[tuple[Dependency, int]]()
-        for need in self._lagging:
-            if need.target in self._ages_s:
-                stages = stages_of(self.graph.needs(need.target), self._states, now)
-                since_s = {EVERY_POD: lags.saved_s(need.target, stages, now, age_s=self._ages_s[need.target])}
+        for dependency in self._lagging:
+            if dependency.target in self._ages_s:
+                stages = stages_of(self.graph.needs(dependency.target), self._states, now)
+                since_s = {
+                    EVERY_POD: lags.saved_s(dependency.target, stages, now, age_s=self._ages_s[dependency.target])
+                }
             else:
-                pods = self._pods[need.source]
-                there = pods[state.pod_exists[pods] & (state.pod_node[pods] != PENDING)].tolist()
-                behind = [EVERY_POD] if self._has_failed(need.target) else []
-                behind += [pod for pod in there if self._is_lost(state, pod, need, serving)]
-                since_s = {pod: lags.since_s(need, pod, now) for pod in behind}
+                pods = self._pods[dependency.source]
+                scheduled = pods[state.pod_exists[pods] & (state.pod_node[pods] != PENDING)].tolist()
+                lagging = [EVERY_POD] if self._has_failed(dependency.target) else []
+                lagging += [pod for pod in scheduled if self._is_lost(state, pod, dependency, serving)]
+                since_s = {pod: lags.since_s(dependency, pod, now) for pod in lagging}
             for pod, time_s in since_s.items():
-                lags.note(need, pod, time_s, now)
-                present.add((need, pod))
-        for need, pod in [key for key in lags.lasting if key not in present]:
-            lags.note(need, pod, None, now)
+                lags.note(dependency, pod, time_s, now)
+                present.add((dependency, pod))
+        for dependency, pod in [key for key in lags.lasting if key not in present]:
+            lags.note(dependency, pod, None, now)
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
+        """Propagate the *failing* vertices through the watched dependencies and the extra DNS *lookups*."""
         self._failing, self._lookups, self._failed = failing, lookups, {}
-        counting, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
-        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting, cuts)
+        edges, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
+        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, edges, cuts)
 
     def _find_apart(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+        """Update which members of each watched consensus group NetworkPolicies cut off from the rest."""
         if not policies_of(state.cluster):
             record = state.records.take(WithoutDns)
             record.since_s, record.back_s = {}, {}
             return
         for group in filter(self._watched.__contains__, (*self._groups, *self._stores)):
             pods = self._pods[group][state.pod_exists[self._pods[group]]]
-            linked = [one.tobytes() for one in (pods, serving[pods], state.pod_node[pods], state.pod_started_s[pods])]
-            if linked != self._linked.get(group):
-                self._linked[group] = linked
+            key = [array.tobytes() for array in (pods, serving[pods], state.pod_node[pods], state.pod_started_s[pods])]
+            if key != self._linked.get(group):
+                self._linked[group] = key
                 follow_lookups(state, pods.tolist(), now)
                 self._apart[group] = members_apart(state, pods[serving[pods]].tolist(), self._groups.get(group))
 
     def _find_unconnected(self, state: ClusterState, now: float) -> None:
-        """What runs at 0 is taken to have its connections."""
+        """Update the set of pods without open connections. Pods that run at time 0 are connected."""
         has_failed = bool(self._looking_up) and self._has_failed(DNS)
         if not has_failed and not self._reaches:
             self.unconnected.clear()
@@ -254,14 +262,14 @@ class NeedsOfPods:
                     self.unconnected.add(pod)
 
     def _are_unconnected(self, state: ClusterState, workload: Vertex, serving: NDArray[np.bool_]) -> bool:
-        """Whether pods of *workload* answer, and none of them has a connection."""
+        """Return True if *workload* has serving pods and none of them has an open connection."""
         if not self.unconnected:
             return False
         answering = _answering(state, self._pods[workload], serving).tolist()
         return bool(answering) and self.unconnected.issuperset(answering)
 
     def _find_pods(self, state: ClusterState) -> None:
-        """Find the pods of all that matters, where new pods may belong to it."""
+        """Refresh the pod rows of each relevant vertex that may have gained new pods."""
         new, self._pod_count = range(max(0, self._pod_count), len(state.pod_names)), len(state.pod_names)
         for pod in new:
             self._of_workloads[workload_of_pod(state, pod, self._by_owner)].append(pod)
@@ -280,8 +288,8 @@ class NeedsOfPods:
                 self._pods[vertex] = np.array(self._of_workloads.get(vertex, ()), np.intp)
 
     def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
-        """Whether *vertex* fails by itself now, by the rules that ``OwnStates`` has for a whole run."""
-        pods, apart = self._pods[vertex], len(self._apart.get(vertex, ()))
+        """Return True if *vertex* is down regardless of its dependencies. This mirrors ``IntrinsicHealth``."""
+        pods, isolated = self._pods[vertex], len(self._apart.get(vertex, ()))
         if vertex.kind == SERVICE:
             service = self._services.get(vertex.key)
             if service is None or service.outside_endpoints or (service.selector is None and not len(pods)):
@@ -297,15 +305,17 @@ class NeedsOfPods:
             group = self._groups[vertex]
             up, voters = members_up(state, group)
             has_timers = group in self.model.consensus_groups
-            return bool(voters > 0 and up - apart < majority(voters)) or (has_timers and is_too_slow(state, group, now))
-        if vertex in self._stores:  # members that wait for their majority are not Ready, and vote
-            return bool(serving[pods].sum() - apart < majority(member_count(state, self._stores[vertex])))
+            return bool(voters > 0 and up - isolated < majority(voters)) or (
+                has_timers and is_too_slow(state, group, now)
+            )
+        if vertex in self._stores:  # members waiting for quorum are not Ready, but they vote
+            return bool(serving[pods].sum() - isolated < majority(member_count(state, self._stores[vertex])))
         if vertex in self.graph.workloads and vertex.kind not in TO_AN_END:
             return not len(_answering(state, pods, serving))
         return False
 
     def _endpoints(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_]) -> Pods:
-        """The pods that answer for a Service."""
+        """Return the rows of the pods that are serving endpoints of the Service *vertex*."""
         service, pods = self._services[vertex.key], self._pods[vertex]
         return pods[serving[pods] & are_listed(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
 
@@ -314,23 +324,25 @@ class NeedsOfPods:
             self._failed[vertex] = bool(self._states.of(vertex).states[0] == FAILS)
         return self._failed[vertex]
 
-    # ---- what that does to pods ---------------------------------------------------------------------------------
+    # ---- the effect on pods -------------------------------------------------------------------------------------
 
     def _tell(
         self, state: ClusterState, pods: Pods, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> bool:
-        """Let *pods* lack what they do not reach of *dependencies*; returns whether that is news."""
+        """Record which of *dependencies* each of *pods* lacks, and schedule exits. Return True on a change."""
         changed = False
         for pod in pods.tolist():
             node = int(state.pod_node[pod])
-            is_away = node >= 0 and state.node_down[node] > 0  # it may reach what is cut off with it
-            unmet = [] if is_away else list(self._unmet(state, pod, dependencies, serving, now))
+            is_node_down = (
+                node >= 0 and state.node_down[node] > 0
+            )  # the pod may still reach what is partitioned with it
+            unmet = [] if is_node_down else list(self._unmet(state, pod, dependencies, serving, now))
             waits = [AT_EACH_START if d.is_certain else IN_INIT_CONTAINER for d in unmet if d.holds_start]
             kinds = {dependency.kind for dependency in unmet}
             changed |= state.lack(pod, Unmet(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds), now)
-            ending = [(now + d.ends_after_s, d.target.title) for d in unmet if d.ends_after_s is not None]
-            if ending and state.pod_running[pod]:
-                self.ends.setdefault(pod, min(ending))
+            exits = [(now + d.ends_after_s, d.target.title) for d in unmet if d.ends_after_s is not None]
+            if exits and state.pod_running[pod]:
+                self.ends.setdefault(pod, min(exits))
             else:
                 self.ends.pop(pod, None)
         return changed
@@ -338,6 +350,7 @@ class NeedsOfPods:
     def _unmet(
         self, state: ClusterState, pod: int, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> Iterator[Dependency]:
+        """Yield one unavailable dependency for each group of *dependencies* that *pod* cannot satisfy."""
         for group in grouped(dependencies):
             lost = [d for d in group if d.older_than_s is None and self._is_lost(state, pod, d, serving)]
             lost += [d for d in group if d.older_than_s is not None and self.lags.is_too_old(d, pod, now)]
@@ -345,16 +358,17 @@ class NeedsOfPods:
                 yield lost[0]
 
     def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
-        """Whether *pod* does not reach the target, or DNS where it has to look the target up."""
-        needs = [dependency]
+        """Return True if *pod* cannot reach the target of *dependency*, or needs DNS and cannot reach that."""
         if pod in self._apart.get(dependency.target, ()) or self._lacks_named_pods(state, dependency, serving):
             return True
-        if dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS):
-            needs += [] if self._has_connection(state, pod, dependency) else [LOOKUP]
-        return any(self._has_failed(need.target) or self._is_cut(pod, need) for need in needs)
+        required = [dependency]
+        uses_dns = dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS)
+        if uses_dns and not self._has_connection(state, pod, dependency):
+            required.append(LOOKUP)
+        return any(self._has_failed(edge.target) or self._is_cut(pod, edge) for edge in required)
 
     def _has_connection(self, state: ClusterState, pod: int, dependency: Dependency) -> bool:
-        """Whether *pod* can do without a lookup for *dependency*; a probe that fails has no open connection."""
+        """Return True if *pod* needs no DNS lookup for *dependency*. A failing probe has no connection."""
         if dependency.kind == READY:
             return bool(state.pod_ready[pod]) and pod not in self.unconnected
         if dependency.kind == ALIVE:
@@ -362,11 +376,11 @@ class NeedsOfPods:
         return dependency.ends_after_s is None or pod not in self.unconnected
 
     def _is_cut(self, pod: int, dependency: Dependency) -> bool:
-        """Whether a partition between pods, or a policy, keeps *pod* from the target of *dependency*."""
+        """Return True if a partial partition or a policy blocks *pod* from the target of *dependency*."""
         return not all(reach.has(reach.moments.places(np.array([pod])), dependency).all() for reach in self._reaches)
 
     def _is_refused(self, state: ClusterState, webhook: Dependency) -> bool:
-        """Whether policies keep all API servers from the Service of a *webhook*."""
+        """Return True if policies block all API servers from the Service of *webhook*."""
         if self._firewall is None or webhook not in self._firewall.refusable:
             return False
         servers = outside_pods(self._firewall.calls.nodes(CONTROL_PLANE))
@@ -374,6 +388,8 @@ class NeedsOfPods:
         return bool(reach.severs(servers, state.node_down[servers.node, None] == 0, webhook).all())
 
     def _reaches_of(self, state: ClusterState, serving: NDArray[np.bool_]) -> list[Reach]:
+        """Compute the current reachability across each open partial partition and under the policies."""
+
         def pods(vertex: Vertex) -> Pods:
             if vertex.kind != SERVICE:
                 return self._pods[vertex]
@@ -387,6 +403,7 @@ class NeedsOfPods:
         return [Reach(self.graph, barrier, moments, workloads) for barrier in barriers]
 
     def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
+        """Return the current voters of *group*, or None if it is not a consensus group."""
         if group in self._groups:
             nodes, voters = nodes_of_voters(state, self._groups[group])
             needed = int(majority(voters)) - self._groups[group].outside
@@ -401,22 +418,24 @@ class NeedsOfPods:
         return Voters(Places(state.pod_node[pods], pods), serving[pods, None], needed)
 
     def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
-        """Whether the source of *dependency* lacks a target that may answer others."""
+        """Return True if the source of *dependency* is blocked from a target that may still serve others."""
         caller = dependency.source if dependency.source in self.graph.workloads else dependency.caller
         pods = self._pods[caller] if caller and caller in self._pods else np.empty(0, np.intp)
-        onward = [need for need in self.graph.onward_needs(dependency) if need.is_certain]
-        if onward and all(self._is_severed(state, need, serving) for need in onward):
+        onward = [edge for edge in self.graph.onward_needs(dependency) if edge.is_certain]
+        if onward and all(self._is_severed(state, edge, serving) for edge in onward):
             return True
         callers = Places(state.pod_node[pods], pods)
         is_cut = any(reach.severs(callers, serving[pods, None], dependency).all() for reach in self._reaches)
         return is_cut or self._lacks_named_pods(state, dependency, serving)
 
     def _lacks_named_pods(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
-        behind = self._pods[dependency.target].tolist() if dependency.pods else []
-        named = [pod for pod in behind if state.pod_names[pod] in dependency.pods]
+        """Return True if *dependency* names specific pods and none of them is a serving endpoint."""
+        backends = self._pods[dependency.target].tolist() if dependency.pods else []
+        named = [pod for pod in backends if state.pod_names[pod] in dependency.pods]
         return bool(named) and not np.isin(named, self._endpoints(state, dependency.target, serving)).any()
 
     def _end(self, state: ClusterState, now: float) -> bool:
+        """Crash the containers whose exit is due. Return True if any exit was due."""
         due = sorted(pod for pod, (time_s, _) in self.ends.items() if time_s <= now + TOLERANCE_S)
         for pod in due:
             _, lacking = self.ends.pop(pod)

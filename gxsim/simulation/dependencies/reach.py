@@ -1,6 +1,7 @@
-"""What single pods reach across a partition or under policies: a pod of a Service with its needs met, or a majority.
+"""Reachability of dependencies for individual pods, across a partition or under NetworkPolicies.
 
-The same rules hold for a moment of the clock and for a whole run.
+A pod reaches a Service if it reaches a backend whose own dependencies are met. It reaches a consensus group if it
+reaches a member with quorum. The same code serves one instant and a whole run.
 """
 
 from collections.abc import Callable, Container, Iterable, Sequence
@@ -23,14 +24,14 @@ Mask = NDArray[np.bool_]
 
 
 class Places(NamedTuple):
-    """(processes,) the node and the pod of each; ``OUTSIDE`` for none."""
+    """The node row and pod row of each of several processes; ``OUTSIDE`` if it has no node or no pod."""
 
     node: NDArray
     pod: NDArray
 
 
 class Voters(NamedTuple):
-    """The members of a consensus group in the cluster, (members, times) when each is *up*, and how many must be."""
+    """A consensus group's in-cluster members, a (members, times) mask of when each is *up*, and how many must be."""
 
     members: Places
     up: Mask
@@ -38,9 +39,10 @@ class Voters(NamedTuple):
 
 
 class Moments(NamedTuple):
-    """The pods of *state* at some times: (pods, times) when each is *serving*, and which are those of an object.
+    """The pods of *state* at several sample times.
 
-    *listed* says of some pods of a Service when each is sent calls; without it, always.
+    *serving* is a (pods, times) mask. *pods* and *voters* look up the pod rows and voters of a vertex. *listed* returns
+    when a Service sends traffic to some of its pods; if it is None, the Service always does.
     """
 
     state: ClusterState
@@ -54,17 +56,17 @@ class Moments(NamedTuple):
 
 
 class Barrier(Protocol):
-    """What stands between some processes and others."""
+    """Something that blocks traffic between some processes."""
 
     def passes(self, callers: Places, called: Places, dependency: Dependency) -> Mask:
-        """(callers, called) True where a call for *dependency* and its answer pass."""
+        """Return a (callers, called) mask of the pairs between which a request and its response can pass."""
 
     def passes_out(self, callers: Places, dependency: Dependency) -> Mask | None:
-        """(callers,) the same for any of the hosts outside that answer for it; None where there are none to ask."""
+        """Return a mask of the *callers* that reach an external host of *dependency*; None if not applicable."""
 
 
 class Cut(NamedTuple):
-    """A partition between some nodes or pods and others, as a barrier."""
+    """A partial network partition as a ``Barrier``."""
 
     cut: Degradation
 
@@ -78,9 +80,9 @@ class Cut(NamedTuple):
 
 
 class Firewall(NamedTuple):
-    """Network *policies* as a barrier for the *refusable* dependencies and for lookups.
+    """NetworkPolicies as a ``Barrier`` for DNS lookups and the dependencies that they can deny.
 
-    It stops the *calls* whose state is *stopping* or worse: with ``MAY_FAIL`` also those that only may be refused.
+    It blocks the connections whose state is *threshold* or worse. With ``MAY_FAIL``, that includes uncertain denials.
     """
 
     calls: Calls
@@ -88,9 +90,9 @@ class Firewall(NamedTuple):
     refusable: Container[Dependency]
     stopping: int = FAILS
 
-    def ends(self, places: Places) -> list[End]:
-        """The processes at *places* as policies see them."""
-        return [self.calls.end_of(pod, node) for node, pod in zip(*(one.tolist() for one in places), strict=True)]
+    def ends(self, locations: Places) -> list[End]:
+        """Return the processes at *locations* as NetworkPolicies see them."""
+        return [self.calls.end_of(pod, node) for node, pod in zip(*(rows.tolist() for rows in locations), strict=True)]
 
     def passes(self, callers: Places, called: Places, dependency: Dependency) -> Mask:
         if not self._concerns(dependency):
@@ -107,30 +109,34 @@ class Firewall(NamedTuple):
 
 
 class Reach:
-    """Which pods have what they need at some *moments*, as far as *barrier* decides; the needs of *workloads* count."""
+    """Computes which pods reach their dependencies across *barrier* at the sample times.
+
+    The transitive dependencies of *workloads* are taken into account.
+    """
 
     def __init__(self, graph: Graph, barrier: Barrier, moments: Moments, workloads: Iterable[Vertex]):
         self.graph, self.barrier, self.moments, self._workloads = graph, barrier, moments, list(workloads)
-        self.usable = moments.serving.copy()  # (pods, times) it serves, and reaches all that it is certain to need
-        while self._narrow():  # from all downwards: a cycle of needs does not fail by itself
+        self.usable = moments.serving.copy()  # (pods, times): the pod serves and reaches all its certain dependencies
+        while self._narrow():  # start optimistic, so that a dependency cycle does not fail by itself
             pass
 
     def severs(self, callers: Places, calling: Mask, dependency: Dependency, *, directly: bool = False) -> Mask:
-        """(times,) whether some of *callers* are *calling*, and each is kept from the target of *dependency*."""
-        has_way = np.any(self.has(callers, dependency, directly=directly) & calling, axis=0)
-        return np.asarray(calling.any(axis=0) & ~has_way)
+        """Return a mask of the times at which some *callers* are *calling* and none of those reaches the target."""
+        any_reaches = np.any(self.has(callers, dependency, directly=directly) & calling, axis=0)
+        return np.asarray(calling.any(axis=0) & ~any_reaches)
 
     def hinders(self, callers: Places, calling: Mask, dependency: Dependency) -> Mask:
-        """(times,) whether one of *callers* is *calling*, and is kept from one of the pods that it is sent to."""
+        """Return a mask of the times at which a *calling* caller is blocked from at least one backend."""
         called, listed = self.called(dependency)
         stopped = ~self.barrier.passes(callers, self.moments.places(called), dependency)
         lacks = (stopped.astype(int) @ listed > 0) | ~self.has(callers, dependency, directly=True)
         return np.asarray((lacks & calling).any(axis=0))
 
     def has(self, callers: Places, dependency: Dependency, *, directly: bool = False) -> Mask:
-        """(callers, times) False where the barrier is why one lacks the target; what fails for all is not its doing.
+        """Return a (callers, times) mask that is False where the barrier blocks a caller from the target.
 
-        Unless it does so *directly*, it may also leave a caller only such pods of the target as lack what they need.
+        A target that is down for everyone is not blocked. Unless *directly* is set, a caller is also blocked if it
+        reaches only backends whose own dependencies are blocked.
         """
         if (voters := self.moments.voters(self.graph.called(dependency)[0])) is not None:
             return self._has_majority(callers, voters, dependency)
@@ -141,42 +147,42 @@ class Reach:
         return reached | (~listed.any(axis=0) if hosts is None else hosts[:, None])
 
     def called(self, dependency: Dependency) -> tuple[NDArray, Mask]:
-        """The pods of a Service that *dependency* calls, and (pods, times) when each serves and is sent calls."""
+        """Return the backend pod rows of *dependency*, and a (pods, times) mask of when each receives traffic."""
         moments, (target, names) = self.moments, self.graph.called(dependency)
-        behind = moments.pods(target) if target.kind == SERVICE else []
-        called = np.array([pod for pod in behind if moments.state.pod_names[pod] in names] or behind, np.intp)
+        members = moments.pods(target) if target.kind == SERVICE else []
+        called = np.array([pod for pod in members if moments.state.pod_names[pod] in names] or members, np.intp)
         serving = moments.serving[called]
         return called, serving & moments.listed(target, called) if moments.listed and len(called) else serving
 
     def _narrow(self) -> bool:
-        """Ask the needs of all pods once more; returns whether one is usable at fewer times."""
+        """Mark the pods with blocked dependencies as unusable. Return True if anything changed."""
         before = int(self.usable.sum())
         for workload in self._workloads:
-            needs = [d for d in self.graph.needs(workload) if d.is_certain and d.kind == ANSWER]
-            pods = np.array(self.moments.pods(workload) if needs else (), np.intp)
-            for group in grouped(needs):
+            required = [d for d in self.graph.needs(workload) if d.is_certain and d.kind == ANSWER]
+            pods = np.array(self.moments.pods(workload) if required else (), np.intp)
+            for group in grouped(required):
                 enough = min(group[0].enough, len(group)) if group[0].group else 1
-                met = [self.has(self.moments.places(pods), need) for need in group]
+                met = [self.has(self.moments.places(pods), dependency) for dependency in group]
                 self.usable[pods] &= np.sum(met, axis=0) >= enough
         return int(self.usable.sum()) < before
 
     def _has_majority(self, callers: Places, voters: Voters, dependency: Dependency) -> Mask:
-        """Whether each caller reaches a member that reaches a majority; one that is a member counts on itself."""
+        """Return a (callers, times) mask of who reaches a member with quorum. A member must have quorum itself."""
         members, up = voters.members, voters.up
         has_majority = self.barrier.passes(members, members, dependency).astype(int) @ up >= voters.needed
         itself = (callers.pod[:, None] == members.pod[None]) & (callers.pod[:, None] != OUTSIDE)
         through_another = self.barrier.passes(callers, members, dependency).astype(int) @ (has_majority & up) > 0
-        has = np.where(itself.any(axis=1, keepdims=True), itself.astype(int) @ has_majority > 0, through_another)
-        return has | (up.sum(axis=0) < max(voters.needed, 1))
+        reaches = np.where(itself.any(axis=1, keepdims=True), itself.astype(int) @ has_majority > 0, through_another)
+        return reaches | (up.sum(axis=0) < max(voters.needed, 1))
 
 
 def are_listed(service: Service, endpoint: NDArray, terminating: Mask) -> Mask:
-    """Whether *service* sends calls to its pods with these values of ``pod_endpoint`` and ``pod_terminating``."""
+    """Return a mask of where *service* routes to pods with these ``pod_endpoint`` and ``pod_terminating`` values."""
     if service.selector is None:
         return ~terminating
     return np.asarray(endpoint != NO_ENDPOINT if service.publish_not_ready_addresses else endpoint == ENDPOINT_READY)
 
 
 def outside_pods(nodes: Sequence[int]) -> Places:
-    """Processes of these *nodes* that are in no pod."""
+    """Return the locations of host processes, one on each of *nodes*."""
     return Places(np.array(nodes, np.intp), np.full(len(nodes), OUTSIDE))

@@ -1,4 +1,4 @@
-"""The Services and outside hosts that a pod template names, and what it names them for."""
+"""Find the Services and external hosts that a pod template refers to, and the kind of each reference."""
 
 import re
 from collections import defaultdict
@@ -22,8 +22,8 @@ TELEMETRY_PORTS = frozenset({4317, 4318, 9411, 6831, 6832, 14250, 14268, 8125, 8
 _OF_TELEMETRY = re.compile(
     r"(?:^|_)(?:OTEL|OTLP|OPENTELEMETRY|ZIPKIN|JAEGER|TRACING|TRACES?|(?:DOG)?STATSD|SENTRY|APM|PUSHGATEWAY|DD_AGENT)_"
 )
-GOSSIP_SEED = "GOSSIP_BOOTSTRAP_"  # a Fabric peer asks it for other peers, and serves without it (core.yaml)
-SCRAPERS = ("prometheus", "vmagent")  # images of programs that go on when a target is down
+GOSSIP_SEED = "GOSSIP_BOOTSTRAP_"  # a Fabric peer uses it to discover peers, and serves without it (core.yaml)
+SCRAPERS = ("prometheus", "vmagent")  # images of programs that keep running when a target is down
 _API = ("default", "kubernetes")
 
 _SERVICE_VARIABLE = re.compile(r"\$[({]?([A-Z0-9_]{1,63})_SERVICE_HOST\b")  # pkg/kubelet/envvars/envvars.go
@@ -34,9 +34,10 @@ _LOOP = re.compile(r"\b(?:until|while)\s(.{1,1000}?)[;\n]\s*do\b(.{0,2000}?)\bdo
 _LEAVES = re.compile(r"\bbreak\b|\bexit 0")
 _WAITER = re.compile(r"\b(?:wait-for[\w.-]*|wait4x|dockerize)\s[^\n;&]*")
 _LOOKUP = re.compile(r"\b(?:nslookup|dig|getent)\s")
-_MAY_GO_ON = re.compile(r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b")  # a script that may end well after a failure
-_WRITES = re.compile(r"\b(?:envsubst|sed|tee|cp|gomplate|confd)\s|>\s*(?!/dev/)[/$\"]")  # settings for the containers
-_POD = re.compile(r".+-\d+")  # of a StatefulSet
+_MAY_GO_ON = re.compile(r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b")  # a script that may succeed despite a failure
+# a script that writes configuration for other containers
+_WRITES = re.compile(r"\b(?:envsubst|sed|tee|cp|gomplate|confd)\s|>\s*(?!/dev/)[/$\"]")
+_POD = re.compile(r".+-\d+")  # a StatefulSet pod name
 
 _STORES = "db|database|mongo|mongodb|mysql|mariadb|postgres|postgresql|redis|valkey|memcached|cache|rabbitmq"
 _STORE_OF = re.compile(rf"(.+)-(?:{_STORES})|(?:{_STORES})-(.+)")
@@ -45,12 +46,13 @@ _PROGRAM_END = re.compile(r"-(?:service|svc|server|api|app)$")
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """A Service, or with an empty *namespace* a host that is no Service of the input.
+    """A reference to a Service or, if *namespace* is empty, to a host that matches no Service.
 
-    *setting* is the variable or file that names it. *guess* says that nothing names it: the names are alike.
-    Those of one *group* stand in for each other. *pods* are the only ones of a Service that it names.
-    *name_only* says that it waits for a name which resolves without an endpoint, too. *port* is the port of the
-    Service that it names, 0 where it names none.
+    *setting* is the variable or file that contains it. *guess* is True if it rests only on similar names. References in
+    the same *group* are alternatives. *pods* are the specific pods that it names. *name_only* marks a wait for a DNS
+    name that resolves even without endpoints. *port* is the Service port that it names, or 0.
+
+    Snapshots store these fields by name.
     """
 
     namespace: str
@@ -67,14 +69,17 @@ class Reference:
 
 @dataclass(frozen=True, slots=True)
 class Saved:
-    """What a snapshot says in place of the ConfigMaps and Secrets that it lacks; if *complete*, of all settings."""
+    """The references that a snapshot stores in place of ConfigMaps and Secrets.
+
+    If *complete*, they cover all settings.
+    """
 
     references: tuple[Reference, ...] = ()
     complete: bool = False
 
 
 class References:
-    """Finds the references of pod templates among the *services* of one cluster."""
+    """Finds the references of pod templates to the *services* of one cluster."""
 
     def __init__(self, services: Iterable[Service], configurations: Configurations):
         self._services = {(service.namespace, service.name): service for service in services}
@@ -87,20 +92,21 @@ class References:
                 self._stores[service.namespace, _PROGRAM_END.sub("", match[1] or match[2])].append(service)
 
     def of(self, template: PodTemplate, owner: str = "") -> list[Reference]:
-        """What pods of *template* name, each once; with the name of their *owner* also what is guessed."""
+        """Return the distinct references of *template*. The name of its *owner* enables guesses from similar names."""
         saved = _saved(template)
-        lacking = self._reader.lacking
-        found = [] if saved.complete else list(self._named(template))
-        kept = [own for own in saved.references if (own.namespace, own.name) in self._services]
+        missing_before = self._reader.lacking
+        references = [] if saved.complete else list(self._named(template))
+        kept = [reference for reference in saved.references if (reference.namespace, reference.name) in self._services]
         if saved.complete:
             return kept
-        if kept and self._reader.lacking > lacking:
-            found = _with_saved(found, kept)
-        return _each_once([*found, *self._guessed(template, owner)])
+        if kept and self._reader.lacking > missing_before:
+            references = _with_saved(references, kept)
+        return _each_once([*references, *self._guessed(template, owner)])
 
     def _named(self, template: PodTemplate) -> Iterator[Reference]:
+        """Yield the references in the settings and probes of all containers of *template*."""
         spec = template.manifest.get("spec") or {}
-        called = set[tuple[str, str]]()  # by containers that go on running
+        called = set[tuple[str, str]]()  # by long-running containers
         for group in ("containers", "initContainers"):
             for container, read in zip(objects_in(spec.get(group)), _containers(template, group), strict=False):
                 settings = self._reader.settings(container, spec, template.namespace)
@@ -115,18 +121,19 @@ class References:
     def _of_init_container(
         self, settings: Settings, template: PodTemplate, container: str, called: Collection[tuple[str, str]]
     ) -> Iterator[Reference]:
-        """What it waits for, and what it alone names: a migration does not end without its database.
+        """Yield the references of an init container, marking those that block start-up.
 
-        That is not so where it may give up, or hands the name on in a file; nor for what others have *called*, as
-        containers often share all their variables.
+        These are the Services that it waits for, and those that only it names, as a migration needs its database. The
+        latter does not apply if the script tolerates failure or writes the name to a file. Nor does it apply to
+        Services *called* by other containers, because containers often share all their variables.
         """
         waits = list(self._awaited(settings, template, container))
         yield from waits
         awaited = {(wait.namespace, wait.name) for wait in waits}
-        hands_on, may_go_on = _WRITES.search(settings.command), waits or _MAY_GO_ON.search(settings.command)
+        writes_files, may_continue = _WRITES.search(settings.command), waits or _MAY_GO_ON.search(settings.command)
         for reference in self._of_container(settings, template):
             key = reference.namespace, reference.name
-            if reference.kind != ANSWER or key in called or hands_on or (may_go_on and key not in awaited):
+            if reference.kind != ANSWER or key in called or writes_files or (may_continue and key not in awaited):
                 yield reference
             elif key not in awaited:
                 why, group = f"{reference.why} in init container {container}", reference.group
@@ -135,7 +142,7 @@ class References:
     def _of_probes(
         self, container: Mapping[str, Any], settings: Settings, template: PodTemplate
     ) -> Iterator[Reference]:
-        """The Services that the commands of probes name."""
+        """Yield the references to Services in the commands of exec probes."""
         for probe in ("readinessProbe", "livenessProbe", "startupProbe"):
             words = ((container.get(probe) or {}).get("exec") or {}).get("command") or ()
             command = with_shell_variables(" ".join(map(str, words)), settings.variables)
@@ -144,27 +151,33 @@ class References:
                 yield from self._reference(host._replace(certain=False), template, probe, why)
 
     def _of_container(self, settings: Settings, template: PodTemplate) -> Iterator[Reference]:
+        """Yield the references in a container's variables, command line and mounted files."""
         variables = settings.variables
-        off = self._switched_off(variables)
+        disabled = self._switched_off(variables)
         for name, value in variables.items():
-            if value and not (off and self._words_of(name).startswith(off)):
+            if value and not (disabled and self._words_of(name).startswith(disabled)):
                 hosts = self._hosts_in(with_shell_variables(value, variables), name, template.namespace)
                 verb = "is" if len(hosts) == 1 else "includes"
                 yield from _as_members(
-                    [own for h in hosts for own in self._reference(h, template, name, f"{name} {verb} {h.name}")]
+                    [
+                        reference
+                        for h in hosts
+                        for reference in self._reference(h, template, name, f"{name} {verb} {h.name}")
+                    ]
                 )
         for host in self._hosts_in(settings.command, "", template.namespace) if settings.command else ():
             why = f"{host.setting} is {host.name}" if host.setting[:2] == "--" else f"command references {host.name}"
             yield from self._reference(host, template, COMMAND, why)
         for (_, key), text in settings.files.items():
-            # A file that is one word is a setting, as in a mounted Secret.
+            # A file with a single word is a setting, as in a mounted Secret.
             setting = key if len(text) < 300 and len(text.split()) == 1 else ""
             for host in self._hosts_in(with_shell_variables(text, variables), setting, template.namespace):
-                # Files are full of links to documentation: of other hosts only those of a cluster count.
-                own = host._replace(certain=host.certain and (".svc" in host.name or bool(host.port)))
-                yield from self._reference(own, template, key, f"file {key} references {host.name}")
+                # Files are full of documentation links, so an unknown host needs a port or a cluster DNS name.
+                mention = host._replace(certain=host.certain and (".svc" in host.name or bool(host.port)))
+                yield from self._reference(mention, template, key, f"file {key} references {host.name}")
 
     def _hosts_in(self, text: str, setting: str, namespace: str) -> Sequence[Host]:
+        """Return the hosts in *text*, including the Services named by ``*_SERVICE_HOST`` variables."""
         if (text, setting) not in self._hosts:
             self._hosts[text, setting] = host_names(text, setting)
         hosts = self._hosts[text, setting]
@@ -179,7 +192,7 @@ class References:
         return self._words[setting]
 
     def _switched_off(self, variables: Mapping[str, str]) -> tuple[str, ...]:
-        """How the variables of features begin that are off: ``MCP_`` beside ``MCP_ENABLED=false``."""
+        """Return the variable prefixes of disabled features, such as ``MCP_`` for ``MCP_ENABLED=false``."""
         features = []
         for name, value in variables.items():
             truth = _TRUTH.get(value.lower()) if len(value) < 6 else None
@@ -189,28 +202,37 @@ class References:
         return tuple(features)
 
     def _reference(self, host: Host, template: PodTemplate, setting: str, why: str) -> Iterator[Reference]:
-        """The reference that *host* is, if any."""
+        """Yield the reference for *host*, unless it is doubtful, the pod's own Service or the API server."""
         service = self.service_of(host, template.namespace)
         if service is None and not host.certain:
             return
         ports = {host.port} if host.port or service is None else {port.port for port in service.ports}
         is_telemetry = not TELEMETRY_PORTS.isdisjoint(ports) or _OF_TELEMETRY.search(self._words_of(host.setting))
-        kind = TELEMETRY if is_telemetry else DEGRADES if GOSSIP_SEED in self._words_of(host.setting) else ANSWER
+        if is_telemetry:
+            kind = TELEMETRY
+        else:
+            kind = DEGRADES if GOSSIP_SEED in self._words_of(host.setting) else ANSWER
         if service is None:
             if host.name != "kubernetes" and not host.name.startswith("kubernetes.default"):
                 yield Reference("", host.name, kind, why, setting)
         elif not service.selects(template) and (service.namespace, service.name) != _API:
-            # Without a cluster IP a caller names the port of the pods.
+            # Without a cluster IP, a caller names the pod's port.
             is_routed = _has_cluster_ip(host, service)
             port = next(
-                (own.port for own in service.ports if host.port == (own.port if is_routed else own.target_port)), 0
+                (
+                    service_port.port
+                    for service_port in service.ports
+                    if host.port == (service_port.port if is_routed else service_port.target_port)
+                ),
+                0,
             )
             yield Reference(service.namespace, service.name, kind, why, setting, pods=_pods(host, service), port=port)
 
     def service_of(self, host: Host, namespace: str) -> Service | None:
-        """The Service that *host* resolves to in pods of *namespace*: ``db``, ``db.shop.svc``, ``db-0.db.shop``.
+        """Return the Service that *host* resolves to for pods in *namespace*, or None.
 
-        Source: kubernetes/dns docs/specification.md, and the search list of a pod's resolv.conf.
+        Accepted forms include ``db``, ``db.shop.svc`` and ``db-0.db.shop``. Source: kubernetes/dns
+        docs/specification.md, and the search list in a pod's resolv.conf.
         """
         parts = host.name.split(".")
         is_full = "svc" in parts[2:4]
@@ -225,60 +247,61 @@ class References:
             service = self._of_member(parts[2], parts[1], is_pod=is_pod)
         if service and host.port and not host.certain and service.ports and _has_cluster_ip(host, service):
             has_port = any(host.port in (port.port, port.target_port) for port in service.ports)
-            return service if has_port else None  # as an image: postgres:16
+            return service if has_port else None  # otherwise it is an image, such as postgres:16
         return service
 
     def _of_member(self, namespace: str, name: str, *, is_pod: bool) -> Service | None:
-        """The Service before whose name stands that of an endpoint; *is_pod* says that it is no outside host.
+        """Return the Service *name* if ``<endpoint>.<name>`` resolves, or None.
 
-        CoreDNS answers these for a Service with a cluster IP, too: ``svc.Headless() || r.endpoint != ""`` in
-        findServices of plugin/kubernetes/kubernetes.go.
+        *is_pod* says that the host is known to be a pod and not an external name. CoreDNS also answers these names for
+        a Service with a cluster IP: ``svc.Headless() || r.endpoint != ""`` in findServices of
+        plugin/kubernetes/kubernetes.go.
         """
         service = self._services.get((namespace, name))
         return service if service and not service.external_name and (service.headless or is_pod) else None
 
     def _awaited(self, settings: Settings, template: PodTemplate, container: str) -> Iterator[Reference]:
-        """The Services without which an init container does not end."""
+        """Yield the Services that an init container waits for."""
         for wait in _waits(settings.command):
             for host in self._hosts_in(wait, "", template.namespace):
                 service = self.service_of(host, template.namespace)
                 if service is None or service.selects(template) or (service.namespace, service.name) == _API:
                     continue
-                # Only the names of headless Services and of pods cease to resolve without ready endpoints.
+                # Only the names of headless Services and pods stop resolving without ready endpoints.
                 resolves = _has_cluster_ip(host, service) or service.publish_not_ready_addresses
                 name_only, pods = resolves and bool(_LOOKUP.search(wait)), _pods(host, service)
                 why = f"init container {container} waits for {'the DNS name ' if name_only else ''}{host.name}"
                 yield Reference(service.namespace, service.name, START, why, COMMAND, pods=pods, name_only=name_only)
 
     def _guessed(self, template: PodTemplate, owner: str) -> Iterator[Reference]:
-        """``orders`` needs ``orders-db``: 33 of 33 were right in the applications that were measured."""
+        """Yield guesses such as ``orders`` needs ``orders-db``. All 33 were right in the measured applications."""
         for service in self._stores.get((template.namespace, _PROGRAM_END.sub("", owner)), ()):
             if not service.selects(template):
                 yield Reference(service.namespace, service.name, ANSWER, guess_why(service.name), guess=True)
 
 
 def _pods(host: Host, service: Service) -> tuple[str, ...]:
-    """The pod of *service* that *host* names; none where it names all."""
+    """Return the name of the pod of *service* that *host* names, as a tuple; empty if it names the whole Service."""
     first = host.name.partition(".")[0]
     return (first,) if first != service.name and _POD.fullmatch(first) else ()
 
 
 def _has_cluster_ip(host: Host, service: Service) -> bool:
-    """Whether *host* resolves to the address of *service* itself, and not to those of its pods."""
+    """Return True if *host* resolves to the cluster IP of *service* rather than to pod addresses."""
     return not service.headless and not _pods(host, service)
 
 
 def guess_why(service: str) -> str:
-    """The reason of a reference that is guessed."""
+    """Return the reason to show for a guessed reference."""
     return f"guessed from the name {service}"
 
 
 def _as_members(references: list[Reference]) -> list[Reference]:
-    """The *references* of one variable; as a group where their names differ in numbers only: ``kafka-0,kafka-1``."""
-    if len({own.name for own in references}) < 2:
+    """Group the *references* of one variable if their names differ only in digits, as in ``kafka-0,kafka-1``."""
+    if len({reference.name for reference in references}) < 2:
         return references
-    alike = {(own.namespace, own.kind, re.sub(r"\d+", "", own.name)) for own in references}
-    return [replace(own, group=own.setting) for own in references] if len(alike) == 1 else references
+    stems = {(reference.namespace, reference.kind, re.sub(r"\d+", "", reference.name)) for reference in references}
+    return [replace(reference, group=reference.setting) for reference in references] if len(stems) == 1 else references
 
 
 def _containers(template: PodTemplate, group: str) -> Sequence[Any]:
@@ -286,7 +309,7 @@ def _containers(template: PodTemplate, group: str) -> Sequence[Any]:
 
 
 def _waits(command: str) -> Iterator[str]:
-    """The parts of a *command* that are repeated until they succeed; a loop that may give up and go on is none."""
+    """Yield the parts of *command* that are retried until they succeed. A loop that can give up does not count."""
     for condition, body in _LOOP.findall(command):
         if condition.strip() in ("true", ":", "[ 1 ]"):
             yield from (body,) if len(_LEAVES.findall(body)) == 1 and not re.search(r"-g[et]\b|-eq\b", body) else ()
@@ -296,41 +319,48 @@ def _waits(command: str) -> Iterator[str]:
 
 
 def _each_once(references: Sequence[Reference]) -> list[Reference]:
-    """The first reference to each Service or host; one that is called stands for telemetry, and beside a wait."""
+    """Keep one start-up reference and one other reference per target. A call overrides telemetry."""
     first: dict[tuple[str, str, bool], Reference] = {}
-    waits = {(own.namespace, own.name) for own in references if own.kind == START}
-    for own in references:
-        key = own.namespace, own.name, own.kind == START
-        if own.kind == ANSWER and own.setting == COMMAND and key[:2] in waits:
+    waits = {(reference.namespace, reference.name) for reference in references if reference.kind == START}
+    for reference in references:
+        key = reference.namespace, reference.name, reference.kind == START
+        if reference.kind == ANSWER and reference.setting == COMMAND and key[:2] in waits:
             continue  # the wait itself
-        if key in first and first[key].name_only != own.name_only:
-            first[key] = first[key] if own.name_only else own
-        elif key not in first or (first[key].kind in (TELEMETRY, DEGRADES) and own.kind == ANSWER and not own.guess):
-            first[key] = own
-        elif first[key].pods and not own.guess and own.kind != TELEMETRY:
-            first[key] = replace(first[key], pods=tuple(dict.fromkeys(first[key].pods + own.pods)) if own.pods else ())
+        if key in first and first[key].name_only != reference.name_only:
+            first[key] = first[key] if reference.name_only else reference
+        elif key not in first or (
+            first[key].kind in (TELEMETRY, DEGRADES) and reference.kind == ANSWER and not reference.guess
+        ):
+            first[key] = reference
+        elif first[key].pods and not reference.guess and reference.kind != TELEMETRY:
+            first[key] = replace(
+                first[key], pods=tuple(dict.fromkeys(first[key].pods + reference.pods)) if reference.pods else ()
+            )
     return list(first.values())
 
 
-# ---- what a snapshot keeps ------------------------------------------------------------------------------------------
+# ---- references stored in a snapshot --------------------------------------------------------------------------------
 
 
 def _saved(template: PodTemplate) -> Saved:
+    """Decode the references that a snapshot stored in *template*; empty if there are none or they are invalid."""
     text = template.saved_needs or template.annotations.get(SAVED_NEEDS)
     try:
         saved = msgspec.json.decode(text, type=Saved) if text else Saved()
     except msgspec.DecodeError:
-        return Saved()  # not written by gxsim: the settings themselves tell what they can
+        return Saved()  # not written by gxsim, so fall back to the settings
     return (
-        saved if all(own.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for own in saved.references) else Saved()
+        saved
+        if all(reference.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for reference in saved.references)
+        else Saved()
     )
 
 
-def _with_saved(found: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:
-    """*found* and *saved* together; a variable that a manifest sets anew holds against the snapshot."""
-    wrong = {(own.namespace, own.name) for own in saved if own.kind == WRONG}
-    settings = {own.setting for own in found} - {COMMAND}
+def _with_saved(scanned: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:
+    """Merge the *scanned* references with the *saved* ones. A variable set in a manifest overrides the snapshot."""
+    excluded = {(reference.namespace, reference.name) for reference in saved if reference.kind == WRONG}
+    settings = {reference.setting for reference in scanned} - {COMMAND}
     return [
-        *(own for own in found if (own.namespace, own.name) not in wrong),
-        *(own for own in saved if own.kind != WRONG and own.setting not in settings),
+        *(reference for reference in scanned if (reference.namespace, reference.name) not in excluded),
+        *(reference for reference in saved if reference.kind != WRONG and reference.setting not in settings),
     ]

@@ -1,4 +1,4 @@
-"""Which connections between the pods and nodes of a run its network policies refuse, and when."""
+"""Which connections between pods and nodes the NetworkPolicies of a run deny, and when."""
 
 import math
 from bisect import bisect_right
@@ -20,17 +20,14 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import WEB_PORTS, Cluster, Service, ServicePort
 from gxsim.model.k8s.pod import PodTemplate
 
-Port = tuple[int | None, str]  # the number at a pod, None where it is not known, and the protocol
+Port = tuple[int | None, str]  # the container port (None if unknown) and the protocol
 ANY_PORT: Port = (None, "TCP")
 DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
 LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
 
 
 class Refusal(NamedTuple):
-    """A connection is refused from *from_s* to *to_s*, which may be infinite; it only may be unless that is certain.
-
-    The *verdict* says which of the two it is, and why.
-    """
+    """A period in which a connection is denied, or may be, as *verdict* says. *to_s* may be infinite."""
 
     from_s: float
     to_s: float
@@ -38,7 +35,7 @@ class Refusal(NamedTuple):
 
 
 class Period(NamedTuple):
-    """The *policies* that hold from *from_s* to *to_s*, and by key those *services* that are others at other times."""
+    """The *policies* in force from *from_s* to *to_s*, and by key the versions of the *services* that change."""
 
     from_s: float
     to_s: float
@@ -46,18 +43,18 @@ class Period(NamedTuple):
     services: Mapping[str, Service]
 
     def version_of(self, service: Service) -> Service:
-        """*service* as it is in this period."""
+        """Return *service* as it is during this period."""
         return self.services.get(service.key, service)
 
 
 class EndsOfState:
-    """The pods and nodes of *state* as policies see them; each is worked out once for each node that it is on."""
+    """Converts the pods and nodes of *state* into connection ends for policy evaluation, cached per pod and node."""
 
     def __init__(self, state: ClusterState):
         self._state, self._known = state, dict[tuple[int, int], End]()
 
     def __call__(self, pod: int, node: int = OUTSIDE) -> End:
-        """That of *pod*; with ``OUTSIDE`` that of a process of *node*, or without one of a host outside."""
+        """Return the end for *pod*. ``OUTSIDE`` means a process on *node*, or an external host without a node."""
         state = self._state
         key = pod, node if pod == OUTSIDE else int(state.pod_node[pod])
         if key not in self._known:
@@ -69,10 +66,10 @@ class EndsOfState:
 
 
 class Refusals:
-    """What the policies of the run of *timeline* refuse; falsy where nothing ever is.
+    """The NetworkPolicy denials during the run of *timeline*. Falsy if the run never has policies.
 
-    ``periods`` follow each other from 0 on, and ``change_times_s`` are the times between them: those at which policies,
-    labels of namespaces, or the selector or ports of a Service change.
+    ``periods`` are consecutive from time 0. ``change_times_s`` are their boundaries: the times at which policies,
+    namespace labels, or a Service's selector or ports change.
     """
 
     def __init__(self, timeline: Timeline):
@@ -84,15 +81,15 @@ class Refusals:
         return any(period.policies for period in self.periods)
 
     def at(self, time_s: float) -> Policies:
-        """The policies that hold at *time_s*."""
+        """Return the policies in force at *time_s*."""
         return self.period_at(time_s).policies
 
     def period_at(self, time_s: float) -> Period:
-        """The period that has *time_s*."""
+        """Return the period that contains *time_s*."""
         return self.periods[bisect_right(self.change_times_s, time_s)]
 
     def spans(self, keys: Collection[str]) -> list[Period]:
-        """The periods, joined where neither the policies change nor one of the Services with these *keys*."""
+        """Return the periods, merging neighbours with the same policies and versions of the Services in *keys*."""
         spans = self.periods[:1]
         for period in self.periods[1:]:
             last = spans[-1]
@@ -112,39 +109,42 @@ class Refusals:
         node: int = OUTSIDE,
         to_node: int = OUTSIDE,
     ) -> list[Refusal]:
-        """When a connection from one pod to *port* of another is refused, or may be; None is any port.
+        """Return the periods in which a connection from one pod to *port* of another is or may be denied.
 
-        The pod ``OUTSIDE`` is a process of *node* or *to_node*, and without that a user or a host outside.
+        A *port* of None means any port. The pod ``OUTSIDE`` means a process on *node* or *to_node*, or an external host
+        if that is ``OUTSIDE`` too.
         """
         if not self:
             return []
         return self.between_ends(self.end_of(caller_pod, node), self.end_of(target_pod, to_node), port, protocol)
 
     def between_ends(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> list[Refusal]:
-        """The same for any two ends, such as a host with a known address."""
+        """Return the periods in which a connection from *source* to *port* of *target* is or may be denied."""
         return self._refusals(lambda policies: policies.verdict(source, target, port, protocol))
 
     def matrix(
         self, callers: Sequence[int], targets: Sequence[int], port: int | None, protocol: str, time_s: float
     ) -> NDArray[np.bool_]:
-        """(callers, targets) True where a connection between these pods is allowed at *time_s*."""
+        """Return a (callers, targets) mask of the pod pairs that may connect at *time_s*."""
         if not (policies := self.at(time_s)) or not len(callers) or not len(targets):
             return np.ones((len(callers), len(targets)), bool)
         sources, ends = ([self.end_of(int(pod)) for pod in pods] for pods in (callers, targets))
         return policies.matrix(sources, ends, port, protocol)
 
-    def _refusals(self, ask: Callable[[Policies], Verdict]) -> list[Refusal]:
-        refusals = list[Refusal]()
+    def _refusals(self, evaluate: Callable[[Policies], Verdict]) -> list[Refusal]:
+        """Return the periods in which *evaluate* does not certainly allow a connection, merging equal neighbours."""
+        denials = list[Refusal]()
         for from_s, to_s, policies, _ in self.periods:
-            if not policies or ((verdict := ask(policies)).allowed and verdict.is_certain):
+            if not policies or ((verdict := evaluate(policies)).allowed and verdict.is_certain):
                 continue
-            if refusals and (refusals[-1].to_s, refusals[-1].verdict) == (from_s, verdict):
-                from_s = refusals.pop().from_s
-            refusals.append(Refusal(from_s, to_s, verdict))
-        return refusals
+            if denials and (denials[-1].to_s, denials[-1].verdict) == (from_s, verdict):
+                from_s = denials.pop().from_s
+            denials.append(Refusal(from_s, to_s, verdict))
+        return denials
 
 
 def _periods(timeline: Timeline) -> Iterator[Period]:
+    """Yield the periods between changes to policies or Services."""
     state, changes = timeline.state, list[tuple[float, Cluster]]()
     for time_s, (cluster, _) in timeline.objects.policies:
         if not changes or not have_same_policies(changes[-1][1], cluster):
@@ -161,23 +161,23 @@ def _periods(timeline: Timeline) -> Iterator[Period]:
         yield Period(from_s, to_s, policies, services)
 
 
-def have_same_policies(one: Cluster, other: Cluster) -> bool:
-    """Whether two clusters have the same network policies, and the same labels of namespaces for these to select."""
-    return one.network_policies == other.network_policies and (
-        not one.network_policies or one.namespaces == other.namespaces
+def have_same_policies(cluster: Cluster, other: Cluster) -> bool:
+    """Return True if two clusters have the same NetworkPolicies and, if there are any, the same namespaces."""
+    return cluster.network_policies == other.network_policies and (
+        not cluster.network_policies or cluster.namespaces == other.namespaces
     )
 
 
 def port_of(service: Service, template: PodTemplate) -> Port:
-    """Where a call of *service* arrives at a pod of *template*; of several the likeliest."""
+    """Return the most likely container port at which a call to *service* reaches a pod of *template*."""
     return ports_of(service, end_of_template(template))[0]
 
 
 def ports_of(service: Service, target: End, service_port: int = 0) -> list[Port]:
-    """The ports of *target* at which a call of *service* may arrive, the likeliest first; at least one.
+    """Return the ports of *target* that a call to *service* may reach, most likely first; never empty.
 
-    Without a *service_port* they are those that any caller or route names, else those that are for users. A
-    headless Service or an ExternalName may be called at a port that it does not list.
+    Without a *service_port*, the candidates are the ports that a caller or route names, or else the user-facing ones. A
+    headless or ExternalName Service can be called on a port that it does not list.
     """
     is_listed = any(port.port == service_port for port in service.ports)
     if service_port and (service.external_name or (service.headless and not is_listed)):
@@ -193,15 +193,17 @@ def lookup_ports(service: Service, server: End) -> list[Port]:
 
 
 def _called(service: Service, service_port: int) -> list[ServicePort]:
+    """Return the Service ports that a call to *service_port* (0 if unknown) may use, most likely first."""
     ports = service.ports
-    if stated := [port for port in ports if port.port == service_port]:
-        return stated[:1]
+    if matching := [port for port in ports if port.port == service_port]:
+        return matching[:1]
     named = [port for port in ports if port.port in service.called_ports or port.name in service.called_ports]
     for_users = [port for port in named or ports if port.is_for_users]
     return sorted(for_users or named or ports, key=lambda port: port.port not in WEB_PORTS)
 
 
 def _number(port: ServicePort, target: End) -> int | None:
+    """Resolve the ``targetPort`` of *port* to a number on *target*; None if it has no port with that name."""
     if isinstance(port.target_port, int):
         return port.target_port
     return next((number for *name, number in target.named_ports if name == [port.target_port, port.protocol]), None)

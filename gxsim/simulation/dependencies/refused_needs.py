@@ -1,4 +1,4 @@
-"""Which dependencies the network policies of a state refuse now, and which they may wherever the pods run."""
+"""Which dependencies the NetworkPolicies of a state deny now, and which they could deny under any placement."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
@@ -29,81 +29,91 @@ from gxsim.simulation.dependencies.graph import (
 from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL
 from gxsim.simulation.dependencies.workloads import Workloads, workloads_of_pods
 
-NEEDS_AT_ONCE = 1_000  # chosen: the matrix of their ends grows with the square
+NEEDS_AT_ONCE = 1_000  # the matrix of a batch grows quadratically
 
 
 class RefusedNeeds:
-    """Holds the dependencies of *calls* against the policies of its state, whose *workloads* these are."""
+    """Checks the dependencies in *calls* against the NetworkPolicies of its state."""
 
     def __init__(self, calls: Calls, workloads: Workloads):
         self._calls, self._graph, self._workloads = calls, calls.graph, workloads
         self._policies = policies_of(calls.state.cluster)
         self._ever, self._now = cache(self._ends_ever), cache(self._ends_now)
         self._pods: dict[Vertex, list[int]] = {}
-        of_pods = workloads_of_pods(calls.state, calls.graph)
+        pod_workloads = workloads_of_pods(calls.state, calls.graph)
         for pod in np.flatnonzero(calls.state.pod_active).tolist():
-            self._pods.setdefault(of_pods[pod], []).append(pod)
+            self._pods.setdefault(pod_workloads[pod], []).append(pod)
 
     def refusable(self) -> Iterator[Dependency]:
-        """The dependencies of which a connection may be refused, with any pods of their workloads on any nodes."""
-        needs = [need for need in self._graph.dependencies if self._calls.callers(need)]
-        for first in range(0, len(needs), NEEDS_AT_ONCE):
-            yield from self._not_always_open(needs[first : first + NEEDS_AT_ONCE])
+        """Yield the dependencies with a connection that could be denied for some pods on some nodes."""
+        dependencies = [dependency for dependency in self._graph.dependencies if self._calls.callers(dependency)]
+        for first in range(0, len(dependencies), NEEDS_AT_ONCE):
+            yield from self._not_always_open(dependencies[first : first + NEEDS_AT_ONCE])
 
-    def _not_always_open(self, needs: Sequence[Dependency]) -> Iterator[Dependency]:
-        """The same of some *needs*, from one matrix of all their ends."""
+    def _not_always_open(self, dependencies: Sequence[Dependency]) -> Iterator[Dependency]:
+        """Yield the deniable ones among *dependencies*, using one port matrix for the whole batch."""
         calls = self._calls
-        sources = [[end for caller in calls.callers(need) for end in self._ever(caller)] for need in needs]
-        targets = [[*self._ever(self._graph.called(need)[0]), *calls.hosts(need)] for need in needs]
+        sources = [
+            [end for caller in calls.callers(dependency) for end in self._ever(caller)] for dependency in dependencies
+        ]
+        targets = [
+            [*self._ever(self._graph.called(dependency)[0]), *calls.hosts(dependency)] for dependency in dependencies
+        ]
         rows, columns = (_numbered(chain.from_iterable(ends)) for ends in (sources, targets))
         if not (self._policies and rows and columns):
             return
         codes, ports = self._policies.port_matrix(list(rows), list(columns))
-        for need, callers, called in zip(needs, sources, targets, strict=True):
-            asked = ((columns[end], port) for end in called for port in calls.ports(need, end))
+        for dependency, callers, called in zip(dependencies, sources, targets, strict=True):
+            asked = ((columns[end], port) for end in called for port in calls.ports(dependency, end))
             if not all(ports[codes[rows[end], column]].allow(*port) for column, port in asked for end in callers):
-                yield need
+                yield dependency
 
     def refused(self, dependency: Dependency) -> RefusedNeed | None:
-        """What the policies make of *dependency* with the pods that are there; a workload without has its template."""
+        """Describe how the policies deny *dependency* for the current pods; None if they allow it.
+
+        A workload without pods is represented by its template.
+        """
         calls, (target, names) = self._calls, self._graph.called(dependency)
-        behind = self._now(target)
-        ends = [*([end for end in behind if end.pod in names] or behind), *calls.hosts(dependency)]
+        target_ends = self._now(target)
+        ends = [*([end for end in target_ends if end.pod in names] or target_ends), *calls.hosts(dependency)]
         callers = calls.callers(dependency)
-        found = [(c, calls.refused(self._policies, dependency, c, self._now(c), ends)) for c in callers]
-        caller, refused = max(found, key=lambda pair: pair[1].state if pair[1] else 0)
-        if refused is None:
+        denials = [(c, calls.refused(self._policies, dependency, c, self._now(c), ends)) for c in callers]
+        caller, denial = max(denials, key=lambda pair: pair[1].state if pair[1] else 0)
+        if denial is None:
             return None
         backends = self._graph.backends.get(target, ())
         if len(backends) == 1 and self._now(backends[0]) == ends:
-            return refused._replace(reached=() if refused.state == FAILS else tuple(backends))
+            return denial._replace(reached=() if denial.state == FAILS else tuple(backends))
         reached = (
             backend
             for backend in backends
             if (calls.states(self._policies, dependency, self._now(caller), self._now(backend)) != FAILS).any()
         )
-        return refused._replace(reached=tuple(reached))
+        return denial._replace(reached=tuple(reached))
 
     def notes_on_webhooks(self) -> Iterator[Note]:
-        """The webhooks behind policies, where it is not known from where the API server calls them."""
-        for need in self._graph.dependencies:
-            if need.source.kind == WEBHOOK and not self._calls.callers(need):
-                verdicts = (self._policies.verdict(End(), end, None) for end in self._ever(need.target))
+        """Yield a note for each webhook behind policies whose calling API server has no known address."""
+        for dependency in self._graph.dependencies:
+            if dependency.source.kind == WEBHOOK and not self._calls.callers(dependency):
+                verdicts = (self._policies.verdict(End(), end, None) for end in self._ever(dependency.target))
                 if not all(verdict.allowed and verdict.is_certain for verdict in verdicts):
                     reason = "the API server runs outside the cluster; NetworkPolicies are assumed to allow its traffic"
-                    yield Note(category=NOT_MODELLED, subject=need.source.title, reason=reason, about=ABOUT_SERVICES)
+                    yield Note(
+                        category=NOT_MODELLED, subject=dependency.source.title, reason=reason, about=ABOUT_SERVICES
+                    )
 
     def _behind(self, vertex: Vertex) -> list[Vertex]:
-        """The workloads whose pods are those of *vertex*."""
+        """Return the workloads that provide the pods of *vertex*."""
         if vertex.kind == GROUP:
-            needs = (need for source in self._graph.needed_by(vertex) for need in self._graph.needs(source))
-            members = (d.source for d in needs if (d.target, d.origin, d.is_direct) == (vertex, FROM_OBJECTS, True))
+            edges = (edge for source in self._graph.needed_by(vertex) for edge in self._graph.needs(source))
+            members = (d.source for d in edges if (d.target, d.origin, d.is_direct) == (vertex, FROM_OBJECTS, True))
             return [member for member in members if member in self._graph.workloads]
         return [vertex] if vertex in self._graph.workloads else list(self._graph.backends.get(vertex, ()))
 
     def _without_pods(self, vertex: Vertex) -> list[End]:
+        """Return the ends of *vertex* that are node processes or external users."""
         calls = self._calls
-        nodes = (need.target.name for need in self._graph.needs(vertex)) if vertex.kind == GROUP else ()
+        nodes = (edge.target.name for edge in self._graph.needs(vertex)) if vertex.kind == GROUP else ()
         rows = [*calls.nodes(vertex), *(calls.state.node_index[name] for name in nodes)]
         return [calls.end_of(OUTSIDE, row) for row in ([OUTSIDE] if vertex == USERS else rows)]
 
@@ -112,12 +122,12 @@ class RefusedNeeds:
         return [*dict.fromkeys(map(end_of_template, templates)), *self._without_pods(vertex)]
 
     def _ends_now(self, vertex: Vertex) -> list[End]:
-        calls, behind = self._calls, self._behind(vertex)
-        pods = [pod for workload in behind for pod in self._pods.get(workload, ())]
+        calls, workloads = self._calls, self._behind(vertex)
+        pods = [pod for workload in workloads for pod in self._pods.get(workload, ())]
         if vertex.kind == SERVICE and pods:
             is_selected = selected(calls.state, calls.services[vertex.key])
             pods = [pod for pod in pods if is_selected[pod]]
-        templates = (self._workloads.templates[workload][0] for workload in behind)
+        templates = (self._workloads.templates[workload][0] for workload in workloads)
         return [*(map(calls.end_of, pods) if pods else map(end_of_template, templates)), *self._without_pods(vertex)]
 
 
@@ -125,14 +135,14 @@ def _numbered(ends: Iterable[End]) -> dict[End, int]:
     return {end: number for number, end in enumerate(dict.fromkeys(ends))}
 
 
-def is_disproved(dependency: Dependency, refused: RefusedNeed) -> bool:
-    """Whether *dependency* is only inferred and cannot be a need, as its source runs with all its calls *refused*."""
+def is_disproved(dependency: Dependency, denial: RefusedNeed) -> bool:
+    """Return True if *dependency* is only inferred and must be wrong, as its source runs with all calls denied."""
     is_lookup = dependency.target == DNS and dependency.kind == START and not dependency.is_certain
-    return refused.state == FAILS and (dependency.origin == INFERRED or is_lookup)
+    return denial.state == FAILS and (dependency.origin == INFERRED or is_lookup)
 
 
 class RefusedAtStart(NamedTuple):
-    """*why* a stated need of *source* is refused from the start, and whether that *fails* by it."""
+    """A declared dependency of *source* that is denied from the start: *why*, and whether the source *fails*."""
 
     source: Vertex
     why: str
@@ -140,32 +150,36 @@ class RefusedAtStart(NamedTuple):
 
 
 def refused_and_stated(graph: Graph) -> Iterator[tuple[Dependency, RefusedNeed]]:
-    """The stated needs of *graph* that are refused for certain, and the lookups of what has any."""
-    for need, refused in graph.restrictions.refused.items():
-        is_stated = need.is_certain or (need.target == DNS and graph.first_lookup(need.source) is not None)
-        if is_stated and refused.state != MAY_FAIL:
-            yield need, refused
+    """Yield the declared dependencies that are certainly denied at the start, including their DNS lookups."""
+    for dependency, denial in graph.restrictions.refused.items():
+        is_declared = dependency.is_certain or (
+            dependency.target == DNS and graph.first_lookup(dependency.source) is not None
+        )
+        if is_declared and denial.state != MAY_FAIL:
+            yield dependency, denial
 
 
 def refused_at_start(graph: Graph) -> list[RefusedAtStart]:
-    """Those that are ``refused_and_stated``, each reason once."""
-    found: dict[str, RefusedAtStart] = {}
-    for need, refused in refused_and_stated(graph):
-        is_vital = need.is_certain and need.kind in (ANSWER, START, READY, ALIVE) and not need.group
-        one = RefusedAtStart(need.source, refused.why, is_vital and refused.state == FAILS)
-        found[one.why] = max(found.get(one.why, one), one, key=lambda own: own.fails)
-    return list(found.values())
+    """Summarise the declared dependencies that are denied at the start, with one entry per reason."""
+    by_reason: dict[str, RefusedAtStart] = {}
+    for dependency, denial in refused_and_stated(graph):
+        is_vital = dependency.is_certain and dependency.kind in (ANSWER, START, READY, ALIVE) and not dependency.group
+        entry = RefusedAtStart(dependency.source, denial.why, is_vital and denial.state == FAILS)
+        by_reason[entry.why] = max(by_reason.get(entry.why, entry), entry, key=lambda candidate: candidate.fails)
+    return list(by_reason.values())
 
 
-def notes_on_refusals(refused: Mapping[Dependency, RefusedNeed], removed: Iterable[Dependency]) -> Iterator[Note]:
-    """What is taken of the dependencies that are *refused* at the start, or may be, and of those *removed* for it."""
+def notes_on_refusals(denied: Mapping[Dependency, RefusedNeed], removed: Iterable[Dependency]) -> Iterator[Note]:
+    """Yield the assumptions about *removed* inferred edges, and about uncertain denials in *denied*."""
     for dependency in removed:
         subject = f"{dependency.source.key} does not depend on {dependency.target.key}"
         reason = "the dependency is only inferred, and a NetworkPolicy denies it"
         if dependency.kind != TELEMETRY and dependency.target != DNS:
             is_inside = dependency.target.kind == SERVICE
             yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES, first=is_inside)
-    for dependency, one in refused.items():
-        if one.state == MAY_FAIL and dependency.is_certain:
+    for dependency, denial in denied.items():
+        if denial.state == MAY_FAIL and dependency.is_certain:
             subject = f"whether {dependency.source.key} can reach {dependency.target.title}"
-            yield Note(category=UNKNOWN, subject=subject, reason=f"assumed reachable; {one.why}", about=ABOUT_SERVICES)
+            yield Note(
+                category=UNKNOWN, subject=subject, reason=f"assumed reachable; {denial.why}", about=ABOUT_SERVICES
+            )

@@ -1,4 +1,8 @@
-"""Why an object does not work: the chain from it, through what it needs, to what failed first."""
+"""Root cause analysis: trace an unhealthy object through its dependencies to what failed first.
+
+A root cause is a node, a whole zone or failure domain, a cut or slow link, a full or slow disk, a NetworkPolicy, or a
+workload whose pods fail by themselves. Start with ``RootCauseFinder.chain``.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -50,17 +54,20 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
 
-OF_EVENTS = {  # what an Event of a pod says of why it stops, by its reason
+OF_EVENTS = {  # why a pod stops, by Event reason
     "OOMKilling": Reason(ReasonCode.IS_OOM_KILLED),
     "Evicted": Reason(ReasonCode.IS_EVICTED),
     "Preempted": Reason(ReasonCode.IS_PREEMPTED),
     "TaintManagerEviction": Reason(ReasonCode.IS_EVICTED_BY_TAINT),
 }
-RECENT_S = 3600.0  # within which an Event leads to the end of a pod: longer than any usual grace period
+RECENT_S = 3600.0  # how long before a pod stops an Event can explain it; longer than any usual grace period
 
 
 class CausalStep(NamedTuple):
-    """*vertex* has *state* since *since_s*, for this *reason*; the next step is about the target of *dependency*."""
+    """One link in a causal chain: *vertex* has had *state* since *since_s* for this *reason*.
+
+    If *dependency* is set, the next step is about its target.
+    """
 
     vertex: Vertex
     state: int
@@ -70,7 +77,10 @@ class CausalStep(NamedTuple):
 
 
 class _Next(NamedTuple):
-    """What to say of an object, and which one to ask next about which time, unless that is the *last* reason."""
+    """A candidate explanation: its *reason*, and the *vertex* and *time_s* to examine next.
+
+    The chain ends here if *vertex* is None, or with the step *last* if that is set.
+    """
 
     reason: Reason
     vertex: Vertex | None = None
@@ -80,7 +90,7 @@ class _Next(NamedTuple):
 
 
 class FirstCauses:
-    """Chains of causes in the run of *health*."""
+    """Traces outages in the run of *health* to their root causes."""
 
     def __init__(self, health: Health):
         self.health, self.own, self.states = health, health.own, health.states
@@ -89,12 +99,13 @@ class FirstCauses:
         self._known: dict[tuple[Vertex, float], Iterator[_Next]] = {}
 
     def chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
-        """Why *vertex* does not work at *time_s*; the last reason is the first cause. Empty where it works."""
+        """Return the steps from *vertex* to its root cause at *time_s*; empty if it is healthy."""
         if self.health.missing_data(vertex).at(time_s) > self.states.of(vertex).at(time_s):
             return self._missing_data_chain(vertex, time_s)
         return self._graph_chain(vertex, time_s)
 
     def _missing_data_chain(self, service: Vertex, time_s: float) -> list[CausalStep]:
+        """Return the chain for a Service that lacks a pod with unreplicated data."""
         pods = self.health.unreplicated_pods[service]
         since_s, name = min((steps.since_s(time_s), name) for name, steps in pods.items() if steps.at(time_s))
         times_s, rows = self.own.stops(service)
@@ -104,11 +115,12 @@ class FirstCauses:
         return [step, *self._graph_chain(cause.vertex or self.own.pod_workloads[pod], cause.time_s or since_s)]
 
     def _graph_chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
+        """Search the dependency graph for the chain from *vertex* to its root cause at *time_s*."""
         if not self.states.of(vertex).at(time_s):
             return []
         chain, seen = list[CausalStep](), {vertex}
         choices = [(vertex, time_s, self._causes(vertex, time_s))]
-        while choices:  # depth first: a cycle of needs explains nothing, so that another way is tried
+        while choices:  # depth first; a dependency cycle explains nothing, so backtrack
             vertex, time_s, causes = choices[-1]
             cause = next((c for c in causes if c.vertex not in seen or not c.dependency), None)
             del chain[len(choices) - 1 :]
@@ -131,7 +143,7 @@ class FirstCauses:
         ]
 
     def of_need(self, dependency: Dependency, time_s: float) -> list[CausalStep]:
-        """Why the source of *dependency* lacks its target at *time_s*; empty where not all of its pods do."""
+        """Return the chain that explains why *dependency* is unmet at *time_s*; empty unless it is for all pods."""
         steps = self.states.of_target(dependency)
         if steps.at(time_s) != FAILS:
             return []
@@ -140,19 +152,27 @@ class FirstCauses:
         return [CausalStep(dependency.source, FAILS, steps.since_s(time_s), cause.reason, dependency), *further]
 
     def cut_of(self, chain: Sequence[CausalStep]) -> str:
-        """``the fault cut keeps shop/web from shop/db`` where *chain* ends in such a cut; else empty."""
-        need, first = chain[-2].dependency if len(chain) > 1 else None, chain[-1].vertex
-        if need is None or not (first.kind == LINK or first.kind.endswith("NetworkPolicy")):
+        """Describe the partition or NetworkPolicy that is the root cause of *chain*; "" for any other cause.
+
+        An example is ``fault cut blocks shop/web from reaching shop/db``.
+        """
+        dependency, root_cause = chain[-2].dependency if len(chain) > 1 else None, chain[-1].vertex
+        if dependency is None or not (root_cause.kind == LINK or root_cause.kind.endswith("NetworkPolicy")):
             return ""
         time_s = max(chain[-2].since_s, chain[-1].since_s)
-        if (severed := self.health.cut(need, time_s)) is None or severed.directly.at(time_s) != FAILS:
+        if (block := self.health.cut(dependency, time_s)) is None or block.directly.at(time_s) != FAILS:
             return ""
-        target = f"a quorum of {need.target.key}" if need.target.kind == GROUP else TITLES.get(need.target)
-        what = "fault" if first.kind == LINK else "NetworkPolicy"
-        return f"{what} {first.key} blocks {severed.caller.key} from reaching {target or need.target.key}"
+        target = (
+            f"a quorum of {dependency.target.key}" if dependency.target.kind == GROUP else TITLES.get(dependency.target)
+        )
+        noun = "fault" if root_cause.kind == LINK else "NetworkPolicy"
+        return f"{noun} {root_cause.key} blocks {block.caller.key} from reaching {target or dependency.target.key}"
 
     def by_needs_of_pods(self, pods: Sequence[int], time_s: float) -> Reason | None:
-        """The need for whose lack the last of *pods* ceased to answer until *time_s*; None where it was none."""
+        """Return the dependency failure that stopped the last of *pods* to stop by *time_s*.
+
+        Return None if none of them stopped, or the cause was not a dependency.
+        """
         times_s, rows, step = self.own.answering_of(pods)
         stops = (step < 0) & (times_s <= time_s)
         if not stops.any():
@@ -163,22 +183,26 @@ class FirstCauses:
         return cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod]) if cause.dependency else None
 
     def _causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
-        """What explains the state of *vertex* at *time_s*, the best explanation first; many chains ask the same."""
+        """Iterate over the explanations of *vertex* at *time_s*, best first. Cached, as chains overlap."""
         self._known[vertex, time_s], causes = tee(self._known.get((vertex, time_s)) or self._all_causes(vertex, time_s))
         return causes
 
     def _all_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
-        own, by_needs = self.own(vertex), int(self.states.by_needs(vertex).at(time_s))
-        state = int(own.at(time_s))
-        if by_needs > state or by_needs == state == DEGRADED or (by_needs == FAILS and vertex == CONTROL_PLANE):
-            yield from self._of_needs(vertex, time_s, by_needs)
-        if state >= by_needs:
-            cause = self._of_itself(vertex, own.since_s(time_s) if state else time_s, fails=state == FAILS)
+        intrinsic, dependency_state = self.own(vertex), int(self.states.by_needs(vertex).at(time_s))
+        state = int(intrinsic.at(time_s))
+        if (
+            dependency_state > state
+            or dependency_state == state == DEGRADED
+            or (dependency_state == FAILS and vertex == CONTROL_PLANE)
+        ):
+            yield from self._of_needs(vertex, time_s, dependency_state)
+        if state >= dependency_state:
+            cause = self._of_itself(vertex, intrinsic.since_s(time_s) if state else time_s, fails=state == FAILS)
             yield cause
             yield _Next(cause.reason)
 
     def _of_needs(self, vertex: Vertex, time_s: float, state: int) -> Iterator[_Next]:
-        """The dependencies that give *vertex* its *state*, those whose target failed first before the others."""
+        """Yield a cause for each dependency that puts *vertex* in *state*, worst and earliest failure first."""
         states, failing = self.states, list[Dependency]()
         for group in states.groups(vertex):
             if states.effect(group).at(time_s) < state:
@@ -202,49 +226,51 @@ class FirstCauses:
         return -int(target.at(time_s)), target.since_s(time_s), bool(self.own(dependency.target).at(time_s) != FAILS)
 
     def _through(self, dependency: Dependency, time_s: float, reason: Reason) -> _Next:
-        if refused := self._by_policy(dependency, time_s):
-            return refused._replace(reason=reason.also(refused.reason))
-        severed = self.health.cut(dependency, time_s)
+        """Follow *dependency* to the policy or partition that blocks it, or else to its target."""
+        if denial := self._by_policy(dependency, time_s):
+            return denial._replace(reason=reason.also(denial.reason))
+        block = self.health.cut(dependency, time_s)
         if (
-            severed is not None
-            and isinstance(severed.cut, Partition)
+            block is not None
+            and isinstance(block.cut, Partition)
             and self.states.of(dependency.target).at(time_s) != FAILS
         ):
-            is_direct = severed.directly.at(time_s) == FAILS
+            is_direct = block.directly.at(time_s) == FAILS
             onward = self.health.graph.onward_needs(dependency)
-            if onward and not is_direct and all(self.health.cut(need, time_s) for need in onward):
+            if onward and not is_direct and all(self.health.cut(edge, time_s) for edge in onward):
                 return _Next(reason, dependency.target, time_s, dependency)
             code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if is_direct else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
             if dependency.target.kind == GROUP and not (dependency.caller and is_direct):
                 code = ReasonCode.NO_QUORUM_ON_THIS_SIDE
             reason = reason.wrap(code, reason.object, caller=dependency.caller.title if dependency.caller else "it")
-            return _Next(reason, Vertex(LINK, "", severed.cut.cut.fault), time_s, dependency)
+            return _Next(reason, Vertex(LINK, "", block.cut.cut.fault), time_s, dependency)
         return _Next(reason, dependency.target, time_s, dependency)
 
     def _by_policy(self, dependency: Dependency, time_s: float) -> _Next | None:
-        """The policy that refuses *dependency*, unless its target is worse by itself, or has been so for longer."""
-        severed, target = self.health.cut(dependency, time_s), self.states.of(dependency.target)
-        if severed is None or (refused := self.health.refused(dependency, time_s)) is None:
+        """Return the policy that denies *dependency* as the cause; None if its target is worse or failed earlier."""
+        block, target = self.health.cut(dependency, time_s), self.states.of(dependency.target)
+        if block is None or (denial := self.health.refused(dependency, time_s)) is None:
             return None
-        state, since_s = int(severed.directly.at(time_s)), severed.directly.since_s(time_s)
+        state, since_s = int(block.directly.at(time_s)), block.directly.since_s(time_s)
         if target.at(time_s) >= max(state, MAY_FAIL) and (
             target.at(time_s) > state or target.since_s(time_s) < since_s
         ):
             return None
         code = ReasonCode.POLICY_MAY_DENY if state == MAY_FAIL else ReasonCode.POLICY_DENIES
-        denies = _with_note(Reason(code, dependency.target.title), refused.source)
-        last = CausalStep(refused.policy, state, since_s, denies)
+        denies = _with_note(Reason(code, dependency.target.title), denial.source)
+        last = CausalStep(denial.policy, state, since_s, denies)
         return _Next(
-            Reason(ReasonCode.VERBATIM, dependency.target.title, {"message": refused.why}),
-            refused.policy,
+            Reason(ReasonCode.VERBATIM, dependency.target.title, {"message": denial.why}),
+            denial.policy,
             time_s,
             dependency,
             last,
         )
 
-    # ---- what fails by itself -----------------------------------------------------------------------------------
+    # ---- intrinsic failures -------------------------------------------------------------------------------------
 
     def _of_itself(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
+        """Explain the intrinsic state that *vertex* entered at *since_s*: down if *fails*, else degraded."""
         if vertex.kind == ENTRY:
             entered = self.own.entries.node(vertex, since_s)
             code = ReasonCode.ALL_USERS_ENTER_AT if fails else ReasonCode.SOME_USERS_ENTER_AT
@@ -256,7 +282,7 @@ class FirstCauses:
         if vertex.kind == GROUP and (links := self.own.voter_links.get(vertex)) and (why := links.why_apart(since_s)):
             return _Next(_WHAT[GROUP][fails].wrap(ReasonCode.BECAUSE, other=why))
         if vertex.kind == SLOW_DISK:
-            slow = next(one for one in self.timeline.degradations if one.fault == vertex.name)
+            slow = next(degradation for degradation in self.timeline.degradations if degradation.fault == vertex.name)
             return _Next(Reason(ReasonCode.SLOW_WRITES, details={"delay_s": slow.amount}))
         if vertex.kind in (ZONE, DOMAIN, VOLUME) or (vertex.kind == GROUP and not self.own.pods(vertex)):
             return self._of_nodes(vertex, since_s, fails=fails)
@@ -273,14 +299,14 @@ class FirstCauses:
         if vertex == CONTROL_PLANE:
             fault = self._fault(since_s, effects=(Effect.STOPS_COMPONENTS, Effect.STOPS_ETCD, Effect.SLOWS_DOWN))
             roles = control_plane_roles(self.state, self.health.model)
-            servers = (Vertex(NODE, "", self.state.nodes[row].name) for row in roles.api_servers)
-            if fault is None and (node := self.own.last_down(servers, since_s)):
+            control_plane_nodes = (Vertex(NODE, "", self.state.nodes[row].name) for row in roles.api_servers)
+            if fault is None and (node := self.own.last_down(control_plane_nodes, since_s)):
                 return _Next(Reason(ReasonCode.CONTROLLERS_RAN_ON, node.name), node, since_s)
             return _Next(_with_fault(Reason(ReasonCode.CONTROL_PLANE_DOWN), fault))
         return self._of_pods(vertex, since_s, fails=fails)
 
     def _of_elections(self, group: Vertex, since_s: float) -> _Next:
-        """Of a group whose majority keeps no leader: of the faults that its members feel, the one that began last."""
+        """Explain why a group with quorum has no leader: the latest fault that affects its members."""
         members = self.own.members(group)
         change = np.searchsorted(members.times_s, since_s, side="right") - 1
         node, pod = members.node[change], members.pod[change]
@@ -290,36 +316,43 @@ class FirstCauses:
                 return bool(fault.near.has(node, pod).any())
             return bool(fault.meets(node[:, None], pod[:, None], node, pod).any())
 
-        begun = [one for one in self.timeline.degradations if one.action in FELT and one.begin_s <= since_s]
-        felt = [one for one in begun if since_s < one.end_s and is_felt(one)]
-        if not felt:
+        begun = [
+            degradation
+            for degradation in self.timeline.degradations
+            if degradation.action in FELT and degradation.begin_s <= since_s
+        ]
+        relevant = [degradation for degradation in begun if since_s < degradation.end_s and is_felt(degradation)]
+        if not relevant:
             return _Next(
                 Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.ELECTION_TIMEOUT))
             )
-        code = ReasonCode.MEMBER_LINKS_CUT if felt[-1].severs else ReasonCode.MEMBER_LINKS_DEGRADED
-        if felt[-1].action == DISK_SLOW:
+        code = ReasonCode.MEMBER_LINKS_CUT if relevant[-1].severs else ReasonCode.MEMBER_LINKS_DEGRADED
+        if relevant[-1].action == DISK_SLOW:
             code = ReasonCode.MEMBER_DISKS_SLOW
         reason = Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(code))
-        return _Next(reason, vertex_of_fault(felt[-1]), since_s)
+        return _Next(reason, vertex_of_fault(relevant[-1]), since_s)
 
-    def _of_space(self, vertex: Vertex, since_s: float, what: Reason) -> _Next:
-        """Of a disk or a network volume without room: the standby that is away, if the WAL kept for it fills that."""
+    def _of_space(self, vertex: Vertex, since_s: float, symptom: Reason) -> _Next:
+        """Explain a full disk or network volume. If WAL retained for a standby fills it, follow the standby."""
         state, node = self.state, self.state.node_index.get(vertex.name) if vertex.kind == DISK else None
         fillings = state.records.take(Slots).fillings(since_s)
-        claims = {c for f in fillings if f.primary.node == node or f.primary.claim == vertex.key for c in f.standbys}
+        standby_pvcs = {
+            c for f in fillings if f.primary.node == node or f.primary.claim == vertex.key for c in f.standbys
+        }
         times_s, pods, steps = self.own.answering
-        stops = (steps < 0) & (times_s <= since_s) & bool(claims)
+        stops = (steps < 0) & (times_s <= since_s) & bool(standby_pvcs)
         for stopped_s, pod in sorted(zip(times_s[stops].tolist(), pods[stops].tolist(), strict=True), reverse=True):
             template = state.templates[state.pod_template[pod]]
-            if any(key in claims for key in template.claim_keys):
+            if any(key in standby_pvcs for key in template.claim_keys):
                 cause = self._of_pod(pod, stopped_s)
                 wal = cause.reason.wrap(ReasonCode.FILLED_BY_WAL, state.pod_names[pod])
-                reason = what.wrap(ReasonCode.BECAUSE, other=wal)
+                reason = symptom.wrap(ReasonCode.BECAUSE, other=wal)
                 following = cause.vertex or self.own.pod_workloads[pod]
                 return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
-        return _Next(what)
+        return _Next(symptom)
 
     def _of_node(self, node: Vertex, since_s: float) -> _Next:
+        """Explain a cordoned, partitioned or failed node, following a failure of its whole domain or zone."""
         if self.own(node).at(since_s) != FAILS:
             fault = self._fault(since_s, node.name)
             return _Next(
@@ -339,36 +372,32 @@ class FirstCauses:
         return _Next(_with_fault(Reason(ReasonCode.NODE_DOWN, "it"), fault))
 
     def _of_nodes(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
-        """Of a zone, a volume, or a consensus group whose members run on nodes."""
+        """Explain the state of a zone, failure domain, volume, or consensus group that runs on nodes."""
         if vertex.kind == VOLUME and not fails and self.own.full_claim(vertex).at(since_s):
             return self._of_space(vertex, since_s, Reason(ReasonCode.FULL))
         nodes, node = self.own.nodes(vertex), self.own.lost_node(vertex, since_s)
         if vertex.kind in (ZONE, DOMAIN):
-            return (
-                _Next(Reason(ReasonCode.ALL_NODES_DOWN))
-                if fails
-                else _Next(Reason(ReasonCode.SOME_NODES_DOWN), node, since_s)
-            )
+            if fails:
+                return _Next(Reason(ReasonCode.ALL_NODES_DOWN))
+            return _Next(Reason(ReasonCode.SOME_NODES_DOWN), node, since_s)
         if vertex.kind == GROUP:
-            what = _WHAT[GROUP][fails]
+            symptom = _WHAT[GROUP][fails]
             if node is None:
-                return _Next(what)
-            return _Next(what.wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s)
+                return _Next(symptom)
+            return _Next(symptom.wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s)
         lost = self.own.lost_volumes.get(vertex.key, ())
-        if node is None and not fails and any(one.lost_s <= since_s < one.replaced_s for one in lost):
+        if node is None and not fails and any(volume.lost_s <= since_s < volume.replaced_s for volume in lost):
             return _Next(Reason(ReasonCode.VOLUME_EMPTY))
         if node is not None:
             code = ReasonCode.VOLUME_ON_NODE if len(nodes) == 1 else ReasonCode.VOLUME_UNREACHABLE
             return _Next(Reason(code, node.name), node, since_s)
-        return (
-            _Next(Reason(ReasonCode.VOLUME_GONE))
-            if fails
-            else _Next(Reason(ReasonCode.DISK_FULL), Vertex(DISK, "", nodes[0].name), since_s)
-        )
+        if fails:
+            return _Next(Reason(ReasonCode.VOLUME_GONE))
+        return _Next(Reason(ReasonCode.DISK_FULL), Vertex(DISK, "", nodes[0].name), since_s)
 
     def _of_pods(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
-        """Of a Service, a workload or a consensus group: why the pod stopped that did so last."""
-        what = _WHAT.get(vertex.kind, _OF_WORKLOADS)[fails]
+        """Explain a Service, workload or consensus group by the last of its pods to stop serving."""
+        symptom = _WHAT.get(vertex.kind, _OF_WORKLOADS)[fails]
         if vertex not in self._stops:
             self._stops[vertex] = self.own.stops(vertex)
         times_s, pods = self._stops[vertex]
@@ -380,11 +409,9 @@ class FirstCauses:
         if not len(times_s) or times_s[0] > since_s:
             full = (disk for pod in self.own.pods(vertex) if (disk := self._full_disk(pod, since_s)))
             disk = next(full, None)
-            return (
-                _Next(what.wrap(ReasonCode.FROM_THE_START))
-                if disk is None
-                else _Next(Reason(ReasonCode.CANNOT_WRITE), disk, since_s)
-            )
+            if disk is None:
+                return _Next(symptom.wrap(ReasonCode.FROM_THE_START))
+            return _Next(Reason(ReasonCode.CANNOT_WRITE), disk, since_s)
         stopped_s = float(times_s[times_s <= since_s][-1])
         causes = [(pod, self._of_pod(pod, stopped_s)) for pod in pods[times_s == stopped_s].tolist()]
         pod, cause = min(causes, key=_by_what_follows)
@@ -392,13 +419,15 @@ class FirstCauses:
         if vertex.kind == GROUP and any(
             e.reason == VOTER_LOST for e in self.timeline.events if e.related == vertex.name
         ):
-            what = what.wrap(ReasonCode.MEMBERS_WITHOUT_LOG)
+            symptom = symptom.wrap(ReasonCode.MEMBERS_WITHOUT_LOG)
         following = cause.vertex or (None if workload == vertex else workload)
-        reason = what.wrap(ReasonCode.BECAUSE, other=cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod]))
+        reason = symptom.wrap(
+            ReasonCode.BECAUSE, other=cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod])
+        )
         return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
 
     def _of_pod(self, pod: int, stopped_s: float) -> _Next:
-        """Why *pod* ceased to answer at *stopped_s*."""
+        """Explain why *pod* stopped serving at *stopped_s*."""
         state, workload = self.state, self.own.pod_workloads[pod]
         node = Vertex(NODE, "", state.nodes[state.pod_node[pod]].name)
         if self.own(node).at(stopped_s) == FAILS:
@@ -427,7 +456,7 @@ class FirstCauses:
         return _Next(known or _with_fault(reason, self._fault(stopped_s, effects=(Effect.CHANGES_OBJECTS,))))
 
     def _of_probes(self, pod: int, stopped_s: float, event: Event | None) -> _Next | None:
-        """The need whose lack made *pod* not Ready, or ended it with *event*."""
+        """Return the dependency failure that made *pod* unready or ended it with *event*, or None."""
         workload, serves = self.own.pod_workloads[pod], self._at("pod_serving", pod, stopped_s) > 0
         without_dns = cut_off = None
         for dependency in self.health.graph.needs(workload):
@@ -449,14 +478,14 @@ class FirstCauses:
                     return self._through(dependency, moment_s, reason)
             cut_off = cut_off or self._by_partition(pod, dependency, time_s, reason)
             if self.health.graph.looks_up(workload) and dependency.target.kind in (SERVICE, *HOSTS):
-                lookup = next(need for need in self.health.graph.needs(workload) if need.target == DNS)
+                lookup = next(edge for edge in self.health.graph.needs(workload) if edge.target == DNS)
                 if without_dns is None and self.states.of_target(lookup).at(time_s) == FAILS:
                     without_dns = self._through(lookup, time_s, reason.wrap(ReasonCode.LOOKUP_FAILS))
                 cut_off = cut_off or self._by_partition(pod, lookup, time_s, reason.wrap(ReasonCode.NEEDS_LOOKUP))
         return without_dns or cut_off
 
     def _by_partition(self, pod: int, dependency: Dependency, time_s: float, reason: Reason) -> _Next | None:
-        """The link that keeps *pod* from the target of *dependency*, whatever the other pods of its workload reach."""
+        """Return the partition that blocks this one *pod* from the target of *dependency*, or None."""
         for directly in (True, False):
             code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if directly else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
             for partition in self.health.partitions:
@@ -469,6 +498,7 @@ class FirstCauses:
         return None
 
     def _full_disk(self, pod: int, time_s: float) -> Vertex | None:
+        """Return the node disk or PVC of *pod* that is full at *time_s*, or None."""
         node = int(self.state.pod_node[pod])
         disk = Vertex(DISK, "", self.state.nodes[node].name) if node != PENDING else None
         if disk and self.own(disk).at(time_s) == FAILS:
@@ -481,13 +511,13 @@ class FirstCauses:
         return float(at(*self.timeline.changes(quantity).of(pod), time_s))
 
     def _started_s(self, pod: int, before_s: float) -> float:
-        """When the containers of *pod* last started before *before_s*."""
+        """Return the last time before *before_s* at which the containers of *pod* started; 0 if none."""
         times_s, running = self.timeline.changes("pod_running").of(pod)
         return float(max(times_s[(running > 0) & (times_s < before_s)], default=0.0))
 
     @cached_property
     def _events(self) -> dict[str, list[Event]]:
-        """Those that say why a pod stops, by pod."""
+        """The Events that explain why a pod stops, by pod key."""
         events = defaultdict[str, list[Event]](list)
         for event in self.timeline.events:
             if event.reason in (*OF_EVENTS, ENDED) or event.probe:
@@ -496,7 +526,7 @@ class FirstCauses:
 
     @cached_property
     def _faults(self) -> dict[str, list[FaultEvent]]:
-        """Begins and ends of faults by the name of each target; all of them under the empty name."""
+        """The start and end events of faults, by target name. The empty name maps to all of them."""
         faults = defaultdict[str, list[FaultEvent]](list)
         for event in self.timeline.fault_events:
             for target in ("", *event.targets):
@@ -504,22 +534,22 @@ class FirstCauses:
         return faults
 
     def _fault(self, time_s: float, *targets: str, effects: tuple[Effect, ...] = ()) -> FaultEvent | None:
-        """The last fault at one of *targets*, or with one of *effects*, that has begun by *time_s* and is not over."""
+        """Return the latest fault that is active at *time_s*, filtered by *targets* and *effects* if given."""
         events = (event for target in targets or ("",) for event in self._faults[target] if event.time_s <= time_s)
         last = {event.fault: event for event in events if not effects or event.effect in effects}
         return max((event for event in last.values() if event.begins), key=lambda event: event.time_s, default=None)
 
 
 _OF_WORKLOADS = (Reason(ReasonCode.FEWER_READY_PODS), Reason(ReasonCode.NO_READY_POD))
-_WHAT = {  # what is so of an object that is degraded, and of one that fails
+_WHAT = {  # the symptoms of a degraded and of a failed object
     SERVICE: (Reason(ReasonCode.FEWER_ENDPOINTS), Reason(ReasonCode.NO_READY_ENDPOINT)),
     GROUP: (Reason(ReasonCode.FEWER_MEMBERS), Reason(ReasonCode.NO_QUORUM)),
 }
 
 
-def _by_what_follows(item: tuple[int, _Next]) -> tuple[bool, Vertex]:
-    """Orders pods that stop at once: first those whose cause leads on to another object."""
-    return item[1].vertex is None, item[1].vertex or Vertex("", "", "")
+def _by_what_follows(pod_cause: tuple[int, _Next]) -> tuple[bool, Vertex]:
+    """Return a sort key for pods that stop together, preferring a cause that leads to another object."""
+    return pod_cause[1].vertex is None, pod_cause[1].vertex or Vertex("", "", "")
 
 
 def _with_note(reason: Reason, note: str) -> Reason:

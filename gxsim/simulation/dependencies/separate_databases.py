@@ -1,7 +1,7 @@
-"""Services that lead to several databases which do not share their data: an endpoint need not have what is asked for.
+"""Detect Services that balance over several databases which do not share their data.
 
-The databases are the pods behind a Service, of any workloads, that each have their own volume. That they do not
-replicate is stated by the Model, or else taken from templates that ``datastores.replication`` finds nothing in.
+Each pod with its own volume counts as one database, across all workloads behind the Service. Either the Model declares
+that they do not replicate, or ``datastores.replication`` finds no sign of replication in their templates.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -30,12 +30,22 @@ MOST_NAMES = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeparateDatabases:
-    """One of the *pods* of each database behind *service*, ``namespace/name``, and their *workloads*.
+    """The unreplicated databases behind one Service.
 
-    It *is stated* where the Model says that they have no replicas. Those *with_data* are the only ones that can answer;
-    None: each has what was written to it. The Service *is for clients* where it has an address and a database's port;
-    of stated ones, any port that is not for metrics. It *is called* where
-    a known path or need uses it as a whole.
+    Attributes
+    ----------
+    service
+        The Service's ``namespace/name``.
+    workloads, pods
+        The workloads of the databases, and the name of one pod per database.
+    is_stated
+        True if the Model declares that they have no replicas.
+    with_data
+        The only pods that can serve requests. None if each pod holds whatever was written to it.
+    is_for_clients
+        True if the Service has a cluster IP and a database port (for declared stores, any port but metrics).
+    is_called
+        True if a known path or dependency uses the Service as a whole.
     """
 
     service: str
@@ -48,12 +58,12 @@ class SeparateDatabases:
 
     @property
     def workload(self) -> str:
-        """``namespace/name`` of the first of the workloads."""
+        """The ``namespace/name`` of the first workload."""
         return self.workloads[0].key
 
     @property
     def needed(self) -> tuple[str, ...]:
-        """The pods that have data."""
+        """The names of the pods that hold data."""
         return self.pods if self.with_data is None else self.with_data
 
     @property
@@ -62,13 +72,13 @@ class SeparateDatabases:
 
     @property
     def summary(self) -> str:
-        """``shop/db leads to three databases that do not share their data``."""
+        """A clause such as ``shop/db routes to three databases that do not share their data``."""
         share = "do not share" if self.is_stated else "do not appear to share"
         return f"{self.service} routes to {_number(len(self.pods))} databases that {share} their data"
 
     @property
     def effect(self) -> str:
-        """What follows for requests."""
+        """A clause that describes the effect on requests."""
         count, lacking = _number(len(self.pods)), self.without_data
         which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} the data" if lacking else ""
         if not self.is_called:
@@ -92,14 +102,20 @@ class SeparateDatabases:
 
 
 def separate_databases(state: ClusterState, model: Model, graph: Callable[[], Graph]) -> list[SeparateDatabases]:
-    """Those that are called by their common name, or are made to be; *graph* is asked only if there are any."""
+    """Return the Services with separate databases that are called, or are meant for clients.
+
+    *graph* is called only if there is a candidate.
+    """
     graph = cache(graph)
-    found = (replace(one, is_called=_is_called(graph(), one.service)) for one in behind_one_name(state, model))
-    return [one for one in found if one.is_called or one.is_for_clients]
+    candidates = (
+        replace(databases, is_called=_is_called(graph(), databases.service))
+        for databases in behind_one_name(state, model)
+    )
+    return [databases for databases in candidates if databases.is_called or databases.is_for_clients]
 
 
 def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatabases]:
-    """Those of each Service, whether or not anything calls it."""
+    """Yield the separate databases behind each Service, whether or not anything calls it."""
     members = _members(state, model)
     if len(members) < 2:
         return
@@ -107,12 +123,12 @@ def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatab
     for key, periods in sorted(lasting_services(state).items()):
         separate = _separate([members[pod] for pod in periods[-1][1] if pod in members])
         if len(separate) > 1:
-            stores = [one.store for one in separate if one.store]
-            with_data = tuple(one.name for one in separate if not one.lacks_data)
+            stores = [member.store for member in separate if member.store]
+            with_data = tuple(member.name for member in separate if not member.lacks_data)
             yield SeparateDatabases(
                 service=key,
-                workloads=tuple(dict.fromkeys(one.workload for one in separate)),
-                pods=tuple(one.name for one in separate),
+                workloads=tuple(dict.fromkeys(member.workload for member in separate)),
+                pods=tuple(member.name for member in separate),
                 is_stated=bool(stores),
                 with_data=with_data if any(store.pods_with_data for store in stores) else None,
                 is_for_clients=_is_for_clients(services[key], separate),
@@ -121,7 +137,7 @@ def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatab
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Member:
-    """A pod with its data in *claims*; *template* is that of its *workload*, *store* what the Model says of it."""
+    """A pod that keeps data in *claims*. *template* is its workload's, and *store* is its entry in the Model."""
 
     name: str
     workload: Vertex
@@ -135,7 +151,7 @@ class _Member:
 
     @property
     def is_alone(self) -> bool:
-        """Whether it is stated or seen to have no copy; members of a quorum have, whatever an entry leaves unsaid."""
+        """True if it is declared or detected to have no replica. Quorum members always replicate."""
         if self.store:
             return not self.store.replicas and not store_of(self.template, has_volume=True)
         return runs_alone(self.template)
@@ -146,25 +162,29 @@ class _Member:
 
 
 def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
-    """The active pods with a volume that outlives them or with an entry of ``stores``, by their rows."""
+    """Return, by row, the active pods that have a persistent volume or an entry in the Model's ``stores``."""
     stores, members = [store for store in model.stores if store.in_force], dict[int, _Member]()
     namespaces = {store.namespace for store in stores}
-    may_be = np.array([bool(one.lasting_claims) or one.namespace in namespaces for one in state.templates], bool)
-    for pod in np.flatnonzero(state.pod_active & may_be[state.pod_template]).tolist():
-        own, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
+    is_candidate = np.array(
+        [bool(candidate.lasting_claims) or candidate.namespace in namespaces for candidate in state.templates], bool
+    )
+    for pod in np.flatnonzero(state.pod_active & is_candidate[state.pod_template]).tolist():
+        template, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
-        workload = Vertex(owner.kind, own.namespace, owner.name) if owner else Vertex(POD, own.namespace, name)
+        workload = (
+            Vertex(owner.kind, template.namespace, owner.name) if owner else Vertex(POD, template.namespace, name)
+        )
         store = store_in_force(stores, workload.namespace, workload.name)
-        if not (own.lasting_claims or store) or STANDBY_LABEL in own.labels:
+        if not (template.lasting_claims or store) or STANDBY_LABEL in template.labels:
             continue
-        claims = own.lasting_claims or _places_without_claim(state, pod)
+        claims = template.lasting_claims or _places_without_claim(state, pod)
         is_standby = workload.key in state.cluster.with_standby and not (store and store.pods_with_data)
-        if is_standby and (workload.kind == "StatefulSet" or not own.lasting_claims):
+        if is_standby and (workload.kind == "StatefulSet" or not template.lasting_claims):
             claims = [workload.written]  # a standby has the same data
         members[pod] = _Member(
             name=name,
             workload=workload,
-            template=owner.template if owner else own,
+            template=owner.template if owner else template,
             claims=frozenset(claims),
             store=store,
         )
@@ -172,31 +192,37 @@ def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
 
 
 def _places_without_claim(state: ClusterState, pod: int) -> list[str]:
-    """Where *pod* keeps data: on the NFS exports or in the folders of its node that it names, or else in itself."""
+    """Return keys for where a pod without a PVC keeps data: NFS exports, hostPaths, or the pod itself."""
     spec, node = state.templates[state.pod_template[pod]].manifest.get("spec") or {}, int(state.pod_node[pod])
     volumes = spec.get("volumes") or ()
-    places = [f"nfs {one['nfs'].get('server')} {one['nfs'].get('path')}" for one in volumes if one.get("nfs")]
+    locations = [
+        f"nfs {volume['nfs'].get('server')} {volume['nfs'].get('path')}" for volume in volumes if volume.get("nfs")
+    ]
     if node != PENDING:
-        places += [f"node {node} {one['hostPath'].get('path')}" for one in volumes if one.get("hostPath")]
-    return places or [f"pod {pod}"]
+        locations += [f"node {node} {volume['hostPath'].get('path')}" for volume in volumes if volume.get("hostPath")]
+    return locations or [f"pod {pod}"]
 
 
 def _separate(members: Sequence[_Member]) -> list[_Member]:
-    """One of *members* for each database without a copy; none where one workload may be the replica of another."""
-    kinds = {one.workload: one for one in members} if members[1:] else {}
-    alone = {workload for workload, one in kinds.items() if one.is_alone}
-    stores = [one.store for workload, one in kinds.items() if one.store and workload in alone]
-    if alone and len(kinds) > 1 and not any(store.pods_with_data for store in stores):
-        in_doubt = (one for workload, one in kinds.items() if workload not in alone and keeps_data(one.template))
-        if any(one.replicates for one in kinds.values()) or (not stores and any(in_doubt)):
+    """Return one of *members* per unreplicated database; none if one workload may be a replica of another."""
+    by_workload = {member.workload: member for member in members} if members[1:] else {}
+    unreplicated = {workload for workload, member in by_workload.items() if member.is_alone}
+    stores = [member.store for workload, member in by_workload.items() if member.store and workload in unreplicated]
+    if unreplicated and len(by_workload) > 1 and not any(store.pods_with_data for store in stores):
+        in_doubt = (
+            member
+            for workload, member in by_workload.items()
+            if workload not in unreplicated and keeps_data(member.template)
+        )
+        if any(member.replicates for member in by_workload.values()) or (not stores and any(in_doubt)):
             return []
     by_claims = dict[frozenset[str], _Member]()
-    for one in (one for one in members if one.workload in alone):
-        by_claims.setdefault(one.claims, one)
-    # A pod that has all volumes of another, and more, works on the same data.
-    most = max(map(len, by_claims), default=0)
-    fewer = [claims for claims in by_claims if len(claims) < most]
-    return [one for claims, one in by_claims.items() if not any(other < claims for other in fewer)]
+    for member in (member for member in members if member.workload in unreplicated):
+        by_claims.setdefault(member.claims, member)
+    # A pod that mounts all volumes of another pod, and more, works on the same data.
+    max_claims = max(map(len, by_claims), default=0)
+    fewer = [claims for claims in by_claims if len(claims) < max_claims]
+    return [member for claims, member in by_claims.items() if not any(other < claims for other in fewer)]
 
 
 def find_unreplicated_pods(candidates: Iterable[SeparateDatabases], graph: Graph) -> dict[Vertex, tuple[str, ...]]:
@@ -208,14 +234,17 @@ def find_unreplicated_pods(candidates: Iterable[SeparateDatabases], graph: Graph
     }
 
 
-def on_pods_with_data(dependencies: Iterable[Dependency], found: Sequence[SeparateDatabases]) -> Iterator[Dependency]:
-    """*dependencies*; what needs one of *found* to answer fails without all pods with data, and may without any one.
+def on_pods_with_data(
+    dependencies: Iterable[Dependency], candidates: Sequence[SeparateDatabases]
+) -> Iterator[Dependency]:
+    """Yield *dependencies*, tying serving dependencies on declared *candidates* to the pods with data.
 
-    A probe asks for no data, so that needs of other kinds stay as they are.
+    The source fails without all of those pods, and is at risk without any one of them. Probes do not ask for data, so
+    other kinds of dependency are unchanged.
     """
-    stated = {one.service: one for one in found if one.is_stated}
+    declared = {candidate.service: candidate for candidate in candidates if candidate.is_stated}
     for dependency in dependencies:
-        databases = stated.get(dependency.target.key) if dependency.target.kind == SERVICE else None
+        databases = declared.get(dependency.target.key) if dependency.target.kind == SERVICE else None
         if databases is None or dependency.kind != ANSWER or dependency.pods:
             yield dependency
             continue
@@ -237,24 +266,26 @@ def on_pods_with_data(dependencies: Iterable[Dependency], found: Sequence[Separa
 def _is_for_clients(service: Service, members: Sequence[_Member]) -> bool:
     if service.headless:
         return False
-    if stated := [one.template for one in members if one.store]:
-        return not service.ports or not all(_is_for_metrics(port, one) for port in service.ports for one in stated)
+    if declared := [member.template for member in members if member.store]:
+        return not service.ports or not all(
+            _is_for_metrics(port, template) for port in service.ports for template in declared
+        )
     return any({port.port, port.target_port} & CLIENT_PORTS for port in service.ports)
 
 
 def _is_for_metrics(port: ServicePort, template: PodTemplate) -> bool:
-    """Whether *port* is named so, or is declared by an exporter beside the database."""
+    """Return True if *port* is named like a metrics port, or belongs to an exporter sidecar."""
     container = template.container_with(port.target_port)
     is_of_sidecar = container is not None and len(template.containers) > 1 and is_exporter(container)
     return is_of_sidecar or "metrics" in f"{port.name} {port.target_port}"
 
 
 def _is_called(graph: Graph, key: str) -> bool:
-    """Whether anything but its own pods connects to the Service, and not only to one pod by its name."""
+    """Return True if anything but its own pods calls the Service *key* as a whole, not just one named pod."""
     service = service_vertex(key)
     callers = (caller for caller in graph.needed_by(service) if caller not in graph.backends.get(service, ()))
-    needs = (need for caller in callers for need in graph.needs(caller) if need.target == service)
-    return any(need.kind != TELEMETRY and (not need.pods or need.by_data) for need in needs)
+    edges = (edge for caller in callers for edge in graph.needs(caller) if edge.target == service)
+    return any(edge.kind != TELEMETRY and (not edge.pods or edge.by_data) for edge in edges)
 
 
 def _number(count: int) -> str:

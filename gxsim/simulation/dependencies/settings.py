@@ -1,4 +1,4 @@
-"""The settings of a container: variables, command line and mounted files, with their ConfigMaps and Secrets."""
+"""Read a container's variables, command line and mounted files, resolving ConfigMaps and Secrets."""
 
 import re
 from base64 import b64decode
@@ -14,12 +14,12 @@ Object = Mapping[str, Any]
 # $(NAME) as the kubelet expands it, where $$ is a dollar sign (kubernetes third_party/forked/golang/expansion).
 _OF_KUBELET = re.compile(r"\$\$|\$\(([\w.-]+)\)")
 _OF_SHELL = re.compile(r"\$(\w+)|\$\{(?:env:)?(\w+)(?::-?([^${}]*))?\}")  # also as Spring and OpenTelemetry write it
-MOST_LETTERS = 1 << 17  # of one variable: MAX_ARG_STRLEN of Linux, execve(2)
+MOST_LETTERS = 1 << 17  # of one variable: MAX_ARG_STRLEN in Linux, execve(2)
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The ``variables`` of one container, its ``command`` with the arguments, and its ``files`` by their keys."""
+    """A container's environment ``variables``, its ``command`` with arguments, and its mounted ``files``."""
 
     variables: Mapping[str, str]
     command: str
@@ -28,9 +28,9 @@ class Settings:
 
 @dataclass(slots=True)
 class SettingsReader:
-    """Reads the settings of containers; each ConfigMap and Secret is decoded once.
+    """Reads container settings, decoding each ConfigMap and Secret once.
 
-    ``lacking`` counts the references to those that the input does not have.
+    ``missing_count`` counts the references to objects that are not in the input.
     """
 
     configurations: Configurations
@@ -38,7 +38,7 @@ class SettingsReader:
     _decoded: dict[tuple[str, str, str], dict[str, str]] = field(default_factory=dict)
 
     def settings(self, container: Object, spec: Object, namespace: str) -> Settings:
-        """The settings of a *container* of the pod with this *spec*."""
+        """Return the settings of *container*, which belongs to the pod *spec*."""
         variables = self._variables(container, namespace)
         words = [*_list(container.get("command")), *_list(container.get("args"))]
         command = with_shell_variables(_expanded(" ".join(map(str, words)), variables), variables) if words else ""
@@ -46,7 +46,7 @@ class SettingsReader:
         return Settings(variables, command, dict(self._files(mounts, spec, namespace)) if mounts else {})
 
     def _variables(self, container: Object, namespace: str) -> dict[str, str]:
-        """Source: makeEnvironmentVariables in kubernetes pkg/kubelet/kubelet_pods.go."""
+        """Resolve ``envFrom`` and ``env``, as makeEnvironmentVariables in pkg/kubelet/kubelet_pods.go does."""
         variables: dict[str, str] = {}
         for source in objects_in(container.get("envFrom")):
             for kind, reference in (("ConfigMap", "configMapRef"), ("Secret", "secretRef")):
@@ -67,13 +67,16 @@ class SettingsReader:
         return namespace if _object(source.get("fieldRef")).get("fieldPath") == "metadata.namespace" else None
 
     def _files(self, mounts: list[Object], spec: Object, namespace: str) -> Iterator[tuple[tuple[str, str], str]]:
+        """Yield ((object name, key), text) for each ConfigMap or Secret entry that *mounts* expose."""
         for volume in objects_in(spec.get("volumes")):
             paths = [str(mount.get("subPath") or "") for mount in mounts if mount.get("name") == volume.get("name")]
             for source in (volume, *objects_in(_object(volume.get("projected")).get("sources"))) if paths else ():
                 for kind, field_name in (("ConfigMap", "configMap"), ("Secret", "secret")):
                     reference = _object(source.get(field_name))
                     name = reference.get("name") or reference.get("secretName")
-                    items = {str(item.get("key")): str(item.get("path")) for item in objects_in(reference.get("items"))}
+                    items = {
+                        str(entry.get("key")): str(entry.get("path")) for entry in objects_in(reference.get("items"))
+                    }
                     for key, text in self._data(kind, namespace, name).items():
                         path = items.get(key) if items else key
                         if path and any(not part or f"{path}/".startswith(f"{part}/") for part in paths):
@@ -84,7 +87,7 @@ class SettingsReader:
             return {}
         key = kind, namespace, str(name)
         if key not in self.configurations:
-            self.lacking += name != "kube-root-ca.crt"  # which admission mounts into every pod
+            self.lacking += name != "kube-root-ca.crt"  # admission mounts this one into every pod
             return {}
         if key not in self._decoded:
             self._decoded[key] = _texts(self.configurations[key], encoded=kind == "Secret")
@@ -92,7 +95,7 @@ class SettingsReader:
 
 
 def _texts(obj: Object, *, encoded: bool) -> dict[str, str]:
-    """The values of a ConfigMap, or the *encoded* ones of a Secret, that are texts."""
+    """Return the text values of a ConfigMap, or of a base64-*encoded* Secret. Binary values are skipped."""
     texts = {}
     for key, value in _object(obj.get("data")).items():
         with suppress(ValueError):
@@ -107,15 +110,15 @@ def _expanded(text: str, variables: Mapping[str, str]) -> str:
 
 
 def with_shell_variables(text: str, variables: Mapping[str, str]) -> str:
-    """*text* with the values of ``$NAME``, ``${NAME}`` and ``${NAME:-default}``, as far as they are known."""
+    """Expand ``$NAME``, ``${NAME}`` and ``${NAME:-default}`` in *text*, leaving unknown variables as they are."""
     if "$" not in text:
         return text
     return _OF_SHELL.sub(lambda match: variables.get(match[1] or match[2], match[3] or match[0])[:2000], text)
 
 
 def objects_in(value: Any) -> list[Object]:
-    """The objects in a list; none for anything else."""
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list | tuple) else []
+    """Return the mappings in the list *value*; empty if it is not a list."""
+    return [element for element in value if isinstance(element, dict)] if isinstance(value, list | tuple) else []
 
 
 def _list(value: Any) -> list[Any]:
@@ -127,4 +130,4 @@ def _object(value: Any) -> Object:
 
 
 def _text(value: Any) -> str:
-    return value if isinstance(value, str) else "" if value is None else str(value)
+    return "" if value is None else str(value)

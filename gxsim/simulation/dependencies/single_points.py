@@ -1,4 +1,7 @@
-"""The pods, volumes, nodes and zones whose loss alone stops something; worked out on the graph, without a clock."""
+"""Find single points of failure: pods, volumes, nodes and zones whose failure alone causes an outage.
+
+This is a static analysis of the dependency graph. Nothing is simulated.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -29,22 +32,30 @@ from gxsim.simulation.dependencies.workloads import POD, TO_AN_END, workloads_of
 from gxsim.simulation.raft.members import nodes_of_voters, pods_of_voters
 from gxsim.util.kernels.quorum import majority
 
-Subject = Vertex | Dependency  # a dependency on single pods of a Service fails with these
+Subject = Vertex | Dependency  # a dependency on specific pods of a Service fails with those pods
 
 
 class Members(NamedTuple):
-    """The *pods* that something works with, of which it can lose *spare*; negative where it fails already."""
+    """The *pods* that an object relies on, and how many of them it can *spare* (negative if it is already down)."""
 
     pods: Sequence[int]
     spare: int
 
 
 class SinglePoint(NamedTuple):
-    """The loss of *lost* takes too many members of *hit*; what *fails* and *may_fail* for want of them is beside.
+    """A single point of failure and its impact.
 
-    A consensus group is *lost* where each of its members is needed. *pods* are those of *hit* that go. *further*
-    counts the Services that also fail with a node or zone, and have a smaller single point in it; *further_paths*
-    are the request paths that do.
+    Attributes
+    ----------
+    lost
+        The object that fails. It is a consensus group if every member of the group is required.
+    pods, hit
+        The pods that go down with it, and the objects that lose too many pods as a result.
+    fails, may_fail
+        The objects that are down, or at risk, because they depend on those in *hit*.
+    further, further_paths
+        The number of Services, and the request paths, that also fail with a node or zone but are reported
+        under a smaller single point inside it.
     """
 
     lost: Vertex
@@ -57,38 +68,42 @@ class SinglePoint(NamedTuple):
 
 
 class SinglePoints:
-    """Those of *state* under *model*, in ``found``. Without nodes, each pod counts as ready."""
+    """Finds the single points of failure of *state* and stores them in ``points``.
+
+    If the input has no nodes, every pod counts as Ready.
+    """
 
     def __init__(self, state: ClusterState, model: Model):
         self.state, self.model, self.graph = state, model, graph_of(state, model)
         self.workloads = workloads_of_pods(state, self.graph)
         self._is_up = state.pod_active & (state.pod_ready if state.nodes else True)
-        self.voters: dict[Vertex, int] = {}  # how many each consensus group has
+        self.voters: dict[Vertex, int] = {}  # the voter count of each consensus group
         self.members: dict[Subject, Members] = {**self._of_workloads(), **self._of_services(), **self._of_groups()}
         self.members |= self._of_named_pods()
         self.found = list(self._find())
 
     def _find(self) -> Iterator[SinglePoint]:
-        """The smallest first: a node is left out where it stops nothing but what single pods on it do; so is a zone."""
-        known = defaultdict[Vertex, set[Vertex]](set)  # what the smaller points in each node or zone stop
+        """Yield the single points, smallest first. Skip a node or zone whose impact smaller points already cover."""
+        covered = defaultdict[Vertex, set[Vertex]](set)  # the impact of the smaller points in each node or zone
         for point in self._of_pods():
             yield point
-            for place in (place for pod in point.pods for place in self._places(pod)):
-                known[place].update(point.hit, point.fails)
-        for volume, subjects in self._lost_with(VOLUME).items():
-            if len({pod for pods in subjects.values() for pod in pods}) > 1:  # else it is a part of that pod
-                yield self._point(volume, subjects)
+            for domain in (domain for pod in point.pods for domain in self._places(pod)):
+                covered[domain].update(point.hit, point.fails)
+        for volume, affected in self._lost_with(VOLUME).items():
+            if len({pod for pods in affected.values() for pod in pods}) > 1:  # otherwise the pod's own point covers it
+                yield self._point(volume, affected)
         for kind in (NODE, ZONE):
-            for place, subjects in self._lost_with(kind).items():
-                point = self._point(place, subjects, self.nodes_in(place))
-                if news := _beyond(point, known[place]):
-                    yield news
-                    for zone in self._zones.get(place, ()):
-                        known[zone].update(point.hit, point.fails)
+            for domain, affected in self._lost_with(kind).items():
+                point = self._point(domain, affected, self.nodes_in(domain))
+                if remainder := _beyond(point, covered[domain]):
+                    yield remainder
+                    for zone in self._zones.get(domain, ()):
+                        covered[zone].update(point.hit, point.fails)
 
     # ---- members ------------------------------------------------------------------------------------------------
 
     def _any_of(self, pods: Iterable[int]) -> Members:
+        """Describe an object that works while at least one of *pods* is up."""
         up = [pod for pod in pods if self._is_up[pod]]
         return Members(up, len(up) - 1)
 
@@ -96,11 +111,12 @@ class SinglePoints:
         state, pods = self.state, defaultdict[Vertex, list[int]](list)
         for pod in np.flatnonzero(state.pod_active & ~one_off_pods(state)).tolist():
             pods[self.workloads[pod]].append(pod)
-        return {workload: self._any_of(own) for workload, own in pods.items() if workload.kind not in TO_AN_END}
+        return {workload: self._any_of(rows) for workload, rows in pods.items() if workload.kind not in TO_AN_END}
 
     def _of_services(self) -> dict[Subject, Members]:
         members = dict[Subject, Members]()
-        services, is_active = {one.key: one for one in self.state.cluster.services}, self.state.pod_active
+        services = {service.key: service for service in self.state.cluster.services}
+        is_active = self.state.pod_active
         for key, periods in lasting_services(self.state).items():
             service, pods = services[key], [pod for pod in ever(periods) if is_active[pod]]
             if service.outside_endpoints or not (pods or (service.selector and self.state.nodes)):
@@ -110,15 +126,15 @@ class SinglePoints:
         return members
 
     def _of_groups(self) -> dict[Subject, Members]:
-        """The groups of pods; the graph knows the nodes of the others."""
+        """Return the redundancy of the consensus groups that run in pods. The graph covers those on nodes."""
         state, members = self.state, dict[Subject, Members]()
         for group in voting_groups(state, self.model):
             vertex = group_vertex(group.name)
             self.voters[vertex] = nodes_of_voters(state, group)[1]
             if group.namespace and self.voters[vertex]:
-                selects = [group.selects_pod(one.namespace, one.labels) for one in state.templates]
-                written = np.flatnonzero(self._is_up & np.array(selects, bool)[state.pod_template]).tolist()
-                up = pods_of_voters(state, group) if state.nodes else written
+                selects = [group.selects_pod(template.namespace, template.labels) for template in state.templates]
+                selected_pods = np.flatnonzero(self._is_up & np.array(selects, bool)[state.pod_template]).tolist()
+                up = pods_of_voters(state, group) if state.nodes else selected_pods
                 members[vertex] = self._majority(up, vertex, group.outside)
         for store in (store for store in stores(state) if has_several(state, store)):
             vertex = group_vertex(store.name)
@@ -129,39 +145,51 @@ class SinglePoints:
         return members
 
     def _majority(self, pods: Sequence[int], group: Vertex, outside: int = 0) -> Members:
+        """Describe a *group* that needs a quorum of its voters: *pods*, plus *outside* members elsewhere."""
         return Members(pods, len(pods) + outside - int(majority(self.voters[group])))
 
     def _of_named_pods(self) -> dict[Subject, Members]:
         members = dict[Subject, Members]()
-        for need in (need for need in self.graph.dependencies if need.pods and need.target in self.members):
-            if pods := [pod for pod in self.members[need.target].pods if self.state.pod_names[pod] in need.pods]:
-                members[need] = self._any_of(pods)
+        for dependency in (
+            dependency
+            for dependency in self.graph.dependencies
+            if dependency.pods and dependency.target in self.members
+        ):
+            if pods := [
+                pod for pod in self.members[dependency.target].pods if self.state.pod_names[pod] in dependency.pods
+            ]:
+                members[dependency] = self._any_of(pods)
         return members
 
-    # ---- losses -------------------------------------------------------------------------------------------------
+    # ---- failures -----------------------------------------------------------------------------------------------
 
     def _of_pods(self) -> Iterator[SinglePoint]:
-        alone = defaultdict[int, list[Subject]](list)
+        """Yield a point for each pod that is an object's only one, and each group that can spare no member."""
+        sole_pod_of = defaultdict[int, list[Subject]](list)
         for subject, (pods, spare) in self.members.items():
             if spare == 0 and len(pods) == 1:
-                alone[pods[0]].append(subject)
+                sole_pod_of[pods[0]].append(subject)
             elif spare == 0 and isinstance(subject, Vertex):
                 yield self._point(subject, {subject: pods})
-        for pod, subjects in alone.items():
+        for pod, subjects in sole_pod_of.items():
             yield self._point(self._pod_vertex(pod), dict.fromkeys(subjects, (pod,)))
 
     def _lost_with(self, kind: str) -> dict[Vertex, dict[Subject, Sequence[int]]]:
-        """For each place of this *kind* what has too many members in it, and these members."""
-        lost = defaultdict[Vertex, dict[Subject, Sequence[int]]](dict)
+        """Map each volume, node or zone (by *kind*) to the objects with too many pods in it, and those pods."""
+        affected = defaultdict[Vertex, dict[Subject, Sequence[int]]](dict)
         for subject, (pods, spare) in self.members.items():
-            counts = Counter(place for pod in pods for place in self._places(pod) if place.kind == kind)
-            for place in (place for place, count in counts.items() if count > spare >= 0):
-                lost[place][subject] = [pod for pod in pods if place in self._places(pod)]
+            counts = Counter(domain for pod in pods for domain in self._places(pod) if domain.kind == kind)
+            for domain in (domain for domain, count in counts.items() if count > spare >= 0):
+                affected[domain][subject] = [pod for pod in pods if domain in self._places(pod)]
         for node in (node for node in self.graph.of_kind(NODE) if self.graph.needed_by(node)):
-            lost |= {one: lost[one] for one in (node, *self._zones.get(node, ())) if one.kind == kind}
+            affected |= {
+                container: affected[container]
+                for container in (node, *self._zones.get(node, ()))
+                if container.kind == kind
+            }
         for pod, _ in self._unreplicated:
-            lost |= {place: lost[place] for place in self._places(pod) if place.kind == kind}
-        return lost
+            affected |= {domain: affected[domain] for domain in self._places(pod) if domain.kind == kind}
+        return affected
 
     @cached_property
     def _unreplicated(self) -> list[tuple[int, Vertex]]:
@@ -178,72 +206,80 @@ class SinglePoints:
         return Vertex(POD, self.workloads[pod].namespace, self.state.pod_names[pod])
 
     def _point(self, lost: Vertex, hit: dict[Subject, Sequence[int]], nodes: Collection[Vertex] = ()) -> SinglePoint:
+        """Propagate the failure of *lost*, with the objects it has *hit* and its *nodes*, through the graph."""
         vertices = [subject for subject in hit if isinstance(subject, Vertex)]
         cut = [subject for subject in hit if isinstance(subject, Dependency)]
-        gone = {*vertices, *nodes}
-        is_needed = cut or any(source not in gone for vertex in gone for source in self.graph.needed_by(vertex))
-        states = failing_without(self.graph, gone, cut=cut, down=self._down) if is_needed else {}
+        failed = {*vertices, *nodes}
+        is_needed = cut or any(source not in failed for vertex in failed for source in self.graph.needed_by(vertex))
+        states = failing_without(self.graph, failed, cut=cut, down=self._down) if is_needed else {}
         for pod, service in self._unreplicated:  # as in Health.missing_data, this does not propagate to callers
             if service not in hit and lost in (self._pod_vertex(pod), *self._places(pod)):
                 hit = hit | {service: [pod]}
                 vertices.append(service)
-                gone.add(service)
-        others = {vertex: state for vertex, state in states.items() if vertex not in gone and vertex not in self._down}
-        of_nodes = [vertex for vertex, state in others.items() if (vertex.kind, state) == (GROUP, FAILS)]
+                failed.add(service)
+        others = {
+            vertex: state for vertex, state in states.items() if vertex not in failed and vertex not in self._down
+        }
+        failed_groups = [vertex for vertex, state in others.items() if (vertex.kind, state) == (GROUP, FAILS)]
         return SinglePoint(
             lost=lost,
             pods=tuple(dict.fromkeys(pod for pods in hit.values() for pod in pods)),
-            hit=(*of_nodes, *(vertex for vertex in vertices if vertex not in self._down)),
+            hit=(*failed_groups, *(vertex for vertex in vertices if vertex not in self._down)),
             fails=tuple(vertex for vertex, state in others.items() if state == FAILS and vertex.kind != GROUP),
             may_fail=tuple(vertex for vertex, state in others.items() if state == MAY_FAIL),
         )
 
     @cached_property
     def _down(self) -> frozenset[Vertex]:
-        """What fails before any loss."""
-        down = [one for one, members in self.members.items() if members.spare < 0 and isinstance(one, Vertex)]
+        """The vertices that are already down before any failure."""
+        down = [
+            subject for subject, members in self.members.items() if members.spare < 0 and isinstance(subject, Vertex)
+        ]
         down += [Vertex(NODE, "", self.state.nodes[row].name) for row in np.flatnonzero(self.state.node_down).tolist()]
         failing = (vertex for vertex, state in failing_without(self.graph, down).items() if state == FAILS)
         return frozenset((*down, *failing, *failing_by_policies(self.graph)))
 
-    # ---- places -------------------------------------------------------------------------------------------------
+    # ---- failure domains ----------------------------------------------------------------------------------------
 
     @cached_property
     def _zones(self) -> dict[Vertex, tuple[Vertex, ...]]:
-        """The zone of each node that has one; none where all nodes are in one."""
+        """The zone of each node that has one. Empty if all nodes are in the same zone."""
         zones = {Vertex(NODE, "", node.name): zone_of(node) for node in self.state.nodes}
         has_several_zones = len(set(zones.values()) - {""}) > 1
         return {node: (Vertex(ZONE, "", zone),) for node, zone in zones.items() if zone and has_several_zones}
 
-    def nodes_in(self, place: Vertex) -> list[Vertex]:
-        """The nodes that go with *place*."""
-        if place.kind == ZONE:
-            return [node for node, zones in self._zones.items() if place in zones]
-        return [place] if place.kind == NODE else []
+    def nodes_in(self, domain: Vertex) -> list[Vertex]:
+        """Return the nodes that fail with *domain*: all nodes of a zone, a node itself, or none."""
+        if domain.kind == ZONE:
+            return [node for node, zones in self._zones.items() if domain in zones]
+        return [domain] if domain.kind == NODE else []
 
     def _places(self, pod: int) -> tuple[Vertex, ...]:
-        """The volumes, the node and the zone of *pod*, as far as the input shows them."""
+        """Return the volumes, node and zone of *pod*, as far as the input shows them."""
         return self._places_of_pods[pod]
 
     @cached_property
     def _places_of_pods(self) -> list[tuple[Vertex, ...]]:
         state, nodes = self.state, [Vertex(NODE, "", node.name) for node in self.state.nodes]
-        of_node = {row: (node, *self._zones.get(node, ())) for row, node in enumerate(nodes)} | {PENDING: ()}
+        node_domains = {row: (node, *self._zones.get(node, ())) for row, node in enumerate(nodes)} | {PENDING: ()}
         volumes = [
-            tuple(Vertex(VOLUME, one.namespace, name) for name in dict.fromkeys(one.lasting_claims))
-            for one in state.templates
+            tuple(Vertex(VOLUME, template.namespace, name) for name in dict.fromkeys(template.lasting_claims))
+            for template in state.templates
         ]
         rows = np.where(pods_on_unknown_nodes(state), PENDING, state.pod_node).tolist()
-        return [volumes[own] + of_node[row] for own, row in zip(state.pod_template.tolist(), rows, strict=True)]
+        return [
+            volumes[template_row] + node_domains[row]
+            for template_row, row in zip(state.pod_template.tolist(), rows, strict=True)
+        ]
 
 
-def _beyond(point: SinglePoint, known: set[Vertex]) -> SinglePoint | None:
-    """*point* without what is *known* to fail with a part of it; None where nothing else does."""
+def _beyond(point: SinglePoint, covered: set[Vertex]) -> SinglePoint | None:
+    """Remove from *point* the objects that smaller points have *covered*. Return None if nothing is left."""
     hit, fails, may_fail = (
-        tuple(vertex for vertex in vertices if vertex not in known)
+        tuple(vertex for vertex in vertices if vertex not in covered)
         for vertices in (point.hit, point.fails, point.may_fail)
     )
-    further = sum(vertex.kind == SERVICE and vertex in known for vertex in (*point.hit, *point.fails))
-    paths = tuple(vertex for vertex in point.fails if vertex.kind == PATH and vertex in known)
-    beyond = point._replace(hit=hit, fails=fails, may_fail=may_fail, further=further, further_paths=paths)
-    return beyond if hit or fails else None
+    further = sum(vertex.kind == SERVICE and vertex in covered for vertex in (*point.hit, *point.fails))
+    paths = tuple(vertex for vertex in point.fails if vertex.kind == PATH and vertex in covered)
+    remainder = point._replace(hit=hit, fails=fails, may_fail=may_fail, further=further, further_paths=paths)
+    return remainder if hit or fails else None

@@ -1,8 +1,7 @@
-"""Datastores that serve only with a majority of their members, and what needs them.
+"""Detect datastores that need a quorum of their members to serve.
 
-Their members are the pods of a StatefulSet, of a controller that keeps them as one does, or of a Deployment each;
-``datastores.catalog`` identifies them. Elections, and Raft groups with fewer members than the datastore has, are
-not looked at.
+Members are the pods of a StatefulSet or of a similar controller, or one Deployment each. ``datastores.catalog``
+identifies them. Elections are not modelled, nor are Raft groups that span only part of a datastore.
 """
 
 from collections.abc import Iterable, Iterator
@@ -20,7 +19,7 @@ from gxsim.model.spec.model import ConsensusGroup, Model
 
 
 class Store(NamedTuple):
-    """A datastore that needs a majority of its *voters*, which are rows of owners."""
+    """A datastore that needs a quorum of its *voters*, which are owner rows."""
 
     name: str  # namespace/name
     kind: str
@@ -29,7 +28,7 @@ class Store(NamedTuple):
 
 
 def store_of(template: PodTemplate, *, has_volume: bool) -> tuple[str, Quorum] | None:
-    """The name and quorum of the datastore in which pods of *template*, each with a volume or without, vote."""
+    """Return the product name and quorum rule of the datastore in which pods of *template* vote, or None."""
     for datastore in datastores_of(template, has_volume=has_volume):
         if datastore.quorum and datastore.quorum.has_member(template, has_volume=has_volume):
             return datastore.name, datastore.quorum
@@ -38,18 +37,18 @@ def store_of(template: PodTemplate, *, has_volume: bool) -> tuple[str, Quorum] |
 
 @dataclass(slots=True)
 class FoundStores:
-    """The stores, and at which length of the log of owners they were found; a record of the state."""
+    """State record that caches the stores, with the length of ``state.revised`` when they were found."""
 
     stores: tuple[Store, ...] = ()
     revised: int = 0
 
 
 def stores(state: ClusterState) -> list[Store]:
-    """The datastores of the cluster that need a majority."""
-    found = state.records.take(FoundStores)
-    if found.revised != len(state.revised):
-        found.stores, found.revised = tuple(_find_stores(state)), len(state.revised)
-    return list(found.stores)
+    """Return the quorum-based datastores of the cluster. The result is cached until an owner changes."""
+    cached = state.records.take(FoundStores)
+    if cached.revised != len(state.revised):
+        cached.stores, cached.revised = tuple(_find_stores(state)), len(state.revised)
+    return list(cached.stores)
 
 
 def _find_stores(state: ClusterState) -> list[Store]:
@@ -66,12 +65,15 @@ def _find_stores(state: ClusterState) -> list[Store]:
 
 
 def voting_groups(state: ClusterState, model: Model) -> list[ConsensusGroup]:
-    """The consensus groups of *model*, and as such the other datastores whose members vote only with their log."""
+    """Return the consensus groups of *model*, plus one for each other datastore with fixed voters.
+
+    Members of such a datastore can vote only while they have their Raft log.
+    """
     groups = list(model.consensus_groups)
     for store in stores(state):
         template = state.owners[store.voters[0]].template
-        is_stated = any(group.selects_pod(template.namespace, template.labels) for group in model.consensus_groups)
-        if _has_fixed_voters(state, store) and member_count(state, store) > 1 and not is_stated:
+        is_configured = any(group.selects_pod(template.namespace, template.labels) for group in model.consensus_groups)
+        if _has_fixed_voters(state, store) and member_count(state, store) > 1 and not is_configured:
             labels, source = template.labels, store.quorum.source
             groups += [
                 ConsensusGroup(name=store.name, namespace=template.namespace, pod_selector=labels, source=source)
@@ -80,77 +82,77 @@ def voting_groups(state: ClusterState, model: Model) -> list[ConsensusGroup]:
 
 
 def group_of(state: ClusterState, model: Model, store: Store) -> str:
-    """The name of the consensus group in which the members of *store* vote: that of *model*, or else its own."""
+    """Return the name of the Model's consensus group that covers *store*, or else the store's own name."""
     template = state.owners[store.voters[0]].template
-    stated = (group for group in model.consensus_groups if group.selects_pod(template.namespace, template.labels))
-    return next((group.name for group in stated), store.name)
+    configured = (group for group in model.consensus_groups if group.selects_pod(template.namespace, template.labels))
+    return next((group.name for group in configured), store.name)
 
 
 def has_several(state: ClusterState, store: Store) -> bool:
-    """Whether *store* is to have more than one member, so that it has a majority to lose."""
+    """Return True if *store* is meant to have more than one member, so that it has a quorum to lose."""
     return member_count(state, store) > 1 or bool(store.quorum.deployments)
 
 
 def store_names(state: ClusterState, model: Model) -> list[str]:
-    """Namespace and name of those with several members that are no group of *model*."""
-    several = (store for store in stores(state) if member_count(state, store) > 1)
-    return [store.name for store in several if group_of(state, model, store) == store.name]
+    """Return the ``namespace/name`` of each multi-member datastore that is not a consensus group of *model*."""
+    replicated = (store for store in stores(state) if member_count(state, store) > 1)
+    return [store.name for store in replicated if group_of(state, model, store) == store.name]
 
 
 def claims_on(state: ClusterState, stores: Iterable[Store]) -> dict[str, Store]:
-    """The claims, by ``namespace/name``, whose volumes are those of one of *stores*, which is a storage system then.
+    """Map the ``namespace/name`` of each PVC whose volume one of *stores* provides to that storage system.
 
-    Rook calls the namespace of a Ceph cluster ``clusterID`` in its volumes.
+    Rook stores the namespace of a Ceph cluster as ``clusterID`` in its volumes.
     """
-    claims = {}
+    pvcs = {}
     for store in stores:
         for volume in state.storage.volumes.values():
             system = storage_system(volume)
             cluster = ((volume.spec.get("csi") or {}).get("volumeAttributes") or {}).get("clusterID")
             if system and system.name == store.kind and cluster in (None, store.name.partition("/")[0]):
-                claims[volume.claim] = store
-    return claims
+                pvcs[volume.claim] = store
+    return pvcs
 
 
 def member_count(state: ClusterState, store: Store) -> int:
-    """How many members with a vote *store* is to have; fixed voters keep theirs when they are scaled away."""
+    """Return the desired number of voters of *store*. Fixed voters still count after a scale-down."""
     if _has_fixed_voters(state, store):
         return _most_members(state, store)
     return sum(state.owners[voter].replicas for voter in store.voters)
 
 
 def notes_on_removed_members(state: ClusterState, model: Model) -> Iterator[Note]:
-    """A note on each store that was scaled down until *state*, and whose majority is that of the members left."""
+    """Yield a note for each scaled-down store whose quorum is based on the remaining members."""
     for store in stores(state):
         if not store.quorum.deployments and group_of(state, model, store) == store.name:
-            left, most = member_count(state, store), _most_members(state, store)
-            if 0 < left < most:
+            left, peak = member_count(state, store), _most_members(state, store)
+            if 0 < left < peak:
                 yield Note(
                     category=ASSUMED,
                     subject=f"members removed by scaling down {store.kind} {store.name}",
                     value="deregistered first",
-                    reason=f"quorum is based on {left} members, not {most}; declare the group in consensusGroups to "
+                    reason=f"quorum is based on {left} members, not {peak}; declare the group in consensusGroups to "
                     "keep their votes",
                 )
 
 
 def _has_fixed_voters(state: ClusterState, store: Store) -> bool:
-    """Whether nothing adds or removes a member of *store* when its pod comes or goes, as Bitnami's scripts do."""
+    """Return True if the membership of *store* does not follow its pods. Bitnami's scripts make it follow."""
     containers = state.owners[store.voters[0]].template.containers
     return store.quorum.needs_log and len(store.voters) == 1 and not any("bitnami" in c.image for c in containers)
 
 
 def _most_members(state: ClusterState, store: Store) -> int:
-    """How many members the StatefulSets of *store* have had or are to have."""
+    """Count the distinct members that the StatefulSets of *store* have had or should have."""
     had = {state.pod_names[pod] for pod in np.flatnonzero(np.isin(state.pod_owner, store.voters)).tolist()}
     owners = (state.owners[voter] for voter in store.voters)
     return len(had.union(owner.pod_name(ordinal) for owner in owners for ordinal in owner.ordinals))
 
 
 def _arbiters(state: ClusterState, row: int) -> list[int]:
-    """The rows of the arbiters of the owner *row*, which vote as well.
+    """Return the owner rows of the voting arbiters that belong to the owner *row*.
 
-    Bitnami's chart and Percona's operator call them ``NAME-arbiter``, the operator of MongoDB ``NAME-arb``.
+    Bitnami's chart and Percona's operator name them ``NAME-arbiter``. MongoDB's operator uses ``NAME-arb``.
     """
     owner = state.owners[row]
     arbiters = {f"{owner.name}-arbiter", f"{owner.name}-arb"}

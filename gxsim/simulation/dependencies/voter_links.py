@@ -1,9 +1,9 @@
-"""What network policies do to a consensus group or a datastore: members that may not connect do not vote together.
+"""The effect of NetworkPolicies on consensus groups and datastores: members that cannot connect cannot vote together.
 
-Groups of nodes are not subject to policies. A connection that only may be refused counts as allowed.
+Groups that run on nodes are not subject to policies. An uncertain denial counts as allowed.
 
-Members are taken to find each other by host names. A connection that is open stays, but once either of two members has
-started anew or is back from an outage, one of them has to look the other up.
+Members are assumed to address each other by host name. An open connection persists, but after either member restarts or
+recovers, one of the two must resolve the other.
 """
 
 import math
@@ -32,42 +32,43 @@ from gxsim.simulation.raft.peer_ports import Peering, peering_of
 
 
 class VoterLinks:
-    """The connections among *pods*, all that a group has had in the run of *timeline*; *group* is the Model's."""
+    """The connections among *pods*, the rows of all members that a group has had during *timeline*.
 
-    def __init__(
-        self, timeline: Timeline, refusals: Refusals, pods: Sequence[int], group: ConsensusGroup | None = None
-    ):
-        self.pods, self._timeline, self._refusals, self._group = pods, timeline, refusals, group
+    *group* is the group's entry in the Model, if it has one.
+    """
+
+    def __init__(self, timeline: Timeline, denials: Refusals, pods: Sequence[int], group: ConsensusGroup | None = None):
+        self.pods, self._timeline, self._refusals, self._group = pods, timeline, denials, group
         self._periods: dict[tuple[int, int], NDArray] = {}
 
     @cached_property
     def peering(self) -> Peering:
-        """How its members connect, by the first of them."""
+        """The way members connect, derived from the first member's template."""
         state = self._timeline.state
         return peering_of(state.templates[state.pod_template[self.pods[0]]], state.cluster.services, self._group)
 
     @property
     def ports(self) -> Sequence[int | None]:
-        """The ports that members need; None is any one."""
+        """The peer ports that members need. None stands for any port."""
         return self.peering.ports or (None,)
 
     @property
     def are_refused(self) -> bool:
-        """Whether a policy ever keeps one of them from another, or from DNS."""
+        """True if a policy ever blocks a member from another member or from DNS."""
         periods = self._refusals.periods if self._refusals and len(self.pods) > 1 else ()
         return bool(self.without_dns) or any(not self._among_all(period.from_s).all() for period in periods)
 
     def times_s(self, changes_s: NDArray) -> NDArray:
-        """*changes_s* with the times at which the policies change, and at which members start while lookups matter."""
+        """Merge *changes_s* with the times of policy changes and, if DNS is denied, of member starts."""
         return np.union1d(changes_s, np.append(self._refusals.change_times_s, self._all_starts_s))
 
     def passes(self, pods: NDArray, time_s: float) -> NDArray[np.bool_]:
-        """(pods, pods) whether messages of the row get to the column; those of ``OUTSIDE``, which is no pod, do."""
+        """Return a (pods, pods) mask of whether messages pass from row to column. ``OUTSIDE`` always passes."""
         rows, is_none = np.searchsorted(self.pods, pods), pods == OUTSIDE
         return np.asarray(self._among_all(time_s)[np.ix_(rows, rows)] | is_none | is_none[:, None])
 
     def why_apart(self, time_s: float) -> str:
-        """A clause on one member that a policy keeps from another, where that begins at *time_s*; else empty."""
+        """Describe a denial between two members that starts at *time_s*; "" if there is none."""
         runs, names = self._timeline.at("pod_running", time_s) > 0, self._timeline.pod_names
         for row, column in np.argwhere(~self._among_all(time_s)).tolist() if len(self.pods) > 1 else ():
             caller, target = self.pods[row], self.pods[column]
@@ -78,7 +79,7 @@ class VoterLinks:
         return self._why_not_found(time_s)
 
     def _why_not_found(self, time_s: float) -> str:
-        """The same for a member that cannot look up another, one of which starts at *time_s*."""
+        """Describe a denied DNS lookup between two members of which one starts at *time_s*; else ""."""
         if not self.without_dns:
             return ""
         runs, names = self._timeline.at("pod_running", time_s)[list(self.pods)] > 0, self._timeline.pod_names
@@ -86,21 +87,23 @@ class VoterLinks:
         lacks = ~self._finds(time_s) & ~self._among_all(time_s) & runs & runs[:, None] & (is_new | is_new[:, None])
         for row, column in np.argwhere(lacks)[:1].tolist():
             caller, target = self.pods[row], self.pods[column]
-            verdict = next(one.verdict for one in self.without_dns[caller] if one.from_s <= time_s < one.to_s)
+            verdict = next(
+                denial.verdict for denial in self.without_dns[caller] if denial.from_s <= time_s < denial.to_s
+            )
             return f"{names[caller]} cannot resolve {names[target]} because {verdict.why_with_sources}"
         return ""
 
     def refused(self) -> Iterator[Refused]:
-        """What policies refuse among the workloads of its members, or may."""
+        """Yield the certain and possible denials between members, and from members to DNS."""
         for port in self.ports if len(self.pods) > 1 else ():
             yield from refused_on(self._timeline, self._refusals, Link(self.pods, self.pods, (port, "TCP")))
-        for pod, refusals in self.without_dns.items():
+        for pod, denials in self.without_dns.items():
             source, server = workload_of(self._timeline.state, pod), self._name_servers[0]
-            for refusal in while_placed(self._timeline, refusals, [pod]):
-                yield Refused(source, server.name, server.port, refusal)
+            for denial in while_placed(self._timeline, denials, [pod]):
+                yield Refused(source, server.name, server.port, denial)
 
     def notes(self, name: str) -> Iterator[Note]:
-        """What is taken for the group *name* where policies refuse its lookups, or leave its members some ports."""
+        """Yield the assumptions about the group *name* that matter if policies deny its DNS or some ports."""
         if self.without_dns:
             reason = "a restarted member cannot connect to a peer if neither can reach DNS"
             yield Note(category=ASSUMED, subject=f"peers of {name}", value="addressed by hostname", reason=reason)
@@ -117,6 +120,7 @@ class VoterLinks:
                 yield Note(category=UNKNOWN, subject=subject, reason=reason)
 
     def _among_all(self, time_s: float) -> NDArray[np.bool_]:
+        """Return a (members, members) mask of whether messages pass from row to column at *time_s*."""
         period = int(np.searchsorted(self._refusals.change_times_s, time_s, side="right"))
         key = period, int(np.searchsorted(self._all_starts_s, time_s, side="right"))
         if key not in self._periods:
@@ -130,71 +134,77 @@ class VoterLinks:
 
     @cached_property
     def without_dns(self) -> dict[int, list[Refusal]]:
-        """The periods in which policies refuse the lookups of a pod, for those that have any."""
-        found, state = dict[int, list[Refusal]](), self._timeline.state
+        """The periods in which policies deny a pod's DNS lookups, for each pod that has any."""
+        denials, state = dict[int, list[Refusal]](), self._timeline.state
         for pod in (pod for pod in self.pods if len(self.pods) > 1 and _looks_peers_up(state, pod)):
             for from_s, to_s, policies, _ in self._refusals.periods:
                 if (verdict := refused_lookup(policies, self._refusals.end_of(pod), self._name_servers)) is not None:
-                    found.setdefault(pod, []).append(Refusal(from_s, to_s, verdict))
-        return found
+                    denials.setdefault(pod, []).append(Refusal(from_s, to_s, verdict))
+        return denials
 
     @cached_property
     def _starts_s(self) -> list[list[float]]:
-        """When each pod has started, or begun to serve; one that the snapshot shows has done so before the run."""
+        """The times at which each pod started or began to serve. Snapshot pods started before the run."""
         timeline, starts_s = self._timeline, []
         for pod in self.pods:
             times_s, serves = timeline.changes("pod_serving").of(pod)
-            own = [*(start_s for start_s, _ in lives_of(timeline, pod)), *times_s[serves > 0].tolist()]
-            starts_s.append([s for s in own if s > 0 or timeline.state.pod_origin[pod] != ORIGIN_SNAPSHOT])
+            pod_starts_s = [*(start_s for start_s, _ in lives_of(timeline, pod)), *times_s[serves > 0].tolist()]
+            starts_s.append([s for s in pod_starts_s if s > 0 or timeline.state.pod_origin[pod] != ORIGIN_SNAPSHOT])
         return starts_s
 
     @cached_property
     def _all_starts_s(self) -> NDArray:
-        return np.unique([s for own in self._starts_s for s in own] if self.without_dns else [])
+        return np.unique([s for pod_starts_s in self._starts_s for s in pod_starts_s] if self.without_dns else [])
 
     def _started_s(self, time_s: float) -> NDArray:
-        return np.array([max((s for s in own if s <= time_s), default=-math.inf) for own in self._starts_s])
+        """Return each member's latest start up to *time_s*; -inf if it has none."""
+        return np.array(
+            [max((s for s in pod_starts_s if s <= time_s), default=-math.inf) for pod_starts_s in self._starts_s]
+        )
 
     def _finds(self, time_s: float) -> NDArray[np.bool_]:
+        """Return a (members, members) mask of whether the row knows the column's address at *time_s*."""
         if not self.without_dns:
             return np.ones((len(self.pods), len(self.pods)), bool)
         since_s = [_refused_since_s(self.without_dns.get(pod, ()), time_s) for pod in self.pods]
         return _has_address(np.array(since_s), self._started_s(time_s))
 
 
-def _refused_since_s(refusals: Sequence[Refusal], time_s: float) -> float:
-    """Since when *refusals* have held without a break at *time_s*; infinite where none holds."""
+def _refused_since_s(denials: Sequence[Refusal], time_s: float) -> float:
+    """Return the start of the unbroken run of *denials* that covers *time_s*; inf if none does."""
     since_s = math.inf
-    for from_s, to_s, _ in reversed(refusals):
+    for from_s, to_s, _ in reversed(denials):
         if from_s <= time_s < to_s or to_s == since_s < math.inf:
             since_s = from_s
     return since_s
 
 
 def _looks_peers_up(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* asks the cluster's DNS for its peers; members that are Deployments are taken to use cluster IPs."""
+    """Return True if *pod* resolves its peers via cluster DNS. Deployment members are assumed to use cluster IPs."""
     template = state.templates[state.pod_template[pod]]
     quorums = (store.quorum for store in datastores_of(template, has_volume=True))
     return asks_cluster_dns(template) and not any(quorum and quorum.deployments for quorum in quorums)
 
 
 def _has_address(without_dns_s: NDArray, started_s: NDArray) -> NDArray[np.bool_]:
-    """(members, members) whether the row could ask DNS at some time since it and the column last started."""
+    """Return a (members, members) mask of whether the row had DNS after both it and the column last started."""
     return np.asarray(np.maximum.outer(started_s, started_s) < without_dns_s[:, None])
 
 
-def _passes_among(policies: Policies, ends: Sequence[End], peering: Peering, finds: NDArray) -> NDArray[np.bool_]:
-    """(members, members) whether messages of the row get to the column, whose address it has where *finds* says so."""
+def _passes_among(
+    policies: Policies, ends: Sequence[End], peering: Peering, knows_address: NDArray
+) -> NDArray[np.bool_]:
+    """Return a (members, members) mask of whether messages pass, given *policies* and who knows which address."""
     connects = np.all([policies.matrix(ends, ends, port) for port in peering.ports or (None,)], axis=0)
-    opens = connects & finds
+    opens = connects & knows_address
     return np.asarray((opens | opens.T) & (connects | peering.one_way_is_enough) | np.eye(len(ends), dtype=bool))
 
 
 @dataclass(slots=True)
 class WithoutDns:
-    """Since when policies have refused the lookups of each member of a group; a record of the state.
+    """State record of since when policies have denied each member's DNS lookups, by pod row.
 
-    *back_s* has when a member last began to serve, and is infinite while it does not.
+    *back_s* holds when each member last began to serve; inf while it does not serve.
     """
 
     since_s: dict[int, float] = field(default_factory=dict)
@@ -202,7 +212,7 @@ class WithoutDns:
 
 
 def follow_lookups(state: ClusterState, pods: Sequence[int], now: float) -> None:
-    """Bring ``WithoutDns`` up to *now* for the members *pods*."""
+    """Update the ``MemberDnsDenials`` record for the member *pods* at time *now*."""
     since_s, policies = state.records.take(WithoutDns).since_s, policies_of(state.cluster)
     back_s, serving, servers = state.records.take(WithoutDns).back_s, state.pod_serving, name_servers(state)
     for pod in pods:
@@ -215,26 +225,26 @@ def follow_lookups(state: ClusterState, pods: Sequence[int], now: float) -> None
 
 
 def members_apart(state: ClusterState, pods: Sequence[int], group: ConsensusGroup | None) -> frozenset[int]:
-    """Those of *pods*, the members that are up now, which the policies keep out of the largest part."""
+    """Return those of the running member *pods* that policies cut off from the largest connected part."""
     if len(pods) < 2 or not (policies := policies_of(state.cluster)):
         return frozenset()
     peering = peering_of(state.templates[state.pod_template[pods[0]]], state.cluster.services, group)
     record = state.records.take(WithoutDns)
     started_s = np.fmax(state.pod_started_s[list(pods)], [record.back_s.get(pod, -math.inf) for pod in pods])
-    at_first_s = np.where(state.pod_origin[list(pods)] == ORIGIN_SNAPSHOT, -math.inf, 0.0)
+    initial_start_s = np.where(state.pod_origin[list(pods)] == ORIGIN_SNAPSHOT, -math.inf, 0.0)
     without_dns_s = np.array([record.since_s.get(pod, math.inf) for pod in pods])
-    finds = _has_address(without_dns_s, np.where(started_s > 0, started_s, at_first_s))
-    passes = _passes_among(policies, [end_of_pod(state, pod) for pod in pods], peering, finds)
+    knows_address = _has_address(without_dns_s, np.where(started_s > 0, started_s, initial_start_s))
+    passes = _passes_among(policies, [end_of_pod(state, pod) for pod in pods], peering, knows_address)
     together = largest_part(np.ones((1, len(pods)), bool), passes[None])[0]
     return frozenset(pod for pod, is_in in zip(pods, together, strict=True) if not is_in)
 
 
 def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
-    """The ``members`` of *group*, with what network policies do to their messages."""
+    """Return the members of *group* over time, with NetworkPolicies applied to their messages."""
     voters = members(timeline, group)
-    if not group.namespace or not (refusals := Refusals(timeline)):
+    if not group.namespace or not (denials := Refusals(timeline)):
         return voters
-    links = VoterLinks(timeline, refusals, np.flatnonzero(member_pods(timeline.state, group)).tolist(), group)
+    links = VoterLinks(timeline, denials, np.flatnonzero(member_pods(timeline.state, group)).tolist(), group)
     if not links.are_refused:
         return voters
     times_s = links.times_s(voters.times_s)
@@ -242,14 +252,18 @@ def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
     pod = voters.pod[change]
     passes = np.array([links.passes(pods, time_s) for pods, time_s in zip(pod, times_s.tolist(), strict=True)])
     up, running, node = voters.up[change], voters.running[change], voters.node[change]
-    inside = len(voters.names) - group.outside  # the others vote with the largest part, as in ``members_apart``
+    # external members vote with the largest part, as in ``find_isolated_members``
+    inside = len(voters.names) - group.outside
     up[:, :inside] = largest_part(up[:, :inside], passes[:, :inside, :inside])
     return replace(voters, times_s=times_s, up=up, running=running, node=node, pod=pod, passes=passes)
 
 
-def linked_count(links: VoterLinks, answering: tuple[NDArray, ...]) -> tuple[NDArray, NDArray]:
-    """Times, and how many pods of a datastore answer together; *answering* has their times, rows and +1 or -1."""
-    changes_s, rows, step = answering
+def linked_count(links: VoterLinks, serving_changes: tuple[NDArray, ...]) -> tuple[NDArray, NDArray]:
+    """Return change times, and the size of the largest connected set of serving datastore pods at each.
+
+    *serving_changes* holds the times, pod rows and +1/-1 steps at which pods start or stop serving.
+    """
+    changes_s, rows, step = serving_changes
     times_s, pods = links.times_s(np.append(0.0, changes_s)), np.array(links.pods)
     changes = np.zeros((len(times_s), len(pods)), np.int64)
     np.add.at(changes, (np.searchsorted(times_s, changes_s), np.searchsorted(pods, rows)), step)
@@ -258,9 +272,9 @@ def linked_count(links: VoterLinks, answering: tuple[NDArray, ...]) -> tuple[NDA
 
 
 def largest_part(up: NDArray, passes: NDArray) -> NDArray[np.bool_]:
-    """(changes, members) those that are *up* and exchange messages with the member that has most of them.
+    """Return a (changes, members) mask of the members that are *up* and connected to the best-connected one.
 
-    A leader needs its followers, and these do not need each other. *passes* is (changes, members, members).
+    A leader needs its followers, but they do not need each other. *passes* has the shape (changes, members, members).
     """
     together = passes & passes.transpose(0, 2, 1) & up[:, :, None] & up[:, None, :]
     return np.asarray(together[np.arange(len(up)), together.sum(axis=2).argmax(axis=1)])

@@ -1,4 +1,4 @@
-"""The workloads of a cluster as vertices, their pods, and the Services that select them."""
+"""Workloads as graph vertices, with their pods and the Services that select them."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -14,15 +14,15 @@ from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.graph import Graph, Vertex, service_vertex
 
-POD = "Pod"  # kind of a pod without a controller
-TO_AN_END = ("Job", "CronJob")  # kinds that work without a ready pod
+POD = "Pod"  # the kind of a bare pod
+TO_AN_END = ("Job", "CronJob")  # kinds that run to completion and need no Ready pod
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workloads:
-    """By workload: rows of its topmost ``owners`` and its ``templates``, the present one first.
+    """The rows of each workload's top-level ``owners``, and its ``templates`` with the current one first.
 
-    ``backends`` has the workloads that each Service selects.
+    ``backends`` maps each Service to the workloads that it selects.
     """
 
     owners: dict[Vertex, tuple[int, ...]]
@@ -31,7 +31,7 @@ class Workloads:
 
 
 def workloads_of(state: ClusterState) -> Workloads:
-    """The workloads of *state*, pods without a controller among them."""
+    """Index the workloads of *state*. Each bare pod is a workload of its own."""
     owners, templates = defaultdict[Vertex, tuple[int, ...]](tuple), defaultdict[Vertex, list[PodTemplate]](list)
     for row, owner in enumerate(state.owners):
         if owner.parent == NO_OWNER:
@@ -39,20 +39,20 @@ def workloads_of(state: ClusterState) -> Workloads:
             vertex = Vertex(target.kind, target.namespace, target.name)
             owners[vertex] += (row,)
             templates[vertex].insert(0 if owner.replicas else len(templates[vertex]), owner.template)
-    of_pods = _of_pods(state, owners)
-    for vertex, index in dict.fromkeys(zip(of_pods, state.pod_template.tolist(), strict=True)):
+    pod_workloads = _of_pods(state, owners)
+    for vertex, index in dict.fromkeys(zip(pod_workloads, state.pod_template.tolist(), strict=True)):
         owners.setdefault(vertex, ())
         if state.templates[index] not in templates[vertex]:
             templates[vertex].append(state.templates[index])
     by_label = defaultdict[tuple[str, str, str], dict[Vertex, None]](dict)
-    for vertex, own in templates.items():
-        for key, value in {label for template in own for label in template.labels.items()}:
+    for vertex, pod_templates in templates.items():
+        for key, value in {label for template in pod_templates for label in template.labels.items()}:
             by_label[vertex.namespace, key, value][vertex] = None
     backends = {}
     for service in state.cluster.services:
         if service.selector is None:
             pods = np.flatnonzero(selected(state, service)).tolist() if service.endpoints else []
-            backends[service_vertex(service.key)] = tuple(dict.fromkeys(of_pods[pod] for pod in pods))
+            backends[service_vertex(service.key)] = tuple(dict.fromkeys(pod_workloads[pod] for pod in pods))
         else:
             candidates = _candidates(service, by_label)
             reached = (vertex for vertex in candidates if any(map(service.reaches, templates[vertex])))
@@ -61,13 +61,13 @@ def workloads_of(state: ClusterState) -> Workloads:
 
 
 def _candidates(service: Service, by_label: dict[tuple[str, str, str], dict[Vertex, None]]) -> dict[Vertex, None]:
-    """The workloads with the rarest of the labels that *service* selects by."""
+    """Return the workloads that have the rarest label in the selector of *service*."""
     requirements = service.selector.requirements if service.selector else ()
     return min((by_label.get((service.namespace, r.key, r.values[0]), {}) for r in requirements), key=len, default={})
 
 
 def workloads_of_pods(state: ClusterState, graph: Graph) -> list[Vertex]:
-    """(pods,) the workload of each pod."""
+    """Return the workload of every pod, indexed by pod row."""
     return _of_pods(state, graph.workloads)
 
 
@@ -77,12 +77,12 @@ def _of_pods(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> l
 
 
 def by_owner(owners: Mapping[Vertex, tuple[int, ...]]) -> dict[int, Vertex]:
-    """The workload of each of the topmost *owners*."""
+    """Invert *owners* into a map from top-level owner row to workload."""
     return {row: vertex for vertex, rows in owners.items() for row in rows}
 
 
 def workload_of_pod(state: ClusterState, pod: int, workloads: Mapping[int, Vertex]) -> Vertex:
-    """The workload of *pod*; *workloads* are ``by_owner``."""
+    """Return the workload of *pod*, given the map from ``workloads_by_owner``."""
     return workloads.get(root_of(state, pod)) or _alone(state, pod)
 
 
@@ -91,7 +91,7 @@ def _alone(state: ClusterState, pod: int) -> Vertex:
 
 
 def pods_of(state: ClusterState, graph: Graph, workload: Vertex) -> NDArray[np.bool_]:
-    """(pods,) True for those of *workload*."""
+    """Return a mask over all pods that selects those of *workload*."""
     if owners := graph.workloads[workload]:
         return np.isin(roots(state), owners)
     bare = np.flatnonzero(state.pod_owner == NO_OWNER).tolist()
