@@ -1,4 +1,4 @@
-"""An operator who evicts pods in turn on the clock, and lets each successor go to the node that is meant."""
+"""Simulate an operator who evicts pods one at a time and checks that each replacement lands on its target node."""
 
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
@@ -10,13 +10,13 @@ from gxsim.kube.controllers.disruption.eviction import TOO_MANY_REQUESTS
 from gxsim.kube.state import PENDING, root_of
 from gxsim.simulation.simulator import Simulation
 
-LOOK_S = 1.0  # how often the operator looks; the interval of waitForDelete in kubectl pkg/drain/drain.go
-TIMEOUT_S = 900.0  # of each wait, beyond the grace period of the pod; chosen
+LOOK_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
+TIMEOUT_S = 900.0  # assumed for each wait, on top of the pod's grace period
 Process = Generator[Any, Any, Any]
 
 
 class Order(NamedTuple):
-    """The pod that is in the row *pod* at the start, or what has taken its place, is to go to the node *target*."""
+    """An instruction to move the pod that starts in row *pod*, or its replacement, to the node row *target*."""
 
     pod: int
     target: int
@@ -24,7 +24,7 @@ class Order(NamedTuple):
 
 @dataclass(slots=True)
 class Turn:
-    """What became of one Order: when the pod was evicted, when its successor was ready, or why it did not end so."""
+    """The outcome of one move: when the pod was evicted, when its replacement was Ready, or why the move failed."""
 
     evicted_s: float | None = None
     ready_s: float | None = None
@@ -33,9 +33,9 @@ class Turn:
 
 @dataclass(slots=True, kw_only=True)
 class Moves:
-    """Cordons the nodes *closed* and carries out *orders* until one fails; ``turns`` say what became of them.
+    """Cordons the *closed* nodes and executes the *orders* until one fails. ``outcomes`` records the results.
 
-    If it *steers*, all nodes but the target are cordoned from an eviction until the successor has its node.
+    If *steers* is set, all nodes but the target are cordoned from each eviction until the replacement is scheduled.
     """
 
     run: Simulation
@@ -47,7 +47,7 @@ class Moves:
     _successors: dict[int, int] = field(default_factory=dict)
 
     def begin(self, at_s: float) -> None:
-        """Let the first order begin at *at_s*."""
+        """Schedule the first move for time *at_s*."""
         self.run.env.process(self._all(at_s))
 
     @property
@@ -57,24 +57,24 @@ class Moves:
     def _all(self, at_s: float) -> Process:
         yield self.run.env.timeout(at_s)
         self._cordon(self.closed)
-        for order in self.orders:
-            self.turns.append(turn := Turn())
-            turn.failure = yield from self._turn(order, turn)
-            if turn.failure:
+        for move in self.orders:
+            self.turns.append(outcome := Turn())
+            outcome.failure = yield from self._turn(move, outcome)
+            if outcome.failure:
                 break
         self.over_s = self._now
 
-    def _turn(self, order: Order, turn: Turn) -> Process:
-        """Returns why *order* fails; empty where it does not."""
+    def _turn(self, move: Order, outcome: Turn) -> Process:
+        """Execute one *move* and fill in *outcome*. Return why it failed, or "" (SimPy process)."""
         run, state = self.run, self.run.state
-        pod = self._successors.get(order.pod, order.pod)
+        pod = self._successors.get(move.pod, move.pod)
         if not (run.components.api_up and state.pod_active[pod]):
             return "it terminates before it can be evicted" if run.components.api_up else "the API server is down"
         others = np.flatnonzero(state.node_exists & ~state.unschedulable).tolist() if self.steers else []
-        cordoned, was_ready = [node for node in others if node != order.target], bool(state.pod_ready[pod])
+        cordoned, was_ready = [node for node in others if node != move.target], bool(state.pod_ready[pod])
         self._cordon(cordoned)
         failure = yield from self._evict(pod)
-        first, turn.evicted_s = len(state.pod_names), None if failure else self._now
+        first, outcome.evicted_s = len(state.pod_names), None if failure else self._now
         run.settle()
         owner, grace_s = root_of(state, pod), state.templates[state.pod_template[pod]].termination_grace_period_s
 
@@ -89,20 +89,20 @@ class Moves:
         run.settle()
         if failure:
             return failure
-        self._successors[order.pod] = successor = placed()[0]
-        if (node := int(state.pod_node[successor])) != order.target:
+        self._successors[move.pod] = replacement = placed()[0]
+        if (node := int(state.pod_node[replacement])) != move.target:
             return f"its replacement is scheduled on {state.nodes[node].name}"
-        if was_ready and not (yield from self._wait(lambda: bool(state.pod_ready[successor]))):
+        if was_ready and not (yield from self._wait(lambda: bool(state.pod_ready[replacement]))):
             return "its replacement does not become Ready"
-        turn.ready_s = self._now if was_ready else None
+        outcome.ready_s = self._now if was_ready else None
         return "" if (yield from self._wait(lambda: not state.pod_exists[pod], grace_s)) else "it does not terminate"
 
     def _evict(self, pod: int) -> Process:
-        """Ask again as kubectl drain does; returns the last refusal, or nothing."""
+        """Evict *pod*, retrying as kubectl drain does. Return the last rejection, or "" (SimPy process)."""
         run, until_s = self.run, self._now + TIMEOUT_S
-        while refusal := run.components.evictions.evict(run.state, pod, self._now):
-            if refusal.code != TOO_MANY_REQUESTS or self._now >= until_s:
-                return f"its eviction is rejected: {refusal.message}"
+        while rejection := run.components.evictions.evict(run.state, pod, self._now):
+            if rejection.code != TOO_MANY_REQUESTS or self._now >= until_s:
+                return f"its eviction is rejected: {rejection.message}"
             yield run.env.timeout(run.control_plane.drain_retry_s)
         return ""
 
@@ -111,10 +111,10 @@ class Moves:
             self.run.state.cordon(node)
         self.run.settle()
 
-    def _wait(self, is_so: Callable[[], bool], longer_s: float = 0.0) -> Process:
-        """Returns whether *is_so* within the time-out."""
-        until_s = self._now + TIMEOUT_S + longer_s
-        while not is_so():
+    def _wait(self, condition: Callable[[], bool], extra_s: float = 0.0) -> Process:
+        """Poll until *condition* holds. Return False if the timeout plus *extra_s* passes first (SimPy process)."""
+        until_s = self._now + TIMEOUT_S + extra_s
+        while not condition():
             if self._now >= until_s:
                 return False
             yield self.run.env.timeout(LOOK_S)

@@ -1,4 +1,4 @@
-"""The clock: it sleeps until something is due, lets live controllers act, checks and records."""
+"""The simulation loop: sleep until something is due, reconcile the controllers, check invariants and record."""
 
 import math
 from collections.abc import Callable, Generator, Sequence
@@ -28,15 +28,15 @@ from gxsim.simulation.faults.runner import Faults
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-LOOK_S = 60.0  # how often a run that may end early looks whether it is over
-MOST_ROUNDS = 10_000  # of controllers within one settle, and of settles at one instant
+LOOK_S = 60.0  # how often a run checks whether it can end early
+MOST_ROUNDS = 10_000  # limits both the reconcile rounds in one settle and the settles at one instant
 
 
 class Simulation:
     """One run of *state* under *faults*.
 
-    Give *phases* to fix what chance decides otherwise. A run goes on from the copy of a state at *start_s* as the run
-    that it was copied from.
+    Pass *phases* to fix the timer offsets that are otherwise random. The state holds everything that decides the rest
+    of a run, so a run that starts from a copy taken at *start_s* continues exactly like the original.
     """
 
     def __init__(
@@ -75,20 +75,20 @@ class Simulation:
         self._wake = self.env.event()
         self._nodes = NodeLog()
 
-    # ---- what an operator or a test does ------------------------------------------------------------------------
+    # ---- actions of an operator or a test -----------------------------------------------------------------------
 
     def at(self, time_s: float, act: Callable[["Simulation"], None]) -> None:
-        """Do *act* once, at *time_s*."""
+        """Schedule *act* to be called once with this simulation at *time_s*."""
         self.env.process(self._once(time_s, act))
 
     def begin(self, fault: Fault, target: int) -> None:
-        """Let *fault* begin at one row, whenever its own times say."""
+        """Start *fault* now on the row *target*, ignoring the fault's own schedule."""
         kind, context = self._context(fault)
         for group in kind.groups([target]):
             kind.begin(context, group)
 
     def end(self, fault: Fault, target: int) -> None:
-        """Let *fault* end at one row."""
+        """End *fault* now on the row *target*."""
         kind, context = self._context(fault)
         if kind.end is not None:
             for group in kind.groups([target]):
@@ -100,16 +100,16 @@ class Simulation:
         return kind, FaultContext(fault, parameters, self.components, float(self.env.now))
 
     def create(self, workload: Workload) -> int:
-        """Create a workload; its controller makes the pods."""
+        """Create *workload* and return its owner row. Its controller creates the pods."""
         return self.state.own(Owner.of(workload, created_s=float(self.env.now)))
 
     def _once(self, time_s: float, act: Callable[["Simulation"], None]) -> Generator[Any, Any, None]:
-        """Wait until *time_s* and do *act* (process)."""
+        """Wait until *time_s*, call *act* and settle (SimPy process)."""
         yield self.env.timeout(time_s - self.env.now)
         act(self)
         self.settle()
 
-    # ---- the clock ----------------------------------------------------------------------------------------------
+    # ---- the main loop ------------------------------------------------------------------------------------------
 
     def run(
         self,
@@ -118,9 +118,10 @@ class Simulation:
         *,
         is_over: Callable[[float], bool] | None = None,
     ) -> Timeline:
-        """Run from the start to *until_s*; *progress* is called with the time now and then.
+        """Simulate until *until_s* and return the Timeline.
 
-        *is_over*, asked once a minute, may end the run earlier.
+        *progress* is called periodically with the current time. *is_over* is called once per simulated minute and can
+        end the run early.
         """
         self.settle()
         self.components.storage.look_ahead(until_s)
@@ -135,14 +136,14 @@ class Simulation:
         return self.timeline
 
     def _watch(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any, None]:
-        """Wait until *until_s*, or until *is_over* (process)."""
+        """Wait until *until_s*, or until *is_over* returns True (SimPy process)."""
         while self.env.now < until_s and not is_over(float(self.env.now)):
             yield self.env.timeout(min(LOOK_S, until_s - self.env.now))
 
     def settle(self, *, is_disturbed: bool = True) -> None:
-        """Let every live controller act until nothing changes, check, record, and look anew at what is due.
+        """Reconcile all active controllers until nothing changes, check invariants and record the state.
 
-        The cluster *is_disturbed* unless nothing has happened to it since the last time.
+        Pass ``is_disturbed=False`` if nothing but the controllers has acted since the last call.
         """
         now = float(self.env.now)
         self.components.follow(now)
@@ -164,7 +165,7 @@ class Simulation:
             self._wake.succeed()
 
     def _taint_levels(self) -> dict[LevelKey, float]:
-        """``("taint", node, key, effect)``, 1 while the node carries it, as far as taints changed."""
+        """Return the ``("taint", node, key, effect)`` levels of the changed nodes: 1 while a taint is set."""
         state, taints, levels = self.state, self.timeline.taints, dict[LevelKey, float]()
         for node in self._nodes.news(state.revised_nodes, len(state.nodes)):
             if state.taints[node] or node in taints:
@@ -175,30 +176,32 @@ class Simulation:
         return levels
 
     def _heart(self, until_s: float) -> Generator[Any, Any, None]:
-        """Sleep until a controller has something to do (process)."""
+        """Sleep until the next controller is due, then settle or skip its idle retries (SimPy process)."""
         instant, rounds = -1.0, 0
         while True:
             now = float(self.env.now)
-            turn_s = self.components.due(now)
-            due_s = min([turn_s, *[controller.due(self.state, now) for controller in self.components.live(now)]])
+            component_due_s = self.components.due(now)
+            due_s = min(
+                [component_due_s, *[controller.due(self.state, now) for controller in self.components.live(now)]]
+            )
             self._wake = self.env.event()
             if math.isinf(due_s):
                 yield self._wake
                 continue
-            beat = self.env.timeout(max(0.0, due_s - now))
-            yield beat | self._wake
-            if not beat.processed:
+            timer = self.env.timeout(max(0.0, due_s - now))
+            yield timer | self._wake
+            if not timer.processed:
                 continue
             rounds = rounds + 1 if self.env.now == instant else 0
             instant = float(self.env.now)
             if rounds > MOST_ROUNDS:
                 raise InvariantError(f"a controller is repeatedly due at {instant} s")
             if rounds or not self._stillness.leap(instant, self.env.peek()):
-                self.settle(is_disturbed=turn_s <= instant + TOLERANCE_S)
+                self.settle(is_disturbed=component_due_s <= instant + TOLERANCE_S)
                 self._rejections.look(instant, until_s)
 
     def _report(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
-        """Tell *progress* the time a hundred times (process)."""
+        """Call *progress* at each percent of the run (SimPy process)."""
         for time_s in np.linspace(float(self.env.now), until_s, 101)[1:-1]:
             yield self.env.timeout(time_s - self.env.now)
             progress(float(time_s))

@@ -1,4 +1,8 @@
-"""An operator who upgrades nodes in turn on the clock: each step waits for what the one before has led to."""
+"""Simulate a rolling node upgrade: an operator drains, reboots or replaces nodes, waiting for each step to finish.
+
+The operator waits for nodes, not for pods. The next drain starts as soon as a node is Ready and uncordoned, so only a
+PDB protects a datastore.
+"""
 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,7 +16,7 @@ from gxsim.model.spec.fault import Fault
 from gxsim.simulation.faults.kinds import FAULTS
 from gxsim.simulation.simulator import Simulation
 
-LOOK_S = 1.0  # how often the operator looks; the interval of waitForDelete in kubectl pkg/drain/drain.go
+LOOK_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
 TIMEOUT_S = 1800.0  # default wait for the drain of one node
 REBOOTED, REPLACED, REMOVED, NOT_BACK, NO_API = "rebooted", "replaced", "removed", "not back", "no API server"
 Process = Generator[Any, Any, Any]
@@ -20,21 +24,21 @@ Process = Generator[Any, Any, Any]
 
 @dataclass(slots=True)
 class Turn:
-    """What became of one node; a time is None where it did not come to that."""
+    """The progress of one node through the upgrade. A time is None if that step was not reached."""
 
     node: int
     starts_s: float
     outcome: str = NO_API
-    pods: tuple[int, ...] = ()  # that its drain has to evict
+    pods: tuple[int, ...] = ()  # the rows of the pods that its drain must evict
     cordoned_s: float | None = None
-    given_up_s: float | None = None  # when its drain was given up
+    given_up_s: float | None = None  # when its drain timed out
     drained_s: float | None = None
     ends_s: float | None = None
 
 
 def blocked_s(turns: Sequence[Turn], from_s: float, to_s: float) -> float:
-    """How much of the time from *from_s* to *to_s* is the wait for drains that are given up within it."""
-    waits = dict[float, float]()  # the drains of a batch begin together
+    """Return how much of the time from *from_s* to *to_s* was spent on drains that timed out within it."""
+    waits = dict[float, float]()  # the drains of a batch start together
     for turn in turns:
         if turn.cordoned_s is not None and turn.given_up_s is not None and from_s < turn.given_up_s <= to_s:
             waits[turn.cordoned_s] = max(waits.get(turn.cordoned_s, 0.0), turn.given_up_s)
@@ -43,14 +47,22 @@ def blocked_s(turns: Sequence[Turn], from_s: float, to_s: float) -> float:
 
 @dataclass(slots=True, kw_only=True)
 class Upgrade:
-    """Upgrades *batches* one after the other, the nodes of one at the same time; ``turns`` say what became of them.
+    """Upgrades *batches* of node rows in order, and the nodes of one batch in parallel. ``turns`` records the results.
 
-    A node is drained, is away for *away_s*, and is uncordoned once it is Ready. One that has a row in *replacements*
-    is drained once that node has joined, which takes *away_s*, and is deleted with its disks. Each wait ends after
-    *timeout_s*; the pods that block a drain are deleted then, as by ``kubectl drain --disable-eviction``, and as GKE
-    does after an hour. Nodes that were cordoned before stay so.
-    With *removes*, each Node object is deleted after its drain and nothing replaces it.
-    *on_blocked* is called with a drain that is given up, and its batch.
+    By default a node is drained, stays down for *away_s*, and is uncordoned once Ready unless it was cordoned before.
+
+    Attributes
+    ----------
+    replacements
+        Surge nodes, by the row that each replaces. The new node takes *away_s* to join. The old one is then
+        drained and deleted with its disks.
+    timeout_s
+        The limit for each wait. Pods that still block a drain are then deleted, as with
+        ``kubectl drain --disable-eviction``, and as GKE does after an hour.
+    removes
+        Delete each Node after its drain, without a replacement.
+    on_blocked
+        Called with each drain that times out, and its batch.
     """
 
     run: Simulation
@@ -64,7 +76,7 @@ class Upgrade:
     over_s: float | None = None
 
     def begin(self, at_s: float) -> None:
-        """Let the first batch begin at *at_s*."""
+        """Schedule the first batch for time *at_s*."""
         self.run.env.process(self._all(at_s))
 
     @property
@@ -87,7 +99,7 @@ class Upgrade:
         self.over_s = self._now
 
     def _batch(self, turns: Sequence[Turn]) -> Process:
-        """All nodes are cordoned before the first eviction, so that no pod goes to one of them."""
+        """Upgrade one batch. All its nodes are cordoned first, so that no evicted pod moves to one of them."""
         env, batch = self.run.env, [turn.node for turn in turns]
         schedulable = [node for node in batch if not self.run.state.unschedulable[node]]
         self._act("node-cordon", schedulable)
@@ -112,6 +124,7 @@ class Upgrade:
         turn.ends_s = self._now
 
     def _drain(self, turn: Turn, batch: Sequence[int]) -> Process:
+        """Drain the node of *turn*, and delete the pods that still block it after the timeout (SimPy process)."""
         run, node = self.run, turn.node
         state, evictions = run.state, run.components.evictions
         evictions.drain(state, node, self._now)
@@ -125,22 +138,25 @@ class Upgrade:
         turn.given_up_s = self._now
         self.on_blocked(drain, batch)
         evictions.stop_drain(node)
-        refused = [pod for pod in turn.pods if state.pod_exists[pod] and not state.pod_terminating[pod]]
-        for pod in refused:
+        blocking = [pod for pod in turn.pods if state.pod_exists[pod] and not state.pod_terminating[pod]]
+        for pod in blocking:
             delete_pod(state, pod, self._now)
         run.settle()
-        yield from self._wait(lambda: not state.pod_exists[refused].any())
+        yield from self._wait(lambda: not state.pod_exists[blocking].any())
 
     def _is_detached(self, node: int) -> bool:
-        """Whether the volumes of the pods that have left *node* are detached; later it would take force and minutes."""
+        """Return True if the volumes of the pods that left *node* are detached.
+
+        Once the node is down, detaching them takes a forced detach and several minutes.
+        """
         state, attachments = self.run.state, self.run.components.attachments
         self.run.components.informer.follow(state)
-        here = state.pod_template[self.run.components.informer.pods_on(node)].tolist()
-        used = {volume for index in here for volume in attachments.volumes_of(state, state.templates[index])}
+        template_rows = state.pod_template[self.run.components.informer.pods_on(node)].tolist()
+        used = {volume for index in template_rows for volume in attachments.volumes_of(state, state.templates[index])}
         return attachments.on_node[node] <= used
 
     def _reboot(self, node: int) -> Process:
-        """Returns whether *node* is Ready again, and an API server says so, within the time-out."""
+        """Reboot *node*. Return True if the API server reports it Ready within the timeout (SimPy process)."""
         run = self.run
         self._act("node-reboot", [node])
         yield run.env.timeout(self.away_s)
@@ -148,17 +164,17 @@ class Upgrade:
         yield run.env.timeout(LOOK_S)
         return (yield from self._wait(lambda: run.components.api_up and run.state.node_ready[node] == READY))
 
-    def _wait(self, is_so: Callable[[], bool]) -> Process:
-        """Returns whether *is_so* within the time-out."""
+    def _wait(self, condition: Callable[[], bool]) -> Process:
+        """Poll until *condition* holds. Return False if the timeout passes first (SimPy process)."""
         until_s = self._now + self.timeout_s
-        while not is_so():
+        while not condition():
             if self._now >= until_s:
                 return False
             yield self.run.env.timeout(LOOK_S)
         return True
 
     def _act(self, action: str, nodes: Sequence[int], *, begins: bool = True) -> None:
-        """Begin or end a NodeChaos at *nodes*, on record."""
+        """Start or end the NodeChaos *action* on *nodes*, and record it in the Timeline."""
         run, kind = self.run, FAULTS["NodeChaos", action]
         for node in nodes:
             name = run.state.nodes[node].name

@@ -1,1 +1,1 @@
-"""Build the ClusterState at time zero. Start with ``initial_state``."""
+"""Build the ClusterState at time zero from a snapshot or manifests. Start with ``initial_state``."""

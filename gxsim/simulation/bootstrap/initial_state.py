@@ -1,7 +1,7 @@
-"""From a Cluster to its state at t = 0.
+"""Build the state of a Cluster at time 0.
 
-Pods of a snapshot are where and how it says, with the owners that it has. Workloads of manifests get their pods: placed
-by the scheduler, running and Ready since long.
+Pods from a snapshot keep their nodes, status and owners. Workloads from manifests get new pods, created by the
+controllers' own rules and placed by the scheduler. These count as running and Ready since long before time 0.
 """
 
 from collections import defaultdict
@@ -86,52 +86,53 @@ def start(
     schedules: bool = True,
     draw_keys: Mapping[str, Sequence[int]] | None = None,
 ) -> None:
-    """Create owners and pods: those of a snapshot as they are, others where *placement* or else the scheduler says.
+    """Create owners and pods: snapshot pods as they are, and others where *placement* or the scheduler puts them.
 
-    Refused pods are missing, pods that fit nowhere stay Pending; Events say why. What is assumed about a snapshot is in
-    ``state.notes``. Raises ScenarioError for a placement that names a pod or node that is not there. Unless it
-    *schedules*, it ends when all pods are created. *draw_keys* are those of a Case.
+    Pods that admission rejects are missing, and pods that fit nowhere stay Pending. Events say why. Assumptions about a
+    snapshot go to ``state.notes``. If *schedules* is False, stop once all pods are created. *draw_keys* are a Case's
+    random-stream keys. Raise ScenarioError if the placement names an unknown pod or node.
     """
-    steps = Start(state, framework, placement or Placement())
-    steps.create()
+    builder = Start(state, framework, placement or Placement())
+    builder.create()
     take_draw_keys(state, draw_keys or {})
     if schedules:
-        steps.finish()
+        builder.finish()
 
 
 def starts_alike(state: ClusterState, cluster: Cluster) -> bool:
-    """Whether a start of *cluster* gives what *state* is at its start, with the very same workloads in its owners."""
-    own = state.cluster
-    compared = ("notes", "applied_kinds", "shown_namespaces", "later_manifests")  # by what a start reads of them
+    """Return True if *cluster* would give the same initial state as *state*, with identical workload objects."""
+    current = state.cluster
+    # compared below, as far as they matter
+    compared = ("notes", "applied_kinds", "shown_namespaces", "later_manifests")
     return (
-        replace(cluster, **{name: getattr(own, name) for name in compared}) == own
-        and all(map(is_, cluster.workloads, own.workloads))
-        and cluster.configurations == own.configurations
-        and not (cluster.applied_kinds ^ own.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
-        and shown_namespaces(cluster) == shown_namespaces(own)
-        and not any(one.added for later in cluster.later_manifests.values() for one in later.workloads)
-        and extended_resources(cluster) == extended_resources(own)
+        replace(cluster, **{name: getattr(current, name) for name in compared}) == current
+        and all(map(is_, cluster.workloads, current.workloads))
+        and cluster.configurations == current.configurations
+        and not (cluster.applied_kinds ^ current.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
+        and shown_namespaces(cluster) == shown_namespaces(current)
+        and not any(workload.added for later in cluster.later_manifests.values() for workload in later.workloads)
+        and extended_resources(cluster) == extended_resources(current)
     )
 
 
 class Start:
-    """One start; holds what its steps share."""
+    """Builds one initial state: call ``create``, then ``finish``."""
 
     def __init__(self, state: ClusterState, framework: Framework, placement: Placement):
         self.state, self.framework = state, framework
         self.admission = Admission(state, binds_named=True)
         self.placement = placement
         self.places = _places(state, placement)
-        self.restored: set[int] = set()  # rows of pods that run, or ran, where the input says
-        self.of_new_nodes: set[int] = set()  # rows of the pods that DaemonSets of a snapshot make for added nodes
+        self.restored: set[int] = set()  # rows of the pods that run, or ran, where the input says
+        self.of_new_nodes: set[int] = set()  # rows of the pods that snapshot DaemonSets create for added nodes
         self.has_free_volumes = any(not volume.claim for volume in state.cluster.volumes)
         self.volumes = ShownVolumes(state)
         self.shown = shown_namespaces(state.cluster)
-        self.of_owner: dict[int, list[int]] = defaultdict(list)  # rows of pods of the input
-        self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # that differ, of each owner's pods
+        self.of_owner: dict[int, list[int]] = defaultdict(list)  # rows of the input's pods
+        self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # the distinct templates of each owner's pods
 
     def create(self) -> None:
-        """Make owners, pods and claims; each step rests on those before it."""
+        """Create the owners, pods and PVCs. The order of the steps matters."""
         restore_nodes(self.state)
         delete_ownerless_claims(self.state)
         owners = Owners(self.state, LONG_AGO_S)
@@ -157,7 +158,7 @@ class Start:
         bind_immediately(self.state)
 
     def finish(self) -> None:
-        """Place and start the pods that wait, and say what is assumed."""
+        """Schedule and start the waiting pods, and record the assumptions."""
         self._schedule()
         self._settle_in()
         self._note_overdue()
@@ -166,7 +167,7 @@ class Start:
         note_readiness(self.state)
 
     def _note_overdue(self) -> None:
-        """Say on which nodes pods are taken to stay although a taint should have evicted them long ago."""
+        """Add a note for each node whose taints should already have evicted pods. Those pods are assumed to stay."""
         state = self.state
         tainted = [node for node in range(len(state.nodes)) if execute_taints(state, node)]
         for node in tainted:
@@ -179,13 +180,13 @@ class Start:
     # ---- pods of the input --------------------------------------------------------------------------------------
 
     def _is_plain(self, owned: tuple[Pod, int]) -> bool:
-        """Whether a pod with its owner just runs, as nearly all do."""
+        """Return True if the (pod, owner row) pair is an ordinary running pod, as nearly all are."""
         pod, owner = owned
         has_new_volumes = pod.template.ephemeral_volumes or (pod.placed and self.has_free_volumes)
         return owner != NO_OWNER and pod.node_name in self.state.node_index and just_runs(pod) and not has_new_volumes
 
     def _adopt_plain(self, pods: Iterable[tuple[Pod, int]]) -> None:
-        """``_adopt`` for many plain pods, which get their columns at once."""
+        """Add many ordinary running pods in one batch. This is the fast path of ``_adopt``."""
         state, names, ready = self.state, list[str](), list[ReadyPod]()
         for row, (pod, owner) in enumerate(pods, len(state.pod_names)):
             template, ordinal = self._as_owned(pod, owner)
@@ -214,7 +215,7 @@ class Start:
         state.create_ready(names, ready)
 
     def _as_owned(self, pod: Pod, owner: int) -> tuple[PodTemplate, int]:
-        """The template and the ordinal that *pod* has in the state."""
+        """Return the template and ordinal that *pod* gets in the state. A DaemonSet pod's ordinal is its node row."""
         state = self.state
         kind = state.owners[owner].kind if owner != NO_OWNER else ""
         ordinal, template = -1, pod.template
@@ -229,7 +230,7 @@ class Start:
         return self._shared(owner, replace(template, node_name=node_name) if node_name else template), ordinal
 
     def _adopt(self, pod: Pod, owner: int) -> None:
-        """A pod of the input, on its node if it has one."""
+        """Add one pod from the input to the state, bound to its node if it has one."""
         state, namespace = self.state, pod.template.namespace
         template, ordinal = self._as_owned(pod, owner)
         if is_rejected := owner == NO_OWNER and self._is_rejected(pod):
@@ -237,20 +238,20 @@ class Start:
         created_s = known_s(state, pod.created_unix_s)
         row = state.create(pod.name, template, now=created_s, owner=owner, ordinal=ordinal, draw_key=_draw_key(pod))
         self.of_owner[owner].append(row)
-        places = self.places.pop((namespace, "Pod", pod.name), [])
+        placed_nodes = self.places.pop((namespace, "Pod", pod.name), [])
         if is_rejected:
             bind_to_named(state, row, state.node_index[pod.node_name])
         elif pod.node_name in state.node_index:
-            if template.ephemeral_volumes and pod.phase not in OVER:  # that it has a node proves its claims
-                for claim in lacking_claims(state, row):
-                    state.storage.put_claim(claim)
+            if template.ephemeral_volumes and pod.phase not in OVER:  # a bound pod proves that its PVCs exist
+                for pvc in lacking_claims(state, row):
+                    state.storage.put_claim(pvc)
                 pod = replace(pod, template=pod.template.of_pod(pod.name))
             if pod.phase not in OVER and not has_no_status(pod):
                 self.volumes.restore(pod, state.node_index[pod.node_name])
             self._bind(row, state.node_index[pod.node_name], _origin(pod))
             restore(state, row, pod)
             self.restored.add(row)
-        elif pod.phase in OVER:  # the node may be gone for long
+        elif pod.phase in OVER:  # its node may be long gone
             restore(state, row, pod)
         elif pod.node_name:
             raise ScenarioError(
@@ -258,18 +259,18 @@ class Start:
             )
         elif pod.terminating:  # kept by a finalizer
             state.terminate(row, 0.0)
-        elif places:
-            self._bind(row, places[0], ORIGIN_PLACEMENT)
-        elif pod.nominated_node_name in state.node_index:  # it waits for pods there that it has preempted
+        elif placed_nodes:
+            self._bind(row, placed_nodes[0], ORIGIN_PLACEMENT)
+        elif pod.nominated_node_name in state.node_index:  # it waits for its preemption victims to terminate
             self.framework.nominate(row, state.node_index[pod.nominated_node_name])
 
     def _is_rejected(self, pod: Pod) -> bool:
-        """Whether *pod* is of a manifest, and names a node whose kubelet has no place for it."""
+        """Return True if *pod* comes from a manifest and names a node whose kubelet would reject it."""
         is_new = pod.node_name in self.state.node_index and not pod.uid and has_no_status(pod)
         return is_new and bool(rejection(self.state, pod.template, self.state.node_index[pod.node_name]))
 
     def _create_ephemeral_claims(self) -> None:
-        """Give pods of the input that waited for a node the claims that their ephemeral volumes lack."""
+        """Create the missing ephemeral PVCs of the input's unscheduled pods."""
         state = self.state
         for row, pod in enumerate(state.cluster.pods):
             if pod.template.ephemeral_volumes and not pod.node_name and is_active(state, row):
@@ -278,7 +279,10 @@ class Start:
                     self._provision(state.templates[state.pod_template[row]], int(state.pod_node[row]))
 
     def _shared(self, owner: int, template: PodTemplate) -> PodTemplate:
-        """*template*, or an earlier one of the same ReplicaSet's pods that is alike: scheduler and budgets try each."""
+        """Return *template*, or an equivalent earlier one of the same ReplicaSet.
+
+        The scheduler and PDBs evaluate each distinct template, so sharing saves time.
+        """
         if owner == NO_OWNER or self.state.owners[owner].kind != "ReplicaSet":
             return template
         for other in self.templates[owner]:
@@ -288,7 +292,7 @@ class Start:
         return template
 
     def _learn_admission(self, owner: int) -> None:
-        """Let new pods of *owner* get what its newest one got beyond its template."""
+        """Apply to new pods of *owner* the changes that admission made to its newest pod."""
         state = self.state
         live = [row for row in self.of_owner[owner] if is_active(state, row) and state.pod_node[row] != PENDING]
         if live:
@@ -297,14 +301,14 @@ class Start:
             made = next_pod(state, owner, int(state.pod_ordinal[pod]), self.of_owner[owner]).template
             learn_admission(state, owner, made, stored)
 
-    # ---- what workloads lack ------------------------------------------------------------------------------------
+    # ---- missing pods -------------------------------------------------------------------------------------------
 
     def _fill(self, owner: int) -> None:
-        """Create the pods that *owner* lacks, until a quota or the cluster of the snapshot refuses one."""
+        """Create the pods that *owner* lacks, until a quota or the snapshot's cluster rejects one."""
         state, key = self.state, self._places_key(owner)
-        of_set = self.places.pop(key, [])
+        workload_nodes = self.places.pop(key, [])
         for pod in missing_pods(state, owner, self.of_owner[owner]):
-            nodes = self.places.pop((pod.template.namespace, "Pod", pod.name), of_set)
+            nodes = self.places.pop((pod.template.namespace, "Pod", pod.name), workload_nodes)
             self._take_refusal(owner)
             is_later = refused_template(state, owner) is None and self._comes_later(owner)
             if is_later and not self._is_of_new_node(pod):
@@ -321,26 +325,26 @@ class Start:
                 self._bind(row, nodes.pop(0), ORIGIN_PLACEMENT)
             elif state.pod_node[row] in nodes:  # its template names that node, too
                 nodes.remove(state.pod_node.item(row))
-        if of_set:
-            self.places[key] = of_set
+        if workload_nodes:
+            self.places[key] = workload_nodes
 
     def _places_key(self, owner: int) -> tuple[str, str, str]:
-        """What a Placement calls all pods of *owner*: it names a ReplicaSet by its Deployment."""
+        """Return the Placement key for all pods of *owner*. A ReplicaSet goes by the name of its Deployment."""
         controller = self.state.owners[owner]
         parent = self.state.owners[controller.parent] if controller.parent != NO_OWNER else controller
         return controller.namespace, "Deployment" if controller.kind == "ReplicaSet" else controller.kind, parent.name
 
     def _note_old_job(self, owner: int) -> None:
-        """Take note if a Job could never create its pods; others do so in the run."""
+        """Record a rejection for a Job that started long ago and never created a pod."""
         began_s = known_s(self.state, self.state.owners[owner].workload.started_unix_s)
         if began_s < -STARTS_WITHIN_S and not self.of_owner[owner]:
             self._take_refusal(owner)
 
     def _comes_later(self, owner: int) -> bool:
-        """Whether the snapshot shows that *owner* does not have its next pod yet: its controller is about to make it.
+        """Return True if the next pod of *owner* is created during the run, because the snapshot lacks it.
 
-        A manifest beside the snapshot is taken as rolled out. Where the input lacks the pods of a namespace, as many
-        exist as the status of their controllers counts.
+        A manifest given with the snapshot counts as already rolled out. If the input lacks a namespace's pods, each
+        controller has as many as its status counts.
         """
         controller = self.state.owners[owner]
         parents = [self.state.owners[controller.parent].workload] if controller.parent != NO_OWNER else []
@@ -352,31 +356,31 @@ class Start:
         return present is not None and self._active(owner) >= present
 
     def _is_of_new_node(self, pod: NewPod) -> bool:
-        """Whether *pod* is that of a DaemonSet for a node that is added to those of the snapshot, which have a uid."""
+        """Return True if *pod* is a DaemonSet pod for a node added to the snapshot. Such nodes have no uid."""
         return self.state.owners[pod.owner].kind == "DaemonSet" and not self.state.nodes[pod.ordinal].uid
 
     def _active(self, owner: int) -> int:
-        """How many active pods *owner* has."""
+        """Count the active pods of *owner*."""
         return int(np.count_nonzero(self.state.pod_active & (self.state.pod_owner == owner)))
 
     def _changed_lately(self, owner: int) -> bool:
-        """Whether *owner* or a pod of it is so new that its controller may not have made the next one yet."""
+        """Return True if *owner* or one of its pods changed so recently that the next pod may still come."""
         state, workload = self.state, self.state.owners[owner].workload
         pods = self.of_owner[owner]
         times_s = [known_s(state, workload.created_unix_s), *state.pod_created_s[pods], *state.pod_ready_since_s[pods]]
         return any(time_s > -STARTS_WITHIN_S for time_s in times_s)
 
     def _take_refusal(self, owner: int) -> None:
-        """Take note if the cluster refuses what *owner* lacks, and no quota of the input can say so itself."""
+        """Record that the cluster rejects the missing pods of *owner*, unless a quota in the input explains it."""
         state, controller = self.state, self.state.owners[owner]
         denial, present = controller.workload.refused, controller.workload.present_pods or 0
         if denial is None or self._active(owner) < present or (not denial.problem and self._changed_lately(owner)):
             return
         if state.cluster.applied_kinds & ADMITTING_KINDS:
-            return  # which may have been the reason
+            return  # the applied manifests may have removed the cause
         if denial.exceeded_quota in self.admission.quotas.get(controller.namespace, {}):
             return
-        # Where only the number of pods is known, those that run show that their template is admitted.
+        # If only the pod count is known, the running pods prove that their template is admitted.
         replaced = denial.exceeded_quota or not denial.problem
         unknown = f"the cluster created only {counted(present, 'pod')}; check the Events of the {controller.kind}"
         state.records.take(RefusedTemplates).owners[owner] = RefusedTemplate(
@@ -386,10 +390,10 @@ class Start:
             share=self.admission.charged_pods(state, owner, 0.0) if replaced else None,
         )
 
-    # ---- placing ------------------------------------------------------------------------------------------------
+    # ---- scheduling ---------------------------------------------------------------------------------------------
 
     def _bind(self, pod: int, node: int, origin: int) -> None:
-        """Bind *pod*; its claims get the hand-made volumes that wait for them, or new ones where it runs."""
+        """Bind *pod* to *node*. Its PVCs get matching static PVs, or volumes provisioned for that node."""
         if origin != ORIGIN_SNAPSHOT and self.has_free_volumes:
             bind_volumes(self.state, PodVolumes(matched=self.framework.volumes_for(pod, node).matched), node)
         self._provision(self.state.templates[self.state.pod_template[pod]], node)
@@ -398,45 +402,45 @@ class Start:
 
     def _provision(self, template: PodTemplate, node: int) -> None:
         for key in template.claim_keys:
-            claim = self.state.storage.claims.get(key)
-            if claim is not None and not claim.bound and has_class(self.state, claim):
-                provision(self.state, claim, node)
+            pvc = self.state.storage.claims.get(key)
+            if pvc is not None and not pvc.bound and has_class(self.state, pvc):
+                provision(self.state, pvc, node)
 
     def _schedule(self) -> None:
-        """The scheduler places what is left, by priority and in the order of creation.
+        """Schedule the Pending pods by priority, then in order of creation.
 
-        A new node has the pods of its DaemonSets first, as they are created while it joins.
+        DaemonSet pods for new nodes go first, because they are created while the node joins.
         """
         state = self.state
         pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
         pending.sort(key=lambda p: (p not in self.of_new_nodes, -state.templates[state.pod_template[p]].priority, p))
         pending = [pod for pod in pending if not state.templates[state.pod_template[pod]].scheduling_gates]
-        for was_refused, group in groupby(pending, self._was_refused):
+        for was_unschedulable, group in groupby(pending, self._was_refused):
             pods = list(group)
-            runs = map(self._decide_refused, pods) if was_refused else self.framework.decide_runs(pods)
+            runs = map(self._decide_refused, pods) if was_unschedulable else self.framework.decide_runs(pods)
             for run in runs:
                 self._bind_run(run)
         self._retry([pod for pod in pending if state.pod_node[pod] == PENDING and not self._was_refused(pod)])
 
     def _retry(self, pods: list[int]) -> None:
-        """Try those of *pods* again that may have waited for another pod, until none of them gets a node.
+        """Retry those of *pods* that may have been waiting for another pod, until no more of them fit.
 
-        The queue does so when a pod is bound (EventsToRegister in kubernetes pkg/scheduler/framework/plugins,
-        interpodaffinity and podtopologyspread).
+        The scheduling queue does this when a pod is bound (EventsToRegister in kubernetes
+        pkg/scheduler/framework/plugins, interpodaffinity and podtopologyspread).
         """
         state = self.state
         waiting = [pod for pod in pods if _may_wait_for_pods(state.templates[state.pod_template[pod]])]
         while waiting:
-            for _, alike in groupby(waiting, lambda pod: (state.pod_template[pod], state.pod_owner[pod])):
-                for pod in alike:
+            for _, siblings in groupby(waiting, lambda pod: (state.pod_template[pod], state.pod_owner[pod])):
+                for pod in siblings:
                     self._bind_run([self.framework.decide(pod)])
                     if state.pod_node[pod] == PENDING:
                         break
-            left = [pod for pod in waiting if state.pod_node[pod] == PENDING]
-            waiting = left if len(left) < len(waiting) else []
+            remaining = [pod for pod in waiting if state.pod_node[pod] == PENDING]
+            waiting = remaining if len(remaining) < len(waiting) else []
 
     def _bind_run(self, run: list[Decision]) -> None:
-        """Bind the pods of *run* that have a node; several have no claims."""
+        """Bind the pods of one batch of scheduler decisions. A batch of several pods has no PVCs."""
         if len(run) > 1:
             pods = [decision.pod for decision in run]
             self.state.bind_all(pods, [decision.node for decision in run])
@@ -449,24 +453,28 @@ class Start:
         return [self.framework.decide(pod)]
 
     def _was_refused(self, pod: int) -> bool:
-        """Whether the cluster's own scheduler has long refused *pod*; by then it has tried all that changed.
+        """Return True if the real scheduler has long reported *pod* as unschedulable, and so has retried it.
 
-        It has not tried what the manifests beside the snapshot bring.
+        That says nothing if the manifests given with the snapshot affect scheduling.
         """
-        shown = self.state.cluster.pods[pod] if pod < len(self.state.cluster.pods) else None
-        since_s = known_s(self.state, shown.unschedulable_since_unix_s) if shown and shown.unschedulable else 0.0
+        snapshot_pod = self.state.cluster.pods[pod] if pod < len(self.state.cluster.pods) else None
+        since_s = (
+            known_s(self.state, snapshot_pod.unschedulable_since_unix_s)
+            if snapshot_pod and snapshot_pod.unschedulable
+            else 0.0
+        )
         return since_s < -STARTS_WITHIN_S and not self.state.cluster.applied_kinds & PLACING_KINDS
 
     def _keep_refused(self, pod: int) -> None:
-        """Let the nodes of the cluster go on to refuse *pod* where it fits: the input does not show what is in its way.
+        """Keep *pod* off the snapshot's nodes where it appears to fit, as the input lacks the real obstacle.
 
-        Nodes that are added to those of the snapshot, which have no uid, were not asked.
+        Added nodes, which have no uid, were never tried by the real scheduler.
         """
-        asked = np.array([bool(node.uid) for node in self.state.nodes], bool)
-        refusing = self.framework.explain(pod).feasible & asked
-        if not refusing.any():
+        was_tried = np.array([bool(node.uid) for node in self.state.nodes], bool)
+        rejecting = self.framework.explain(pod).feasible & was_tried
+        if not rejecting.any():
             return
-        refuse_as_before(self.state, pod, refusing)
+        refuse_as_before(self.state, pod, rejecting)
         message = self.state.cluster.pods[pod].unschedulable.rstrip(".")
         reason = (
             f"appears to fit, but the real scheduler rejects it; stays Pending until a pod leaves a node: {message}"
@@ -474,9 +482,10 @@ class Start:
         self.state.notes.append(Note(category=ASSUMED, subject=f"Pod {self.state.pod_key(pod)}", reason=reason))
 
     def _settle_in(self) -> None:
-        """What is bound and not of a snapshot runs and is Ready, since long, unless all of its kind fail.
+        """Mark the bound pods that are not from a snapshot as running and Ready since long ago.
 
-        Nor does a pod start whose volume another node has, or whose node cannot get its image.
+        Skip pods of a failing revision, pods whose volume is attached to another node, and pods whose image is
+        unavailable.
         """
         state, images = self.state, LocalImages(self.state)
         holders = VolumeHolders(state, np.flatnonzero(state.pod_active & state.pod_running).tolist())
@@ -495,21 +504,21 @@ class Start:
         images.note_unknown()
 
     def _check_places(self) -> None:
-        """Raise ScenarioError where the placement has a node left for a pod that no workload makes.
+        """Raise ScenarioError if the placement lists a node for a pod that no workload creates.
 
-        Where the manifest of the workload was left out, the error is about that.
+        If the workload's manifest was left out as invalid, report that instead.
         """
         for index, placed in enumerate(self.placement.pods):
             if placed.key not in self.places:
                 continue
             namespace, kind, name = placed.key
-            written, state = f"{namespace}/{name}", self.state
-            subjects = (f"{kind} {written}", f"{kind} {name}" if namespace == "default" else "")
+            key, state = f"{namespace}/{name}", self.state
+            subjects = (f"{kind} {key}", f"{kind} {name}" if namespace == "default" else "")
             refuse_left_out(note for note in state.cluster.notes if note.subject in subjects)
             known = {owner.key for owner in state.owners if owner.kind == kind}
             known |= {state.pod_key(pod) for pod in range(len(state.pod_names) if kind == "Pod" else 0)}
-            hint = "" if written in known else f"; {unknown_name(written, sorted(known))}"
-            problem = f"{kind} {written} is not in the manifests or has fewer replicas{hint}"
+            hint = "" if key in known else f"; {unknown_name(key, sorted(known))}"
+            problem = f"{kind} {key} is not in the manifests or has fewer replicas{hint}"
             raise ScenarioError(f"pods[{index}]", problem)
 
 
@@ -522,7 +531,7 @@ def _origin(pod: Pod) -> int:
 
 
 def _alike(template: PodTemplate, other: PodTemplate) -> bool:
-    """Whether two pods of one owner are treated alike: what a node's plugins note in their annotations aside."""
+    """Return True if two pods of one owner behave the same, ignoring annotations such as those from node plugins."""
     return (
         template.labels == other.labels
         and template.containers == other.containers
@@ -539,13 +548,15 @@ def _alike(template: PodTemplate, other: PodTemplate) -> bool:
 
 
 def _may_wait_for_pods(template: PodTemplate) -> bool:
-    """Whether a further pod on a node can make room for one of *template*."""
+    """Return True if binding another pod can make a pod of *template* schedulable."""
     spreads = template.topology_spread_constraints
-    return bool(template.pod_affinity.required) or any(one.when_unsatisfiable == "DoNotSchedule" for one in spreads)
+    return bool(template.pod_affinity.required) or any(
+        spread.when_unsatisfiable == "DoNotSchedule" for spread in spreads
+    )
 
 
 def _places(state: ClusterState, placement: Placement) -> dict[tuple[str, str, str], list[int]]:
-    """Rows of nodes by (namespace, Pod or Deployment, name)."""
+    """Return the node rows that *placement* assigns, keyed by (namespace, Pod or Deployment, name)."""
     return {
         placed.key: [state.node_index[node] for node in ((placed.node,) if placed.pod else placed.nodes)]
         for placed in placement.pods

@@ -1,4 +1,4 @@
-"""How long the Jobs of a snapshot ran, which the next ones of their CronJob do as well."""
+"""Learn Job run times from a snapshot. Future Jobs of a CronJob are assumed to run as long as earlier ones."""
 
 import math
 from collections import defaultdict
@@ -14,34 +14,37 @@ from gxsim.util.units import human_duration
 
 
 def restore_run_times(state: ClusterState, owners: Sequence[int]) -> None:
-    """Take note of how long the pods of Jobs ran; *owners* are those of the snapshot's pods.
+    """Record the longest pod run time of each Job or CronJob. *owners* holds each snapshot pod's owner row.
 
-    The longest counts: a loss ends what still runs. Where the pods are gone, their Jobs tell it.
+    The longest is the conservative choice, because a node failure ends whatever is still running. If the pods are gone,
+    the Job's status gives the time.
     """
-    of_pods: dict[int, list[float]] = defaultdict(list)
-    of_jobs: dict[int, list[float]] = defaultdict(list)
+    pod_times_s: dict[int, list[float]] = defaultdict(list)
+    job_times_s: dict[int, list[float]] = defaultdict(list)
     for pod, row in zip(state.cluster.pods, owners, strict=True):
         if row != NO_OWNER and state.owners[row].kind == "Job" and pod.ran_s is not None:
-            of_pods[top_owner(state, row)].append(pod.ran_s)
+            pod_times_s[top_owner(state, row)].append(pod.ran_s)
     for row, owner in enumerate(state.owners):
         if owner.kind == "Job" and (ran_s := _pod_s(owner.workload)) is not None:
-            of_jobs[top_owner(state, row)].append(ran_s)
-    state.records.take(RunTimes).run_s.update({row: max(times_s) for row, times_s in {**of_jobs, **of_pods}.items()})
+            job_times_s[top_owner(state, row)].append(ran_s)
+    state.records.take(RunTimes).run_s.update(
+        {row: max(times_s) for row, times_s in {**job_times_s, **pod_times_s}.items()}
+    )
 
 
 def run_time_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
-    """How long Jobs run that are not over or still come, where the Model, of which *timings* are, does not say it."""
+    """Yield a note on the assumed run time of each unfinished Job and active CronJob that *timings* do not cover."""
     yield from _longer_than_usual(state, timings)
     run_times = state.records.take(RunTimes).run_s
     for row, owner in enumerate(state.owners):
-        lasting = owner.kind in ("CronJob", "Job") and owner.parent == NO_OWNER
-        if not lasting or owner.workload.finished or timings.gives_run(owner.template):
+        is_top_level_job = owner.kind in ("CronJob", "Job") and owner.parent == NO_OWNER
+        if not is_top_level_job or owner.workload.finished or timings.gives_run(owner.template):
             continue
         if owner.workload.cron is not None and owner.workload.cron.suspend:
             continue
         run_s = run_times.get(row)
-        usual = human_duration(timings.parameters.run_s)
-        unknown = f"no completed pod shows the run time; assuming {usual} (set podTimings in a Model)"
+        default = human_duration(timings.parameters.run_s)
+        unknown = f"no completed pod shows the run time; assuming {default} (set podTimings in a Model)"
         yield Note(
             category=UNKNOWN if run_s is None else ASSUMED,
             subject=owner.subject,
@@ -52,7 +55,7 @@ def run_time_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
 
 
 def _longer_than_usual(state: ClusterState, timings: Timings) -> Iterator[Note]:
-    """A note on each Job whose pods have run for longer than those before it."""
+    """Yield a note for each Job whose pods have already run longer than its predecessors did."""
     run_times = state.records.take(RunTimes).run_s
     running = np.flatnonzero(state.pod_running & (state.pod_owner != NO_OWNER)).tolist()
     jobs = {int(state.pod_owner[pod]): pod for pod in running if root_of(state, pod) in run_times}
@@ -67,7 +70,10 @@ def _longer_than_usual(state: ClusterState, timings: Timings) -> Iterator[Note]:
 
 
 def _pod_s(job: Workload) -> float | None:
-    """How long each pod of *job* ran, by its start and completion; None where it has not completed at the first try."""
+    """Estimate the run time of one pod of *job* from its start and completion.
+
+    None unless it succeeded without failures.
+    """
     if not job.finished or job.failed or job.started_unix_s is None or job.finished_unix_s is None:
         return None
     rounds = math.ceil((job.completions or 1) / max(1, min(job.parallelism, job.completions or 1)))

@@ -1,4 +1,4 @@
-"""Images that no kubelet can pull, at t = 0: which nodes have them, and which pods of manifests do not start."""
+"""Images that cannot be pulled: which nodes have them at time 0, and which pods from manifests cannot start."""
 
 from collections import defaultdict
 from functools import cache
@@ -12,20 +12,20 @@ from gxsim.util.units import counted, listed
 
 
 class LocalImages:
-    """Is asked about the pods of manifests, once those of a snapshot run."""
+    """Checks the images of pods from manifests. Create it after the snapshot's pods are running."""
 
     def __init__(self, state: ClusterState):
         self.state, self.images = state, state.records.take(Images)
         self._never_pulled = cache(lambda row: self.images.never_pulled(state.templates[row]))
         self._in_use: dict[str, None] = {}
-        self._taken_to_be = defaultdict[str, dict[str, None]](dict)  # by image, nodes of which the input does not say
+        self._taken_to_be = defaultdict[str, dict[str, None]](dict)  # node names, by image
         for pod in np.flatnonzero(state.pod_running).tolist():
             self._keep(pod)
 
     def lets_start(self, pod: int) -> bool:
-        """Whether the node of *pod* has its images; it is taken to where the input does not say.
+        """Return True if the node of *pod* has its unpullable images; otherwise add a note.
 
-        A change that puts the pod there brings no image.
+        An image is assumed present if the input does not say. Moving a pod to a node does not bring its image there.
         """
         state, node = self.state, self.state.pod_node.item(pod)
         unknown = list[str]()
@@ -44,10 +44,10 @@ class LocalImages:
         return True
 
     def note_unknown(self) -> None:
-        """Say which images are taken to be there, or missing, on nodes whose status lists none, or only the largest."""
+        """Add notes on the images assumed present or missing where ``status.images`` is empty or truncated."""
         state = self.state
         for image, nodes in self._taken_to_be.items():
-            if not self.images.entry_of(image):  # an entry without nodes says that it is where it runs
+            if not self.images.entry_of(image):  # a Model entry without nodes means "wherever it runs"
                 reason = (
                     f"cannot be pulled; assumed present on {listed(sorted(nodes), 3)}, where status.images is empty "
                     f"or truncated at {MOST_LISTED}"
@@ -62,6 +62,7 @@ class LocalImages:
                 state.notes.append(Note(category=ASSUMED, subject=f"Image {image}", reason=reason))
 
     def _keep(self, pod: int) -> None:
+        """Record that the node of *pod* has the pod's unpullable images."""
         row = self.state.pod_template.item(pod)
         if containers := self._never_pulled(row):
             self.images.keep(self.state.templates[row], self.state.pod_node.item(pod))

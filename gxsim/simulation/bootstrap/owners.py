@@ -1,6 +1,7 @@
-"""The controller objects at t = 0, and which of them each pod of the input belongs to.
+"""Create the controller objects at time 0, and assign each pod of the input to its owner.
 
-Where a snapshot lacks the object, its pods say what it is like: such owners are assumed, and listed in ``state.notes``.
+An owner that the snapshot lacks, or whose kind is unknown, is inferred from its pods and listed in ``state.notes``.
+Treating those pods as bare pods would predict outages that do not happen.
 """
 
 from collections import Counter, defaultdict
@@ -22,21 +23,21 @@ from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 Key = tuple[str, str, str]  # kind, namespace, name
-CHILDREN = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # by the kind that makes them
+CHILDREN = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind
 SAME_AS = {"ReplicationController": "ReplicaSet"}  # controllers that replace pods in the same way
-REPLICATED = ("ReplicaSet", "ReplicationController")  # whose pods have generated names
+REPLICATED = ("ReplicaSet", "ReplicationController")  # their pods have generated names
 REPLICA_SETS = Note(
     category=ASSUMED,
     subject="ReplicaSets",
     reason="pods are matched to Deployments by name",
     missing=("ReplicaSet",),
 )
-KNOWN = (*REPLICATED, "StatefulSet", "DaemonSet", "Job")  # controllers of pods whose rules gxsim has
+KNOWN = (*REPLICATED, "StatefulSet", "DaemonSet", "Job")  # the pod controllers that gxsim simulates
 OVER = ("Succeeded", "Failed")
 
 
 class Owners:
-    """Takes in the workloads of the input; ``of_pods`` has the owner of each of its pods, in their order."""
+    """Adds the input's workloads to *state* as owners. ``pod_owners`` holds each input pod's owner row, in order."""
 
     def __init__(self, state: ClusterState, created_s: float):
         self.state, self.created_s = state, created_s
@@ -51,8 +52,8 @@ class Owners:
         for owner_key, pod in zip(keys, state.cluster.pods, strict=True):
             if owner_key is not None:
                 self.pods[owner_key].append(pod)
-        self.awaited_sets = {key for key in (*self.workloads, *self.pods) if key[0] == "ReplicaSet"}  # not yet taken in
-        self.set_counts = Counter(key[1] for key in self.awaited_sets)  # by namespace: these, and those taken in
+        self.awaited_sets = {key for key in (*self.workloads, *self.pods) if key[0] == "ReplicaSet"}  # not yet added
+        self.set_counts = Counter(key[1] for key in self.awaited_sets)  # by namespace, both awaited and added ones
         self.children: dict[Key, list[Workload]] = defaultdict(list)
         for workload in state.cluster.workloads:
             parent = self._parent(workload)
@@ -66,7 +67,7 @@ class Owners:
             self._assume(key, self.pods[key])
         self.of_pods = [self._row(key, pod) for key, pod in zip(keys, state.cluster.pods, strict=True)]
 
-    # ---- whose a pod is -----------------------------------------------------------------------------------------
+    # ---- pod ownership ------------------------------------------------------------------------------------------
 
     @cached_property
     def _selectors(self) -> tuple[list[Key], LabelIndex]:
@@ -78,7 +79,7 @@ class Owners:
         return services, index_of_selectors((service.namespace, service.selector) for service in services)
 
     def _selecting(self, namespace: str, labels: Mapping[str, str]) -> Iterator[Key]:
-        """The workloads whose selectors match *labels* in *namespace*, in the order of the input."""
+        """Yield the keys of the workloads whose selectors match *labels* in *namespace*, in input order."""
         keys, index = self._selectors
         for number in index.numbers(headings_of_pod(namespace, labels)):
             selector = self.workloads[keys[number]].selector
@@ -86,7 +87,7 @@ class Owners:
                 yield keys[number]
 
     def _parent(self, workload: Workload) -> Key | None:
-        """The Deployment of a ReplicaSet or the CronJob of a Job, if it is in the input."""
+        """Return the key of a ReplicaSet's Deployment or a Job's CronJob; None if it is not in the input."""
         if workload.owner is None and workload.kind == "ReplicaSet":
             return self._set_adopter(workload)
         if workload.owner is None or CHILDREN.get(workload.kind) != workload.owner.kind:
@@ -94,10 +95,10 @@ class Owners:
         return workload.owner_key if workload.owner_key in self.workloads else None
 
     def _set_adopter(self, replica_set: Workload) -> Key | None:
-        """The Deployment that takes in a ReplicaSet without an owner, by its selector.
+        """Return the key of the Deployment whose selector adopts an ownerless ReplicaSet, or None.
 
-        Where several could, it is the one that the ReplicaSet is named for.
-        Source: getReplicaSetsForDeployment in kubernetes pkg/controller/deployment/deployment_controller.go.
+        If several match, prefer the one that the ReplicaSet is named after. Source: getReplicaSetsForDeployment in
+        kubernetes pkg/controller/deployment/deployment_controller.go.
         """
         namespace, labels = replica_set.namespace, replica_set.template.labels
         named = ("Deployment", namespace, replica_set.name.removesuffix(f"-{labels.get(HASH_LABEL)}"))
@@ -105,15 +106,15 @@ class Owners:
         return named if named in deployments else next(iter(deployments), None)
 
     def _key(self, pod: Pod) -> Key | None:
-        """The object that replaces *pod*, in the input or not; None for a bare pod and for a static one."""
+        """Return the key of the controller that replaces *pod*, in the input or not. None for bare and static pods."""
         if pod.static or self._is_one_off(pod):
             return None
         return pod.owner_key or (self._adopter(pod) if pod.node_name else None)
 
     def _is_one_off(self, pod: Pod) -> bool:
-        """Whether *pod* runs to completion for a controller that gxsim does not know: it makes no pod in its place.
+        """Return True if *pod* runs to completion under an unknown controller, and so is not replaced.
 
-        What a lasting Service selects is there to serve, whatever its ``restartPolicy``.
+        A pod that a Service without an owner selects is a server, whatever its ``restartPolicy``.
         """
         if pod.owner is None or pod.owner.kind in KNOWN or not pod.template.runs_to_completion:
             return False
@@ -122,7 +123,7 @@ class Owners:
         return not any(services[number].selects(pod.template) for number in numbers)
 
     def _note_one_off(self) -> None:
-        """Say of which controllers it is only assumed that they replace no pod."""
+        """Add a note for each unknown controller that is assumed not to replace its pods."""
         one_off = [pod for pod in self.state.cluster.pods if pod.phase not in OVER and self._is_one_off(pod)]
         subjects = [
             f"{pod.owner.kind} {pod.template.namespace}/{pod.owner.name}"
@@ -134,7 +135,7 @@ class Owners:
         self.state.notes.extend(notes)
 
     def _row(self, key: Key | None, pod: Pod) -> int:
-        """The row of the owner of *pod* by its *key*; a StatefulSet has no pods but those with a name that it gives."""
+        """Return the owner row for *pod* and its owner *key*. A StatefulSet owns only pods with matching names."""
         if key is None:
             return NO_OWNER
         row = self.rows.get(key, self.rows.get(("Pod", key[1], pod.name), NO_OWNER))
@@ -144,10 +145,10 @@ class Owners:
         )
 
     def _adopter(self, pod: Pod) -> Key | None:
-        """The workload that takes in a running pod without an owner, by its selector (ClaimPods).
+        """Return the key of the workload whose selector adopts an ownerless running pod (ClaimPods), or None.
 
-        Exports without ``ownerReferences`` are read so. A Deployment selects through ReplicaSets, which need not be in
-        the input: their names are its own and the hash that their pods carry.
+        This handles exports without ``ownerReferences``. A Deployment adopts through a ReplicaSet, which need not be in
+        the input: its name is the Deployment's plus the pod's template hash.
         """
         namespace, labels = pod.template.namespace, pod.template.labels
         hashed = labels.get(HASH_LABEL)
@@ -160,10 +161,10 @@ class Owners:
                 return kind, namespace, name
         return None
 
-    # ---- owners of the input ------------------------------------------------------------------------------------
+    # ---- owners in the input ------------------------------------------------------------------------------------
 
     def _take(self, key: Key, workload: Workload) -> None:
-        """One workload, and the ReplicaSets or Jobs that it made."""
+        """Add *workload* as an owner, with the ReplicaSets or Jobs that it created."""
         row = self._own(key, Owner.of(workload, created_s=self.created_s))
         if workload.kind == "Deployment":
             self._take_sets(row, workload, key)
@@ -179,6 +180,7 @@ class Owners:
             self._own(child.full_key, owner)
 
     def _own(self, key: Key, owner: Owner) -> int:
+        """Add *owner* to the state under *key*, and return its row."""
         owner.kind = SAME_AS.get(owner.kind, owner.kind)
         self.rows[key] = self.state.own(owner)
         self.set_counts[key[1]] += counts_as(owner, "ReplicaSet") - (key in self.awaited_sets)
@@ -186,26 +188,27 @@ class Owners:
         return self.rows[key]
 
     def _name_revision(self, owner: Owner, pods: Sequence[Pod]) -> None:
-        """Let the label that pods of the current template carry be the snapshot's own.
+        """Give the current template of *owner* the revision name that it has in the snapshot.
 
-        That is ``status.updateRevision``, or else what most pods carry, those that look like the template first. A
-        manifest beside the snapshot whose template none of them looks like has no pods yet.
+        gxsim's own hashes never match the cluster's. The name is ``status.updateRevision``, or else the most common
+        label among *pods*, preferring pods that match the template. A manifest whose template matches no pod is a new
+        revision.
         """
         live = [pod.template for pod in pods if pod.phase not in OVER]
         if not live:
             return
         labels = Counter(template.labels.get(REVISION_LABEL, "") for template in live)
-        alike = {template.labels.get(REVISION_LABEL, "") for template in live if owner.template.makes(template)}
-        most = max(sorted(labels), key=lambda label: (label in alike, labels[label]))
-        if owner.workload.update_revision or alike or _is_live(owner.workload):
-            owner.name_revision(owner.workload.update_revision or most)
+        matching = {template.labels.get(REVISION_LABEL, "") for template in live if owner.template.makes(template)}
+        commonest = max(sorted(labels), key=lambda label: (label in matching, labels[label]))
+        if owner.workload.update_revision or matching or _is_live(owner.workload):
+            owner.name_revision(owner.workload.update_revision or commonest)
         if owner.kind == "StatefulSet":
             owner.current_template = _current_template(owner, pods)
 
     # ---- ReplicaSets of a Deployment ----------------------------------------------------------------------------
 
     def _take_sets(self, row: int, deployment: Workload, key: Key) -> None:
-        """The Deployment's ReplicaSets: those of the input, those that only its pods tell of, or a new one."""
+        """Add a Deployment's ReplicaSets: those in the input, those inferred from its pods, or a new one."""
         sets = [Owner.of(workload, parent=row, created_s=self.created_s) for workload in self.children[key]]
         for replica_set in sets:
             replica_set.name_revision(
@@ -224,7 +227,8 @@ class Owners:
             template, replicas = deployment.template, deployment.replicas
             first = replica_set_of(self.state, row, template, self.created_s, replicas=replicas)
             sets = [first] if deployment.present_pods or self._admits(first) else []
-        elif not deployment.paused and self.admission.quotas.get(deployment.namespace):  # its Event, if it is refused
+        # emits an Event if a quota rejects it
+        elif not deployment.paused and self.admission.quotas.get(deployment.namespace):
             self._admits(replica_set_of(self.state, row, deployment.template, self.created_s))
         for replica_set in sets:
             replica_set.role_templates = _role_templates(replica_set.template, pods.get(replica_set.name, ()))
@@ -234,14 +238,14 @@ class Owners:
             self.state.records.take(Rollouts).complete[row] = running[0]
 
     def _admits(self, replica_set: Owner) -> bool:
-        """Whether quotas let in a new ReplicaSet beside all of the input, also those that are not taken in yet."""
+        """Return True if quotas admit a new ReplicaSet, counting all ReplicaSets of the input, added or not."""
         if not self.admission.quotas.get(replica_set.namespace):
             return True
         present = self.set_counts[replica_set.namespace]
         return admit_owner(self.state, replica_set, self.admission, self.created_s, present=present)
 
     def _unlisted_sets(self) -> dict[Key, list[Key]]:
-        """ReplicaSets that are not in the input, by the Deployment that their name and pods say made them."""
+        """Return the ReplicaSets that pods name but the input lacks, by the Deployment that created them."""
         result: dict[Key, list[Key]] = defaultdict(list)
         for key, pods in self.pods.items():
             kind, namespace, name = key
@@ -257,7 +261,7 @@ class Owners:
         return result
 
     def _set_of(self, row: int, key: Key, pods: Sequence[Pod]) -> Owner:
-        """A ReplicaSet as its pods show it."""
+        """Infer the ReplicaSet *key* of the Deployment in *row* from its *pods*."""
         controller = self.state.owners[row]
         template, hashed = _shared_template(pods), pods[0].template.labels[HASH_LABEL]
         owner = replica_set_of(self.state, row, controller.template, self.created_s, hashed=hashed)
@@ -271,43 +275,43 @@ class Owners:
     # ---- owners that the input lacks ----------------------------------------------------------------------------
 
     def _assume(self, key: Key, pods: Sequence[Pod]) -> None:
-        """An owner like those that gxsim knows, for pods whose controller it does not know or the input lacks."""
+        """Add an owner for *pods* whose controller is unknown or missing, using the known kind that they resemble."""
         kind, namespace, name = key
         live = [pod for pod in pods if pod.phase not in OVER and not pod.terminating]
         if not live:
             return
         if kind == "Job":
-            like = "Job"
+            assumed_kind = "Job"
         elif kind == "DaemonSet" or all(pinned_node(pod) for pod in live):
-            like = "DaemonSet"
+            assumed_kind = "DaemonSet"
         else:
             fixed = kind not in REPLICATED and (_ordinals(live) or all(_has_fixed_name(pod) for pod in live))
-            like = "StatefulSet" if fixed else "ReplicaSet"
-        if like == "ReplicaSet" and len({pod.template.claims for pod in live}) > 1:
-            for pod in live:  # each has volumes of its own, and so has its successor
-                self._own(("Pod", namespace, pod.name), self._assumed(key, like, [pod]))
+            assumed_kind = "StatefulSet" if fixed else "ReplicaSet"
+        if assumed_kind == "ReplicaSet" and len({pod.template.claims for pod in live}) > 1:
+            for pod in live:  # each pod has its own volumes, which its replacement keeps
+                self._own(("Pod", namespace, pod.name), self._assumed(key, assumed_kind, [pod]))
         else:
-            self._own(key, self._assumed(key, like, live))
-        missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {like}"
+            self._own(key, self._assumed(key, assumed_kind, live))
+        missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {assumed_kind}"
         if kind in KNOWN:
             missing = self.state.cluster.lacking(kind, CHILDREN.get(kind, kind), namespace=namespace)
             reason = f"{'' if missing else 'not in the input; '}assumed to recreate its pods"
         subject = f"{kind} {namespace}/{name}"
         self.state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
-    def _assumed(self, key: Key, like: str, pods: Sequence[Pod]) -> Owner:
-        """An owner of the kind *like* that has made *pods*."""
+    def _assumed(self, key: Key, assumed_kind: str, pods: Sequence[Pod]) -> Owner:
+        """Build an owner of *assumed_kind* that could have created *pods*."""
         kind, namespace, name = key
         newest, template = _newest(pods), _shared_template(pods)
-        if like == "StatefulSet":
-            template = replace(template, claims=())  # further pods have their own
-        numbered = _ordinals(pods) if like == "StatefulSet" else []
+        if assumed_kind == "StatefulSet":
+            template = replace(template, claims=())  # further pods get their own PVCs
+        numbered = _ordinals(pods) if assumed_kind == "StatefulSet" else []
         ordinals = numbered or list(range(len(pods)))
         workload = Workload(
-            kind=like,
+            kind=assumed_kind,
             namespace=namespace,
             name=newest.name.rpartition("-")[0] if numbered else name,
-            template=_for_nodes(template, pods) if like == "DaemonSet" else template,
+            template=_for_nodes(template, pods) if assumed_kind == "DaemonSet" else template,
             replicas=len(pods),
             completions=len(pods),
             parallelism=len(pods),
@@ -318,23 +322,23 @@ class Owners:
         )
         owner = Owner.of(workload, created_s=self.created_s)
         owner.name_revision(newest.template.labels.get(REVISION_LABEL, ""))
-        if like == "StatefulSet":
+        if assumed_kind == "StatefulSet":
             owner.pod_templates = dict(zip(ordinals, (pod.template for pod in pods), strict=True))
             owner.pod_names = dict(zip(ordinals, (pod.name for pod in pods), strict=True)) if not numbered else {}
-        elif like == "ReplicaSet":
+        elif assumed_kind == "ReplicaSet":
             owner.role_templates = _role_templates(template, pods)
         return owner
 
 
 def _current_set(deployment: Owner, sets: Sequence[Owner], pods: dict[str, list[Pod]]) -> Owner | None:
-    """The ReplicaSet that was made from the Deployment's present template; None before it is made.
+    """Return the ReplicaSet created from the Deployment's current template; None if it does not exist yet.
 
-    One that only its pods tell of may look otherwise, as admission changes pods.
+    The template of a ReplicaSet inferred from its pods may differ, because admission mutates pods.
     """
     revision = deployment.workload.update_revision
     same = [s for s in sets if _is_same(deployment.template, s.template)]
-    alike = [s for s in sets if deployment.template.makes(s.template)]
-    same = same or [s for s in alike if revision and s.workload.update_revision == revision] or alike
+    similar = [s for s in sets if deployment.template.makes(s.template)]
+    same = same or [s for s in similar if revision and s.workload.update_revision == revision] or similar
     if not same and _is_live(deployment.workload):
         same = [s for s in sets if s.workload.kind != "ReplicaSet"]
     newest = {s.name: max((pod.created_unix_s or 0.0 for pod in pods[s.name]), default=0.0) for s in same}
@@ -342,18 +346,20 @@ def _current_set(deployment: Owner, sets: Sequence[Owner], pods: dict[str, list[
 
 
 def _current_template(controller: Owner, pods: Sequence[Pod]) -> PodTemplate | None:
-    """The template of a StatefulSet's current revision as its pods show it; None while no update is under way."""
+    """Return the template of a StatefulSet's ``currentRevision`` from its pods; None unless it is updating."""
     updated, current = revision_label(controller), controller.workload.current_revision
     for pod in sorted(pods, key=lambda pod: (len(pod.name), pod.name)):
         label = pod.template.labels.get(REVISION_LABEL, "")
         if label and label != updated and label == (current or label):
-            own = {f"{claim.name}-{pod.name}" for claim in controller.workload.claim_templates}
-            return replace(pod.template, claims=tuple(name for name in pod.template.claims if name not in own))
+            generated_pvcs = {f"{claim.name}-{pod.name}" for claim in controller.workload.claim_templates}
+            return replace(
+                pod.template, claims=tuple(name for name in pod.template.claims if name not in generated_pvcs)
+            )
     return None
 
 
 def _is_held_back(deployment: Workload) -> bool:
-    """Whether *deployment* was paused before it had a ReplicaSet: only a resumed one makes it.
+    """Return True if *deployment* was paused before it had a ReplicaSet. It creates one only when resumed.
 
     Source: sync in kubernetes pkg/controller/deployment/sync.go.
     """
@@ -361,26 +367,27 @@ def _is_held_back(deployment: Workload) -> bool:
 
 
 def _is_live(workload: Workload) -> bool:
-    """Whether *workload* is an object of the snapshot, not a manifest beside it."""
+    """Return True if *workload* comes from the snapshot rather than from a manifest."""
     return workload.created_unix_s is not None
 
 
 def _is_same(template: PodTemplate, other: PodTemplate) -> bool:
-    """Whether a ReplicaSet's template *other* is *template* and the label with its hash (EqualIgnoreHash)."""
+    """Return True if a ReplicaSet's template *other* equals *template* apart from the hash label (EqualIgnoreHash)."""
     if not template.manifest:
         return template_hash(template) == template_hash(other)
     labels = {name: value for name, value in other.labels.items() if name != HASH_LABEL}
-    return template.manifest.get("spec") == other.manifest.get("spec") and (template.labels, template.annotations) == (
-        labels,
-        other.annotations,
+    return (
+        template.manifest.get("spec") == other.manifest.get("spec")
+        and template.labels == labels
+        and template.annotations == other.annotations
     )
 
 
-# ---- what pods tell of their owner ------------------------------------------------------------------------------
+# ---- inferring an owner from its pods ---------------------------------------------------------------------------
 
 
 def _ordinals(pods: Sequence[Pod]) -> list[int]:
-    """The numbers at the end of the pods' names, where these are otherwise the same; empty for generated names."""
+    """Return the numeric suffixes of the pod names if they share one stem; empty for generated names."""
     names = [pod.name.rpartition("-") for pod in pods]
     if len({stem for stem, _, _ in names}) != 1 or not all(end.isdecimal() and len(end) < 5 for _, _, end in names):
         return []
@@ -388,7 +395,7 @@ def _ordinals(pods: Sequence[Pod]) -> list[int]:
 
 
 def _has_fixed_name(pod: Pod) -> bool:
-    """Whether the controller of *pod* chose its whole name, so that it makes no other one beside it."""
+    """Return True if *pod* has no ``generateName``, so its replacement cannot exist alongside it."""
     metadata = pod.template.manifest.get("metadata")
     return metadata is not None and not metadata.get("generateName")
 
@@ -398,7 +405,7 @@ def _newest(pods: Sequence[Pod]) -> Pod:
 
 
 def _shared_template(pods: Sequence[Pod]) -> PodTemplate:
-    """The template of the newest of *pods*, without the labels that others of them lack, such as ``role: primary``."""
+    """Return the newest pod's template without the labels that some of *pods* lack, such as ``role: primary``."""
     template = _newest(pods).template
     labels = {
         name: value
@@ -409,7 +416,7 @@ def _shared_template(pods: Sequence[Pod]) -> PodTemplate:
 
 
 def _role_labels(workload: Workload, pods: Sequence[Pod]) -> dict[int, dict[str, str]]:
-    """Labels of a StatefulSet's *pods* that neither its template nor its controller gives them, by ordinal."""
+    """Return, by ordinal, the labels of a StatefulSet's *pods* that come from neither template nor controller."""
     by_ordinal = {}
     expected = workload.template.labels.keys() | set(CONTROLLER_LABELS)
     for pod in pods:
@@ -421,7 +428,7 @@ def _role_labels(workload: Workload, pods: Sequence[Pod]) -> dict[int, dict[str,
 
 
 def _role_templates(template: PodTemplate, pods: Sequence[Pod]) -> dict[PodTemplate, int]:
-    """*template* with the labels of those of a ReplicaSet's *pods* that have others, and how many have them."""
+    """Count a ReplicaSet's *pods* whose labels differ from *template*, keyed by the template with their labels."""
     counts: dict[PodTemplate, int] = {}
     for pod in pods:
         labels = pod.template.labels
@@ -433,14 +440,14 @@ def _role_templates(template: PodTemplate, pods: Sequence[Pod]) -> dict[PodTempl
 
 
 def pinned_node(pod: Pod) -> str:
-    """The node that *pod* asks for by name, as the pods of DaemonSets do; empty for others."""
+    """Return the node that *pod* requires by ``metadata.name``, as DaemonSet pods do; "" if there is none."""
     terms = pod.template.node_affinity.terms if pod.template.node_affinity else ()
     fields = [field for term in terms for field in term.fields if field.key == "metadata.name"]
     return next((field.values[0] for field in fields if len(field.values) == 1), "")
 
 
 def _for_nodes(template: PodTemplate, pods: Sequence[Pod]) -> PodTemplate:
-    """*template* for the nodes on which *pods* run, as a DaemonSet has it."""
+    """Return *template* with a node affinity for exactly the nodes on which *pods* run."""
     nodes = tuple(sorted({pod.node_name or pinned_node(pod) for pod in pods}))
     field = Requirement("metadata.name", "In", nodes)
     return replace(template, node_affinity=NodeSelector((NodeSelectorTerm((), (field,)),)))

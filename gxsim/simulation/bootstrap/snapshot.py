@@ -1,4 +1,8 @@
-"""What a snapshot says of its nodes and pods, as columns of the state; its times count from when it was taken."""
+"""Restore the node, pod, volume and Job status of a snapshot into the state.
+
+Time 0 is when the snapshot was taken. Whatever it shows as broken for long stays broken, because nothing in it says
+what would repair it.
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -40,18 +44,17 @@ from gxsim.model.k8s.pod import BACK_OFF, STARTING, UNCONFIGURED, ClaimTemplate,
 from gxsim.model.k8s.volume_drivers import HAND_MADE, UNKNOWN_DISKS, is_exclusive, is_taken_to_attach
 from gxsim.util.units import human_duration
 
-STARTS_WITHIN_S = 300.0  # what has not started or become Ready by then does not do so by itself
-ENDS_WITHIN_S = 60.0  # after its grace period; what is still there is kept by a finalizer or a volume
-PROBES_S = 30.0  # three looks of a probe with the default period
+STARTS_WITHIN_S = 300.0  # a pod that has not started or become Ready by then is stuck
+ENDS_WITHIN_S = 60.0  # after its grace period; a pod that remains is held by a finalizer or a volume
+PROBES_S = 30.0  # three probes at the default period
 ATTACHED = "a zonal disk that attaches to one node at a time"
 LOCAL = "a local disk on the pod's node"
-RESETS_AFTER_S = (
-    600.0  # a container that ran longer begins its back-off anew (client-go util/flowcontrol/backoff.go, hasExpired)
-)
+# A container that ran longer resets its back-off (hasExpired in client-go util/flowcontrol/backoff.go).
+RESETS_AFTER_S = 600.0
 
 
 def restore_nodes(state: ClusterState) -> None:
-    """Nodes that no longer answered are down, taints are as old as they were, and images are where they were."""
+    """Mark the nodes with an Unknown Ready condition as down, and restore taint times and cached images."""
     pulled = state.records.take(Images).pulled
     for row, node in enumerate(state.nodes):
         if state.node_ready[row] == UNKNOWN:
@@ -64,30 +67,30 @@ def restore_nodes(state: ClusterState) -> None:
 
 
 def _lost_unix_s(node: Node, key: str) -> float | None:
-    """When the control plane lost *node*, for the taints that say so and have no time."""
+    """Return when *node* stopped being Ready if *key* is the not-ready or unreachable taint; else None."""
     is_lost = key in ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
     return node.condition_since_unix_s if is_lost else None
 
 
 def _time_s(state: ClusterState, unix_s: float | None) -> float | None:
-    """*unix_s* on the clock of the run, never after its beginning; None where it is not known."""
+    """Convert *unix_s* to simulation time, capped at 0. Return None if it or the snapshot time is unknown."""
     taken_s = state.cluster.taken_unix_s
     return None if unix_s is None or taken_s is None else min(0.0, unix_s - taken_s)
 
 
 def just_runs(pod: Pod) -> bool:
-    """Whether ``restore`` has no more to do for *pod* than to start it and mark it Ready."""
+    """Return True if *pod* is simply Running and Ready, so that restoring it needs no special handling."""
     is_special = pod.terminating or pod.static or pod.disrupted or pod.waiting == BACK_OFF
     return pod.ready and pod.phase == PHASES[PHASE_RUNNING] and not is_special
 
 
 def started_s(state: ClusterState, pod: Pod) -> float:
-    """When the containers of the running *pod* started."""
+    """Return the simulation time at which the containers of the running *pod* started."""
     return known_s(state, pod.started_unix_s or pod.start_s)
 
 
 def restore(state: ClusterState, row: int, pod: Pod) -> None:
-    """Let the bound pod in *row* be as the snapshot shows *pod*."""
+    """Give the bound pod in *row* the status that *pod* has in the snapshot."""
     state.details.pod_static[row] = pod.static
     state.details.pod_disrupted[row] = pod.disrupted
     state.pod_restarts[row] = pod.restarts
@@ -97,7 +100,7 @@ def restore(state: ClusterState, row: int, pod: Pod) -> None:
     elif has_no_status(pod):
         state.start(row, LONG_AGO_S)
         state.mark_pod_ready(row, LONG_AGO_S)
-    elif pod.phase in (PHASES[PHASE_RUNNING], "Unknown"):  # until 1.22 that was the phase on a lost node
+    elif pod.phase in (PHASES[PHASE_RUNNING], "Unknown"):  # until 1.22, the phase of pods on a failed node
         _restore_running(state, row, pod)
     else:
         usual_s = state.records.take(StartUps).usual_s(root_of(state, row))
@@ -109,59 +112,63 @@ def restore(state: ClusterState, row: int, pod: Pod) -> None:
 
 
 class ShownVolumes:
-    """The volumes that the running pods of the input prove to exist."""
+    """Creates the PVCs and PVs that the input lacks but its running pods prove to exist."""
 
     def __init__(self, state: ClusterState):
         self.state = state
         self.classes = {storage_class.name: storage_class for storage_class in state.cluster.storage_classes}
 
     def restore(self, pod: Pod, node: int) -> None:
-        """Let the volumes of *pod*, which runs on *node*, be there; notes say what is assumed where none is given."""
+        """Bind every PVC of *pod*, which runs on *node*, inventing missing objects and noting each assumption."""
         state, classes = self.state, self.classes
         for name in dict.fromkeys(pod.template.claims):
             key = f"{pod.template.namespace}/{name}"
-            claim = state.storage.claims.get(key) or self._assumed_claim(pod, name)
-            if claim.bound and claim.volume in state.storage.volumes:
+            pvc = state.storage.claims.get(key) or self._assumed_claim(pod, name)
+            if pvc.bound and pvc.volume in state.storage.volumes:
                 continue
             volume = state.storage.volumes.get(self._volume_names.get(key, ""))
-            is_lost = volume is None and claim.bound and bool(claim.uid) and self._has_all_volumes
-            if volume is None and claim.storage_class in classes and not is_lost:
-                provision(state, claim, node)
-                made_by = classes[claim.storage_class]
-                likely = f"provisioned by {made_by.provisioner}"
-                taken = likely if made_by.missing or made_by.assumed else "reachable according to its StorageClass"
-                if is_exclusive(claim):
-                    taken = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(made_by.provisioner, taken)
+            is_lost = volume is None and pvc.bound and bool(pvc.uid) and self._has_all_volumes
+            if volume is None and pvc.storage_class in classes and not is_lost:
+                provision(state, pvc, node)
+                storage_class = classes[pvc.storage_class]
+                likely = f"provisioned by {storage_class.provisioner}"
+                assumption = (
+                    likely
+                    if storage_class.missing or storage_class.assumed
+                    else "reachable according to its StorageClass"
+                )
+                if is_exclusive(pvc):
+                    assumption = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(storage_class.provisioner, assumption)
             elif volume is None:
                 volume = Volume(
-                    name=claim.volume or f"pvc-{claim.namespace}-{name}",
-                    storage_class=claim.storage_class or "",
-                    size_bytes=claim.size_bytes,
-                    access_modes=claim.access_modes,
+                    name=pvc.volume or f"pvc-{pvc.namespace}-{name}",
+                    storage_class=pvc.storage_class or "",
+                    size_bytes=pvc.size_bytes,
+                    access_modes=pvc.access_modes,
                     claim=key,
                     phase="Bound",
                     csi_driver=UNKNOWN_DISKS,
-                    node_affinity=node_affinity(state, claim, UNKNOWN_DISKS, node),
+                    node_affinity=node_affinity(state, pvc, UNKNOWN_DISKS, node),
                 )
                 state.storage.put_volume(volume)
-                taken = ATTACHED if is_exclusive(claim) else "reachable from every node"
+                assumption = ATTACHED if is_exclusive(pvc) else "reachable from every node"
             else:
-                taken = ""
-                if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", claim.namespace):
+                assumption = ""
+                if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", pvc.namespace):
                     state.notes.append(_missing_claim(key))
             if volume is not None:
-                state.storage.put_claim(replace(claim, volume=volume.name, bound=True, lost=claim.lost or is_lost))
-            if taken and not is_lost:
-                missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=claim.namespace)
-                subject, reason = f"PersistentVolume of {key}", f"assumed to be {taken}"
+                state.storage.put_claim(replace(pvc, volume=volume.name, bound=True, lost=pvc.lost or is_lost))
+            if assumption and not is_lost:
+                missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=pvc.namespace)
+                subject, reason = f"PersistentVolume of {key}", f"assumed to be {assumption}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
     def _assumed_claim(self, pod: Pod, name: str) -> Claim:
-        """A claim that the running *pod* proves to exist, of the likeliest class.
+        """Build the missing PVC *name* of the running *pod*, with the most likely StorageClass.
 
-        That is the one that its StatefulSet names, else the default class, else that of most other claims, else any.
-        One node at a time can have the volume, unless pods on several nodes use it. Where the snapshot lists the claims
-        of the namespace, the next pod does not find it, unless its StatefulSet makes it anew.
+        That is the StatefulSet's class, else the default class, else the most common one, else any. The PVC is
+        ReadWriteOnce unless pods on several nodes use it. If the snapshot lists the namespace's PVCs, this one is
+        really missing for a replacement pod, unless a StatefulSet recreates it.
         """
         namespace, classes = pod.template.namespace, self.state.cluster.storage_classes
         templates = self._claim_templates.get(("StatefulSet", namespace, pod.owner.name if pod.owner else ""), ())
@@ -185,7 +192,7 @@ class ShownVolumes:
 
     @cached_property
     def _has_all_volumes(self) -> bool:
-        """Whether the snapshot lists the volumes, as it has those of most bound claims; any other claim is lost."""
+        """True if the snapshot lists the PVs of most bound PVCs. A PVC without its PV is then Lost."""
         cluster = self.state.cluster
         named = {claim.volume for claim in cluster.claims if claim.bound and claim.uid}
         shown = named & {volume.name for volume in cluster.volumes}
@@ -193,7 +200,7 @@ class ShownVolumes:
 
     @cached_property
     def _volume_names(self) -> dict[str, str]:
-        """The first volume that names each claim; claims of volumes that are made later are bound."""
+        """The name of the first PV that references each PVC key. PVs created later are bound at once."""
         return {volume.claim: volume.name for volume in reversed(self.state.storage.volumes.values())}
 
     @cached_property
@@ -215,13 +222,13 @@ class ShownVolumes:
 
 
 def _missing_claim(key: str) -> Note:
-    """What stands in for the claim *key* of a running pod, where the volume is in the input."""
+    """Build the note for the PVC *key*, which is not in the input although its PV is."""
     reason, missing = "assumed to be bound to the PVs that reference them", ("PersistentVolumeClaim",)
     return Note(category=ASSUMED, subject=f"PersistentVolumeClaim {key}", reason=reason, missing=missing)
 
 
 def await_volumes(state: ClusterState) -> None:
-    """Let pods go on to wait for volumes that pods on other nodes have attached: they start when these are free."""
+    """Unmark stuck pods that only wait for a volume attached to another node. They start once it is detached."""
     waiting = np.flatnonzero(state.pod_active & ~state.pod_running & (state.pod_node != PENDING)).tolist()
     stuck = [pod for pod in waiting if state.details.pod_stuck[pod]]
     volumes, nodes = AttachedVolumes(Attachments()), defaultdict[str, set[int]](set)
@@ -237,7 +244,7 @@ def await_volumes(state: ClusterState) -> None:
 
 
 def note_drivers(state: ClusterState) -> None:
-    """Say of which CSI drivers it is only assumed that they attach, where pods could take their volumes elsewhere."""
+    """Add a note for each CSI driver that is only assumed to attach volumes, if its volumes can change nodes."""
     unknown = {
         volume.csi_driver
         for volume in state.storage.volumes.values()
@@ -252,14 +259,14 @@ def note_drivers(state: ClusterState) -> None:
 
 
 def note_reach(state: ClusterState) -> None:
-    """Say of which StorageClasses nothing tells which nodes reach the volumes that are made for new claims."""
+    """Add a note for each StorageClass whose new volumes have an unknown topology."""
     classes = {known.name: known for known in state.cluster.storage_classes if not known.assumed}
     unknown = set()
-    for claim in state.storage.claims.values() if state.nodes else ():
-        volume, storage_class = state.storage.volumes.get(claim.volume), classes.get(claim.storage_class or "")
+    for pvc in state.storage.claims.values() if state.nodes else ():
+        volume, storage_class = state.storage.volumes.get(pvc.volume), classes.get(pvc.storage_class or "")
         if volume is None or volume.spec or storage_class is None or storage_class.name in unknown:
-            continue  # nothing was made for it, or its class is known
-        if topology_keys(state, claim, storage_class.provisioner, state.nodes[:1]) == [None]:
+            continue  # nothing was provisioned for it, or its class needs no further note
+        if topology_keys(state, pvc, storage_class.provisioner, state.nodes[:1]) == [None]:
             unknown.add(storage_class.name)
     reason, missing = "assumed to be reachable within their zone", state.cluster.lacking("CSINode")
     for name in sorted(unknown):
@@ -268,7 +275,7 @@ def note_reach(state: ClusterState) -> None:
 
 
 def note_readiness(state: ClusterState) -> None:
-    """Say of which running pods it is only assumed that they are ready soon, or stay ready, or do neither."""
+    """Add a note for each recently started pod whose future readiness is only assumed."""
     failing = state.records.take(FailingTemplates).owners
     for row, pod in enumerate(state.cluster.pods):
         runs_s = -float(state.pod_started_s[row])
@@ -286,13 +293,13 @@ def note_readiness(state: ClusterState) -> None:
 
 
 def _is_mobile(state: ClusterState, volume: Volume) -> bool:
-    """Whether more than one node reaches *volume*."""
+    """Return True if more than one node can use *volume*."""
     affinity = volume.node_affinity
     return affinity is None or len(state.node_lookup.selected(affinity)) > 1
 
 
 def restore_workload(state: ClusterState, row: int, pods: Sequence[int]) -> None:
-    """Let the Job or CronJob in *row* of the owners go on from its status; *pods* are its own."""
+    """Restore the status of the Job or CronJob in owner *row*. *pods* are the rows of its pods."""
     owner, workload, jobs = state.owners[row], state.owners[row].workload, state.records.take(Jobs)
     if owner.kind == "CronJob" and workload.last_schedule_unix_s is not None:
         jobs.scheduled_unix_s[row] = workload.last_schedule_unix_s
@@ -301,8 +308,8 @@ def restore_workload(state: ClusterState, row: int, pods: Sequence[int]) -> None
 
 
 def _job_status(state: ClusterState, job: Workload, pods: Sequence[int]) -> JobStatus:
-    """The status of *job* with its *pods*; it has counted those that are over or fail by their deletion."""
-    progress, at_once = job.job_progress, not replaces_only_failed(job)
+    """Build the status of *job*. Finished *pods*, and those that fail by deletion, are already counted in it."""
+    progress, counts_terminating = job.job_progress, not replaces_only_failed(job)
     failures_s = [float(state.details.pod_exited_s[pod]) for pod in pods if state.pod_phase[pod] == PHASE_FAILED]
     annotated = {
         int(state.pod_ordinal[pod]): state.cluster.pods[pod].template.annotations
@@ -311,7 +318,9 @@ def _job_status(state: ClusterState, job: Workload, pods: Sequence[int]) -> JobS
     }
     return JobStatus(
         counted={
-            pod for pod in pods if state.pod_phase[pod] > PHASE_RUNNING or (at_once and state.pod_terminating[pod])
+            pod
+            for pod in pods
+            if state.pod_phase[pod] > PHASE_RUNNING or (counts_terminating and state.pod_terminating[pod])
         },
         started_s=_time_s(state, job.started_unix_s),
         succeeded=job.succeeded,
@@ -333,42 +342,42 @@ def _job_status(state: ClusterState, job: Workload, pods: Sequence[int]) -> JobS
 
 
 def _below(indexes: range, completions: int | None) -> range:
-    """Those of *indexes* that a Job with so many *completions* has."""
+    """Return the part of *indexes* that exists in a Job with this number of *completions*."""
     return range(indexes.start, min(indexes.stop, completions or 0))
 
 
 def known_s(state: ClusterState, unix_s: float | None) -> float:
-    """*unix_s* on the clock of the run; long ago where it is not known."""
+    """Convert *unix_s* to simulation time, or return ``LONG_AGO_S`` if it is unknown."""
     time_s = _time_s(state, unix_s)
     return LONG_AGO_S if time_s is None else time_s
 
 
 def has_no_status(pod: Pod) -> bool:
-    """Whether *pod* was written by hand with its node: it counts as running."""
+    """Return True if *pod* is a hand-written manifest without status. With a node, it counts as running."""
     has_times = pod.created_unix_s is not None or pod.start_s is not None
     return pod.phase == PHASES[PHASE_PENDING] and not has_times and not pod.placed
 
 
 def is_looping(state: ClusterState, pod: Pod) -> bool:
-    """Whether containers of *pod* crash again and again, be it that they wait in CrashLoopBackOff or run at the moment.
+    """Return True if *pod* is crash-looping, whether it is in CrashLoopBackOff or running at the moment.
 
-    Those that run have ended more than once, the last time soon after their start: the next end has a back-off.
+    A running pod counts if it is not Ready and its next exit would be backed off.
     """
     return pod.waiting == BACK_OFF or (not pod.ready and _crashed_lately(state, pod))
 
 
 def _crashed_lately(state: ClusterState, pod: Pod) -> bool:
-    """Whether the next end of the containers of *pod* has a back-off."""
+    """Return True if *pod* has restarted more than once and its back-off has not been reset."""
     runs_s = -known_s(state, pod.started_unix_s or pod.exited_unix_s)
     return pod.restarts > 1 and max(runs_s, pod.last_run_s or 0.0) < RESETS_AFTER_S
 
 
 def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
-    """Whether a bound pod that is still Pending stays so: it was refused an image or a configuration, or waits long.
+    """Return True if a bound, Pending pod will stay so: its image or configuration fails, or it has waited too long.
 
-    Others of its workload took *usual_s*.
+    *usual_s* is the start-up time of the other pods of its workload.
     """
-    if pod.placed and pod.template.unconfigured:  # a rollout left it, so that it is known what it waits for
+    if pod.placed and pod.template.unconfigured:  # left by a simulated rollout, so the missing object is known
         return lacks_for_certain(state.cluster, pod.template)
     began_s = known_s(state, pod.start_s or pod.created_unix_s)
     if pod.waiting == UNCONFIGURED and state.cluster.applied_kinds & CONFIGURING_KINDS:
@@ -377,14 +386,14 @@ def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
 
 
 def _restore_running(state: ClusterState, row: int, pod: Pod) -> None:
-    """Containers that run, or crash again and again; a pod that takes longer than others to be Ready stays as it is."""
+    """Restore a running or crash-looping pod. One that has been unready for unusually long stays unready."""
     state.start(row, started_s(state, pod))
     if is_looping(state, pod):
         exited_s = _time_s(state, pod.exited_unix_s)
         state.crash(row)
         state.count_exits(row, pod.restarts + 1, 0.0 if exited_s is None else exited_s)
         state.loop(row, CRASHES_AFTER_S)
-        state.details.pod_stuck[row] = True  # it ends before it answers
+        state.details.pod_stuck[row] = True  # it exits before it serves
     elif pod.ready:
         state.mark_pod_ready(row, known_s(state, pod.ready_since_unix_s))
     elif state.node_ready[state.pod_node[row]] == READY:
@@ -393,7 +402,7 @@ def _restore_running(state: ClusterState, row: int, pod: Pod) -> None:
 
 
 def _unready_s(state: ClusterState, row: int, pod: Pod) -> float:
-    """For how long the running *pod* has tried to be Ready, restarts included, since its node is there."""
+    """Return how long the running *pod* has been unready, across restarts, since its node last became Ready."""
     runs_s = -float(state.pod_started_s[row])
     if not pod.restarts or pod.ready_since_unix_s is None:
         return runs_s
@@ -402,6 +411,6 @@ def _unready_s(state: ClusterState, row: int, pod: Pod) -> float:
 
 
 def _starts_within_s(state: ClusterState, row: int) -> float:
-    """How long the pod in *row* may take to be Ready: what others of its workload took, and some of their probes."""
+    """Return how long the pod in *row* may take to become Ready: its workload's usual time plus a margin."""
     usual_s = state.records.take(StartUps).of_owner.get(root_of(state, row), StartUp()).shown_s
     return STARTS_WITHIN_S if usual_s is None else usual_s + min(STARTS_WITHIN_S, usual_s + PROBES_S)

@@ -1,4 +1,7 @@
-"""How long the pods of a snapshot took to become ready, which those that take their place need as well."""
+"""Learn pod start-up times from a snapshot. Replacement pods are assumed to take as long.
+
+The shortest time among a workload's pods counts, because later readiness changes can only lengthen what a pod shows.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,27 +13,27 @@ from gxsim.model.base.notes import ABOUT_PULLS, ABOUT_START_UPS, ASSUMED, UNKNOW
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import human_duration
 
-# A Deployment counts as failed when its pods take longer: progressDeadlineSeconds (kubernetes
-# pkg/apis/apps/v1/defaults.go). What a pod shows later may be a probe that failed for a while.
+# The default progressDeadlineSeconds (kubernetes pkg/apis/apps/v1/defaults.go). A longer time may come from a probe
+# that failed for a while.
 LONGEST_S = 600.0
-ALIKE = 0.1  # by which share start-ups of that length may differ and still confirm each other
-SLIGHT_S = 10.0  # the usual period of a probe: what is shorter says little of the application
+ALIKE = 0.1  # the relative difference within which two long start-ups confirm each other
+SLIGHT_S = 10.0  # the default probe period; shorter times say little about the application
 
 Shown = tuple[float, float]  # how long a pod took, and when its containers started
 
 
 def restore_start_ups(state: ClusterState, owners: Sequence[int]) -> None:
-    """Take note of how long the pods of each workload took; *owners* are those of the snapshot's pods."""
-    pods_of: dict[int, list[Pod]] = defaultdict(list)
+    """Record the start-up times of each workload. *owners* holds each snapshot pod's owner row."""
+    pods_by_owner: dict[int, list[Pod]] = defaultdict(list)
     for pod, owner in zip(state.cluster.pods, owners, strict=True):
         if owner != NO_OWNER:
-            pods_of[top_owner(state, owner)].append(pod)
-    for owner, pods in pods_of.items():
+            pods_by_owner[top_owner(state, owner)].append(pod)
+    for owner, pods in pods_by_owner.items():
         state.records.take(StartUps).of_owner[owner] = _start_up(pods)
 
 
 def start_up_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
-    """What is inferred of start-ups where the Model, of which *timings* are, does not give them; the longest first."""
+    """Yield a note for each start-up time that comes from the snapshot rather than *timings*, longest first."""
     start_ups = state.records.take(StartUps)
     for row in sorted(start_ups.of_owner, key=lambda row: -start_ups.usual_s(row)):
         owner, start_up = state.owners[row], start_ups.of_owner[row]
@@ -46,52 +49,54 @@ def start_up_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
             yield _note(subject, [start_up.pull_s], "image pull time", ABOUT_PULLS)
 
 
-def _note(subject: str, parts: Sequence[float | None], what: str, about: str) -> Note:
-    """What is assumed of a time that consists of *parts*, of which None is not known."""
-    known_s = sum(part or 0.0 for part in parts)
-    if None not in parts:
-        reason = f"{what}, measured from the snapshot"
+def _note(subject: str, parts_s: Sequence[float | None], label: str, about: str) -> Note:
+    """Build the note for a duration that is the sum of *parts_s*, where None is an unknown part."""
+    known_s = sum(part or 0.0 for part in parts_s)
+    if None not in parts_s:
+        reason = f"{label}, measured from the snapshot"
         return Note(category=ASSUMED, subject=subject, reason=reason, value=human_duration(known_s), about=about)
     reason = (
-        f"the snapshot does not show the {what}; assuming {human_duration(known_s) if known_s else '0s'} (set "
+        f"the snapshot does not show the {label}; assuming {human_duration(known_s) if known_s else '0s'} (set "
         "podTimings in a Model)"
     )
     return Note(category=UNKNOWN, subject=subject, reason=reason, about=about)
 
 
 def _start_up(pods: Sequence[Pod]) -> StartUp:
-    """What *pods* of one workload took. Images that a pod found on its node say nothing of the pull."""
-    pulls = [shown for shown in _shown(pods, "pull_s") if shown[0] > SLIGHT_S]
+    """Estimate a workload's start-up times from its *pods*. Pods that found their image cached say nothing of pulls."""
+    pulls = [sample for sample in _shown(pods, "pull_s") if sample[0] > SLIGHT_S]
     inits, readies = _shown(pods, "init_s"), _shown(pods, "start_up_s")
-    first = min(pods, key=lambda pod: float("inf") if pod.start_up_s is None else pod.start_up_s)
+    fastest = min(pods, key=lambda pod: float("inf") if pod.start_up_s is None else pod.start_up_s)
     return StartUp(
         pull_s=_needed_s(pulls),
         init_s=_needed_s(inits) if inits and inits[0][0] > SLIGHT_S else 0.0,
-        ready_s=_needed_s(readies) if readies and readies[0][0] > _probed_s(first) + SLIGHT_S else 0.0,
+        ready_s=_needed_s(readies) if readies and readies[0][0] > _probed_s(fastest) + SLIGHT_S else 0.0,
         shown_s=_needed_s(readies) if readies else None,
     )
 
 
 def _shown(pods: Sequence[Pod], field: str) -> list[Shown]:
-    """What those of *pods* took that show it, the shortest first."""
+    """Return a sample of the duration *field* for each of *pods* that has it, shortest first."""
     return sorted((getattr(pod, field), pod.started_unix_s or 0.0) for pod in pods if getattr(pod, field) is not None)
 
 
-def _needed_s(shown: Sequence[Shown]) -> float | None:
-    """The shortest of the times *shown*, which are in that order; None where it may be a later change.
+def _needed_s(samples: Sequence[Shown]) -> float | None:
+    """Return the shortest of the sorted *samples*; 0 if there are none, and None if it is implausibly long.
 
-    Longer ones than usual count if another pod took as long that had started at another time.
+    A long time is accepted if another pod, started at a different time, took about as long.
     """
-    if not shown:
+    if not samples:
         return 0.0
-    first_s, started_s = shown[0]
-    off_s = ALIKE * first_s
-    confirmed = any(took_s - first_s <= off_s and abs(other_s - started_s) > off_s for took_s, other_s in shown[1:])
+    first_s, started_s = samples[0]
+    tolerance_s = ALIKE * first_s
+    confirmed = any(
+        took_s - first_s <= tolerance_s and abs(other_s - started_s) > tolerance_s for took_s, other_s in samples[1:]
+    )
     return first_s if first_s <= LONGEST_S or confirmed else None
 
 
 def _probed_s(pod: Pod) -> float:
-    """How long the probes of *pod* alone may keep it from being ready."""
+    """Return how long its probes alone can delay the readiness of *pod*."""
     startup = [c.startup_probe for c in pod.template.containers if c.startup_probe]
     readiness = [c.readiness_probe for c in pod.template.containers if c.readiness_probe]
     return passing_s(readiness, startup, Run(started_s=0.0, seen_s=1.0, answers_s=0.0, share=1.0))

@@ -1,1 +1,1 @@
-"""Wire the controllers together and decide which of them can act. Start with ``components``."""
+"""Wire the controllers together and decide which of them can act at each moment. Start with ``components``."""

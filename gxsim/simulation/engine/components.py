@@ -1,4 +1,8 @@
-"""The processes of a control plane: which of them live, and what a restart makes them forget."""
+"""The control-plane processes and kubelets of a run: which of them are up, and what they forget on a restart.
+
+The API is up while one API server runs and etcd has quorum. Components outside the cluster's nodes are assumed to stay
+up.
+"""
 
 import math
 from collections.abc import Callable
@@ -48,26 +52,28 @@ from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.simulation.dependencies.probe_controller import NeedsOfPods
 from gxsim.simulation.dependencies.stores import voting_groups
-from gxsim.simulation.engine.control_plane_restart import exited_s, leads_s, reconnected_s, through_s
+from gxsim.simulation.engine.control_plane_restart import exited_s, leads_s, reconnected_s, sides, through_s
 from gxsim.simulation.engine.heartbeats import Heartbeats
 from gxsim.simulation.engine.node_storage import NodeStorage
-from gxsim.simulation.engine.partition import sides
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.lost_voters import LostVoters
 from gxsim.simulation.raft.slow_disks import has_slow_disks, slow_commit_s
 from gxsim.util.rng import Streams
 
 APISERVER, ETCD = "kube-apiserver", "etcd"
-NOWHERE = -1  # the leader, if it is on none of the nodes
+NOWHERE = -1  # the leader runs on none of the cluster's nodes
 DISK = "ephemeral-storage"
-REGISTRY = "registry"  # where images are pulled from
-QUOTA = "etcd quota"  # in place of a component: the NOSPACE alarm
-NO_LEADER = ("etcd_keeps_no_leader",)  # a level: 1 while the disks of etcd are too slow for its election timeout
+REGISTRY = "registry"  # the image registry
+QUOTA = "etcd quota"  # a pseudo-component for etcd's NOSPACE alarm
+NO_LEADER = ("etcd_keeps_no_leader",)  # a Timeline level: 1 while etcd's disks are too slow for its election timeout
 COMPONENTS = (APISERVER, CONTROLLERS, SCHEDULER, ETCD, REGISTRY)
 
 
 class Controller(Protocol):
-    """Two functions without a clock."""
+    """A clock-free control loop.
+
+    ``reconcile`` returns True if it changed the state; ``due`` says when to call it next.
+    """
 
     def reconcile(self, state: ClusterState, now: float) -> bool: ...
 
@@ -76,7 +82,7 @@ class Controller(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Timers:
-    """What a *controller* without watches still does: what it had set a timer for."""
+    """A *controller* that has lost its watches. It only fires the timers that it has already set."""
 
     controller: TaintEviction | Job
 
@@ -88,13 +94,19 @@ class Timers:
 
 
 def _without_watches(controllers: list[Controller]) -> list[Controller]:
-    """What acts of *controllers* that reach the API server and see nothing new."""
+    """Return what still acts of *controllers* that can write to the API server but receive no watch events."""
     periodic = [controller for controller in controllers if isinstance(controller, NodeLifecycle | CronJob)]
-    return [*periodic, *(Timers(each) for each in controllers if isinstance(each, TaintEviction | Job))]
+    return [
+        *periodic,
+        *(Timers(controller) for controller in controllers if isinstance(controller, TaintEviction | Job)),
+    ]
 
 
 class Components:
-    """What runs of the control plane. Nothing acts unless an API server lives and etcd has a majority."""
+    """The running control-plane processes, kubelets and node physics of one simulation.
+
+    Controllers and the scheduler act only while an API server is up and etcd has quorum.
+    """
 
     def __init__(
         self,
@@ -163,29 +175,30 @@ class Components:
         has_load = setup.follows_load and setup.model.populations
         self.load = StatedLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
-        self._parted_by: tuple[list[Cut], bytes] | None = None  # the cuts and ``node_down`` at the last look
-        self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # until a process ends or starts
+        self._parted_by: tuple[list[Cut], bytes] | None = None  # the cuts and ``node_down`` at the last check
+        self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # cleared when a process stops or starts
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
                 self.processes[name] = self._controllers_of(name, 0.0, restarted=False)
 
     @property
     def api_up(self) -> bool:
-        """Whether the API server answers."""
+        """True if the API server accepts writes."""
         return self.status.api_up
 
     @property
     def api_reads(self) -> bool:
-        """Whether the API server reads and deletes, as it does over etcd's quota (etcdserver/apply/capped.go)."""
+        """True if the API server serves reads and deletes, as it does over quota (etcdserver/apply/capped.go)."""
         has_started = self._apiserver_runs() and self.status.booted_s is None
         return has_started and self.has_quorum() and self._has_server() and not self._etcd_times_out()
 
-    # ---- what lives ---------------------------------------------------------------------------------------------
+    # ---- what is running ----------------------------------------------------------------------------------------
 
     def live(self, now: float) -> list[Controller]:
-        """Those that act now, kubelets first; of processes without watches only what has a clock of its own.
+        """Return the controllers that can act at *now*, in reconcile order.
 
-        Without an API server kubelets keep the containers they know of running.
+        Controllers without watches only run their timers. Without an API server, kubelets keep their known containers
+        running.
         """
         condition = self.status.api_up, self.leases.is_blind(now), self.storage.watched
         if condition not in self._live:
@@ -195,20 +208,22 @@ class Components:
     def _acting(self, now: float) -> list[Controller]:
         storage = self.storage
         physics: list[Controller] = [self.applications, self.memory, self.lost_voters]
-        physics += storage.physics if storage.watched else []
+        if storage.watched:
+            physics += storage.physics
         if not self.status.api_up:
             return [self.kubelets, *physics, self.needs]
         controllers, scheduler = self.processes.get(CONTROLLERS, []), self.processes.get(SCHEDULER, [])
         if self.leases.is_blind(now):
             controllers, scheduler = _without_watches(controllers), []
         pressures: list[Controller] = [self.memory_pressure] if self.watches_memory else []
-        pressures += [storage.limits, storage.disk_pressure] if storage.watched else []
+        if storage.watched:
+            pressures += [storage.limits, storage.disk_pressure]
         syncs = [DueSyncs(controller) for controller in controllers if isinstance(controller, Job)]
         first: list[Controller] = [*syncs, self.kubelets] if self.phases.syncs_first else [self.kubelets, *syncs]
         return [*first, *physics, *pressures, self.evictions, *controllers, *scheduler, self.needs]
 
     def fail(self, name: str, now: float) -> None:
-        """One more fault stops *name*; controllers and scheduler forget what they had in memory."""
+        """Stop the component *name* for one more fault. Controllers and the scheduler lose their in-memory state."""
         self.down[name] += 1
         self._end(name)
         self.status.starts_s.pop(name, None)
@@ -216,10 +231,10 @@ class Components:
             self.images.registry_back_s = math.inf
 
     def repair(self, name: str, now: float, *, released: bool = False) -> None:
-        """One fault of *name* is over; a process that no fault stops any more starts.
+        """End one fault of the component *name*, and restart it if no other fault remains.
 
-        With leader election it waits out the old lease by its own clock, however old that is, unless the lease was
-        *released* (tryAcquireOrRenew and isLeaseValid in client-go tools/leaderelection).
+        With leader election, it waits a full lease duration by its own clock, however old the lease is, unless the
+        lease was *released* (tryAcquireOrRenew and isLeaseValid in client-go tools/leaderelection).
         """
         if self.down[name] < 1:
             raise InvariantError(f"{name} was repaired but was not down")
@@ -238,39 +253,40 @@ class Components:
         return self.control_plane.component_start_s if start_s is None else start_s
 
     def cut(self, cut: Cut) -> None:
-        """Tear the network between two sides."""
+        """Start a network partition between two sets of nodes."""
         self.status.cuts.append(cut)
 
     def heal(self, cut: Cut) -> None:
-        """End one partition between two sides."""
+        """End a network partition that ``cut`` started."""
         self.status.cuts.remove(cut)
 
     def members_up(self) -> int:
-        """Number of etcd members that run and reach one another; cut-off nodes do not count."""
+        """Count the etcd members that are running and not partitioned away."""
         return sum(self._serves(node) for node in self.etcd) + self.etcd_outside
 
     def _serves(self, node: int) -> bool:
-        """Whether the server on *node* runs and can be reached."""
+        """Return True if the control-plane process on *node* is running and reachable."""
         return bool(self.state.node_down[node] == 0) and self._process_runs(node)
 
     def _process_runs(self, node: int) -> bool:
-        """Whether the process of the server on *node* runs; where it is one with the kubelet, it ends with that."""
+        """Return True if the control-plane process on *node* runs. In K3s it stops with the kubelet."""
         stopped = self.control_plane.single_process and self.state.node_kubelet_down[node] > 0
         return not stopped and node not in self.storage.exited and node not in self.status.without_log
 
     def _server_levels(self) -> dict[LevelKey, float]:
-        """``("server", node)`` is 0 while the node's etcd member does not run though its host does; no record is 1."""
+        """Return the ``("server", node)`` levels: 0 while etcd is stopped on a running host. Absent means 1."""
         runs = {node: self._process_runs(node) for node in self.etcd}
         self.status.ended |= {node for node, lives in runs.items() if not lives}
         return {("server", self.state.nodes[node].name): float(runs[node]) for node in sorted(self.status.ended)}
 
     def levels(self, now: float) -> dict[LevelKey, float]:
-        """Whether the control plane works, and its parts, as levels of the Timeline.
+        """Return the current Timeline levels that describe the control plane.
 
-        ``("cut_off", node)`` is 1 while a partition keeps the node from the control plane. ``etcd_quorum`` is 1 while
-        a majority takes writes: not over the quota, nor beyond etcd's time-out. ``etcd_commit_s`` is what a write takes
-        while slow disks hold it up, and ``etcd_too_slow`` is 1 while leaders or etcd itself give up on that.
-        ``control_plane_leader`` is the row of the node whose controllers and scheduler lead, or NOWHERE.
+        - ``("cut_off", node)`` is 1 while a partition separates the node from the control plane.
+        - ``etcd_quorum`` is 1 while etcd accepts writes: it has quorum, is under its quota and does not time out.
+        - ``etcd_commit_s`` is the write latency while slow disks delay it.
+        - ``etcd_too_slow`` is 1 while that latency makes leases or etcd itself time out.
+        - ``control_plane_leader`` is the node row of the leading controller manager and scheduler, or NO_NODE.
         """
         nodes = self.state.nodes
         return {
@@ -288,10 +304,10 @@ class Components:
             ("etcd_too_slow",): float(self._leases_time_out() or self._etcd_times_out()),
         }
 
-    # ---- how that changes ---------------------------------------------------------------------------------------
+    # ---- state transitions --------------------------------------------------------------------------------------
 
     def follow(self, now: float) -> None:
-        """Take note of the network's, the API server's and etcd's state; start processes that are due."""
+        """Update the status of the network, the API server and etcd, and start the processes that are due."""
         self._part()
         self.heartbeats.follow(now)
         self.storage.follow(now)
@@ -315,7 +331,7 @@ class Components:
         if up and not self.status.api_up:
             self._api_returns(now)
         self.status.api_up = up
-        # The time-out of the kubelet's heartbeat client is its status period (run in cmd/kubelet/app/server.go).
+        # The timeout of the kubelet's heartbeat client is its status period (run in cmd/kubelet/app/server.go).
         renews = up and self.status.commit_s <= self.kubelets.parameters.status_period_s
         self.leases.follow(now, self.state.node_heartbeats, api_up=renews, reads=reads)
         self._move_leader(now)
@@ -328,7 +344,7 @@ class Components:
                 self._start(name, now)
 
     def _follow_boot(self, now: float) -> None:
-        """Once all servers have ended, the API server of the first that starts again answers after its start time."""
+        """Track a cold start: after all control-plane nodes stop, the first one back needs its start time."""
         status = self.status
         if self._holds_for_all_servers(lambda node: self._is_stopped(node) or not self._process_runs(node)):
             status.booted_s = math.inf
@@ -338,7 +354,7 @@ class Components:
             status.booted_s = None
 
     def _move_leader(self, now: float) -> None:
-        """Controllers that are lost with their server lead again on another one, once their lease has run out."""
+        """Fail the controllers and scheduler over to another node once the old leader's lease expires."""
         if self.status.leader == NOWHERE or self._serves(self.status.leader):
             return
         if not self._has_server():
@@ -349,7 +365,7 @@ class Components:
                 self.status.starts_s[name] = leads_s(self.control_plane, now) + self._start_delay_s()
 
     def _follow_renewals(self, now: float) -> None:
-        """Leaders whose renewals time out exit; no process gets the lease until a write is fast enough again."""
+        """Stop leaders whose lease renewals time out. Nobody acquires the lease until writes are fast again."""
         status = self.status
         if self._leases_time_out():
             status.unrenewed_s = min(status.unrenewed_s, now)
@@ -364,19 +380,19 @@ class Components:
                 status.starts_s[name] = max(status.starts_s[name], first_s)
 
     def _exits_s(self) -> float:
-        """When the leaders exit for their renewals; inf while these succeed, or none leads."""
+        """Return when the leaders exit for failed renewals; inf if renewals succeed or no leader runs."""
         return exited_s(self.control_plane, self.status.unrenewed_s) if self.processes else math.inf
 
     def due(self, now: float) -> float:
-        """When a process starts, watches are open again, or a node's heartbeats fail or get through."""
-        server_s = self.storage.due_s()
-        server_s = min(server_s, self.heartbeats.due_s, self._exits_s(), self.status.booted_s or math.inf)
+        """Return the next time at which a process starts or exits, watches resume, or heartbeats change."""
+        next_s = self.storage.due_s()
+        next_s = min(next_s, self.heartbeats.due_s, self._exits_s(), self.status.booted_s or math.inf)
         if APISERVER in self.status.starts_s:
-            return min(server_s, self.status.starts_s[APISERVER])
+            return min(next_s, self.status.starts_s[APISERVER])
         if not self.status.api_up:
-            return server_s
-        sees_s = self.leases.blind_until_s if self.leases.is_blind(now) else math.inf
-        return min([server_s, sees_s, *(() if self._leases_time_out() else self.status.starts_s.values())])
+            return next_s
+        watches_resume_s = self.leases.blind_until_s if self.leases.is_blind(now) else math.inf
+        return min([next_s, watches_resume_s, *(() if self._leases_time_out() else self.status.starts_s.values())])
 
     def _apiserver_runs(self) -> bool:
         return self.down[APISERVER] == 0 and APISERVER not in self.status.starts_s
@@ -385,6 +401,7 @@ class Components:
         return self.has_quorum() and not self.down[QUOTA] and not self._etcd_times_out()
 
     def _commit_s(self, now: float) -> float:
+        """Return the latency that slow disks give an etcd write at *now*; 0 without slow disks."""
         if not self.etcd or not has_slow_disks(self.state):
             return 0.0
         nodes = [*self.etcd, *[OUTSIDE] * self.etcd_outside]
@@ -392,7 +409,7 @@ class Components:
         return slow_commit_s(self.state, self.etcd_profile, now, nodes=nodes, up=up)
 
     def _etcd_times_out(self) -> bool:
-        """Whether etcd gives up on each request: for its time (ReqTimeout in server/config/config.go), or a leader."""
+        """Return True if etcd requests fail, by timeout (ReqTimeout in server/config/config.go) or leader loss."""
         return self.status.commit_s > self.etcd_profile.patience_s or self._keeps_no_leader()
 
     def _keeps_no_leader(self) -> bool:
@@ -400,35 +417,36 @@ class Components:
         return commit_s > 0 and not self.etcd_profile.keeps_leader(len(self.etcd) + self.etcd_outside, commit_s)
 
     def _leases_time_out(self) -> bool:
-        """Whether controllers and scheduler give up on each write of their lease."""
+        """Return True if every lease renewal of the controllers and the scheduler times out."""
         return self.control_plane.leader_election and self.status.commit_s > self.control_plane.lease_timeout_s
 
     def has_quorum(self) -> bool:
+        """Return True if a majority of the etcd members is up and connected."""
         if self.down[ETCD] or not self.status.has_leader:
             return False
         return not self.etcd or self.members_up() > (len(self.etcd) + self.etcd_outside) // 2
 
     def _has_server(self) -> bool:
-        """Whether a node with an API server, controllers and scheduler works, or one outside the cluster does."""
+        """Return True if a control-plane node is up, or the control plane runs outside the cluster."""
         outside = not self.servers or self.control_plane.servers_outside > 0
         return outside or any(self._serves(node) for node in self.servers)
 
     def _is_stopped(self, node: int) -> bool:
-        """Whether the host of *node* is stopped, and not only cut off."""
+        """Return True if the host of *node* is stopped, and not just partitioned."""
         return bool(self.state.node_down[node] > (node in self.status.cut_off))
 
     def _holds_for_all_servers(self, condition: Callable[[int], bool]) -> bool:
-        """Whether all servers are nodes of the cluster, and *condition* holds for each."""
+        """Return True if the control plane runs only on cluster nodes that all meet *condition*."""
         return bool(self.servers) and not self.control_plane.servers_outside and all(map(condition, self.servers))
 
     def _part(self) -> None:
-        """Cut off the nodes on the losing side of the open partitions, and let others back."""
+        """Mark the nodes on the losing side of the open partitions as failed, and restore those that rejoin."""
         if not self.status.cuts and not self.status.cut_off:
             return
         if self._parted_by == (self.status.cuts, self.state.node_down.tobytes()):
             return
         cut_off = np.isin(np.arange(len(self.state.nodes)), sorted(self.status.cut_off))
-        # Each server reaches an etcd that is outside, so that it needs no other one.
+        # Every control-plane node reaches an external etcd, so it does not need the other nodes.
         members, outside = (self.etcd, self.etcd_outside) if self.etcd else (self.servers, len(self.servers))
         up = self.state.node_down - cut_off == 0
         desired, self.status.has_leader = sides(self.status.cuts, members, up, outside)
@@ -440,7 +458,7 @@ class Components:
         self._parted_by = [*self.status.cuts], self.state.node_down.tobytes()
 
     def _api_returns(self, now: float) -> None:
-        """Survivors open their watches again; with leader election, those that could not renew have exited."""
+        """Reconnect watches after an API outage. Leaders that missed their renew deadline restart."""
         parameters = self.control_plane
         if self.status.lost_watches:
             jitter, starting_s = self.phases.watch_jitter, self.leases.starting_s
@@ -448,7 +466,7 @@ class Components:
                 reconnected_s(parameters, self.status.lost_s, now, jitter, starting_s=starting_s)
             )
         if parameters.leader_election and now - self.status.lost_s > parameters.renew_deadline_s:
-            is_new = self.status.lost_watches or self.status.lost_servers  # no request of theirs hangs
+            is_new = self.status.lost_watches or self.status.lost_servers  # none of their requests hangs
             got_s = now if is_new else through_s(parameters, self.status.lost_s, now)
             for name in (CONTROLLERS, SCHEDULER):
                 if self.down[name] == 0:
@@ -458,7 +476,7 @@ class Components:
         self.status.lost_watches = self.status.lost_servers = False
 
     def _end(self, name: str) -> bool:
-        """Whether there was a process that ended; without controllers the budgets' statuses grow old."""
+        """Stop the process *name* and return True if it was running. Without controllers, PDB statuses go stale."""
         if name == CONTROLLERS:
             self.budgets.stop(self.state)
         self.state.records.forget(name)
@@ -475,7 +493,7 @@ class Components:
         self.processes[name] = self._controllers_of(name, now, restarted=True)
 
     def _controllers_of(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
-        """What runs in the process *name*; unless it is *restarted* it goes on with what the state remembers of it."""
+        """Create the controllers of the process *name*. Unless *restarted*, they resume from the state."""
         return self._controllers(now, restarted=restarted) if name == CONTROLLERS else [self._scheduler()]
 
     def _scheduler(self) -> Controller:
@@ -484,7 +502,7 @@ class Components:
         )
 
     def _controllers(self, now: float, *, restarted: bool) -> list[Controller]:
-        """A new kube-controller-manager; loops of a restarted one begin with its start."""
+        """Create the controllers of a kube-controller-manager. If *restarted*, periodic loops start at *now*."""
         state, parameters, informer = self.state, self.control_plane, self.informer
         pod_gc_s = now if restarted else self.phases.pod_gc_s
         return [

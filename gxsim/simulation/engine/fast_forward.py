@@ -1,8 +1,8 @@
-"""Times in which nothing changes, which the clock leaps over.
+"""Skip controller retries while the cluster state is unchanged.
 
-A Pending pod is tried every five minutes, a refused one after each pause, and a kubelet under pressure looks every ten
-seconds. A try that has failed since the last change of the cluster fails in the same way until the next one. Such tries
-are counted, with their Events and the time of the next one, as if each had been played.
+A Pending pod is retried every five minutes, a rejected pod after each back-off, and a kubelet under pressure checks
+every ten seconds. A retry that has failed since the last change fails the same way until the next change. Such idle
+retries are counted, with their Events and next due time, as if each had been simulated.
 """
 
 import math
@@ -22,22 +22,23 @@ from gxsim.kube.state.control_plane import Promises
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.simulation.engine.components import Components, Controller
 
-# Of the time so far. Differences of floats within a factor of two are exact, so that the clock meets the same instants.
+# As a fraction of the elapsed time. Differences of floats within a factor of two are exact, so the clock hits the same
+# instants.
 LONGEST_LEAP = 0.5
 
 
 class Repeater(Protocol):
-    """A controller that tries again and again; a try is idle if it has failed after *still_s*."""
+    """A controller that retries periodically. A retry is idle if it has already failed after *still_s*."""
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When it has something else to do than idle tries."""
+        """Return the next time at which the controller has work other than idle retries."""
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle tries before *until_s*."""
+        """Account for the idle retries before *until_s* without running them."""
 
 
 class Stillness:
-    """Since when the cluster of *components* is as it is."""
+    """Tracks when the cluster last changed, and skips the idle retries after that."""
 
     def __init__(self, components: Components):
         self._components, self._state = components, components.state
@@ -46,7 +47,7 @@ class Stillness:
         self._revisions: tuple[int, ...] = ()
 
     def note(self, now: float, *, is_disturbed: bool) -> None:
-        """Take note of a step of the clock; one that *is_disturbed* is due to something else than controllers."""
+        """Record a simulation step at *now*. *is_disturbed* means that something other than a controller caused it."""
         state, promises = self._state, self._promises
         logs = (state.touched, state.revised, state.revised_nodes, self._components.memory.revised)
         revisions = (*map(len, logs), state.storage.revision, len(promises.nominated), len(promises.assumed))
@@ -55,21 +56,21 @@ class Stillness:
         self._step_s = now
 
     def leap(self, now: float, until_s: float) -> bool:
-        """Count idle tries from *now* to *until_s* at most; returns whether nothing is left to do now."""
+        """Skip the idle retries from *now* up to at most *until_s*. Return True if nothing is left to do at *now*."""
         if self._step_s <= self._changed_s:
             return False
         state, components = self._state, self._components
         still_s = max(self._changed_s, components.admission.steady_s) + TOLERANCE_S
         live = [(controller, _repeater(controller)) for controller in components.live(now)]
         until_s = min(until_s, now * (1 + LONGEST_LEAP), components.due(self._step_s))
-        for controller, repeater in live:
-            # As after the last step, where the clock asked what is due.
-            busy_s = repeater.busy_s(state, self._step_s, still_s) if repeater else controller.due(state, self._step_s)
+        for controller, retrier in live:
+            # Ask as of the last step, as the main loop did.
+            busy_s = retrier.busy_s(state, self._step_s, still_s) if retrier else controller.due(state, self._step_s)
             if (until_s := min(until_s, busy_s)) <= now + 3 * TOLERANCE_S:
                 return False
-        for _, repeater in live:
-            if repeater:
-                repeater.skip(state, still_s, until_s)
+        for _, retrier in live:
+            if retrier:
+                retrier.skip(state, still_s, until_s)
         return True
 
 

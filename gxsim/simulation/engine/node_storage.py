@@ -1,4 +1,4 @@
-"""The disks of a run: what fills them, which programs and servers that ends, and what the kubelets do about it."""
+"""Node disks during a run: what fills them, which processes that stops, and how the kubelets react."""
 
 import math
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ from gxsim.simulation.engine.setup import Setup
 
 
 class NodeStorage:
-    """Disks are looked at from the start where *contents* are known, else from the first fault that fills one on."""
+    """Simulates the node disks from the start if their contents are known, or else from the first disk fault."""
 
     def __init__(
         self,
@@ -34,7 +34,7 @@ class NodeStorage:
         phases: Phases,
         servers: Sequence[int],
     ):
-        """*servers* are the rows of the nodes with a member of etcd."""
+        """Set up the disks. *servers* are the rows of the nodes that run etcd."""
         self.state, self.control_plane, self.servers = state, setup.control_plane, servers
         contents, count = setup.contents or Contents.nothing(state), len(state.nodes)
         self.disks = Disks(contents, state.records.take(DiskUse, lambda: used(contents)))
@@ -63,22 +63,22 @@ class NodeStorage:
             pressures=state.records.take(Pressures, lambda: Pressures.none(count), name=DISK_PRESSURE.condition),
         )
         self.limits = StorageLimits(self.disks, setup.kubelet, leases=leases, phases=phases)
-        self._levels_recorded = False  # whether the levels of the Timeline have begun
+        self._levels_recorded = False  # whether the Timeline has any disk levels yet
         self._were_short = np.zeros(count, bool)
-        self.exited = self.full.exited  # servers whose process cannot run, because its etcd cannot write
+        self.exited = self.full.exited  # control-plane nodes whose process exited because etcd cannot write
 
     @property
     def watched(self) -> bool:
-        """Whether disks matter."""
+        """True if the disks are being simulated."""
         return self.full.watched
 
     def watch(self, now: float) -> None:
-        """From now on the disks matter."""
+        """Start simulating the disks at *now*."""
         self.full.watched = True
         self.disks.follow(self.state, now)
 
     def look_ahead(self, until_s: float) -> None:
-        """Let disks be left alone for as long as nothing can come of them before *until_s*, the end of the run."""
+        """Let the disks skip updates for as long as they reach no threshold before the run ends at *until_s*."""
         if math.isinf(until_s):
             return
         if self.full.writable.all():
@@ -87,10 +87,10 @@ class NodeStorage:
             self.volumes.disks.look_ahead(until_s)
 
     def follow(self, now: float) -> None:
-        """End what cannot write any more.
+        """Stop the processes that cannot write, and restart those that can again.
 
-        An etcd member that cannot write exits; systemd starts it again and again, with success once there is room.
-        Where the server is one process, its kubelet goes with it; the containers run on.
+        An etcd member that cannot write exits, and systemd keeps restarting it until there is space. If the control
+        plane is a single process (K3s), the kubelet stops with it, but the containers keep running.
         """
         if not self.watched:
             return
@@ -105,24 +105,24 @@ class NodeStorage:
                     self.state.start_kubelet(node)
 
     def due_s(self) -> float:
-        """When the next server that exited runs again; inf while none has room."""
+        """Return when the next exited control-plane process restarts; inf while none has disk space."""
         return min((self._restarts_s(node) for node in self.exited), default=math.inf)
 
     def levels(self, now: float) -> dict[LevelKey, float]:
-        """Levels of the Timeline, from the first time on that disks matter.
+        """Return the current Timeline levels that describe the disks; empty until they are simulated.
 
-        ``("disk_used", node)`` is what is on a disk when that changes its course, ``("disk_rate", node)`` how many
-        bytes a second it grows by from then on (``storage.disk_levels`` reads both).
-        ``("writable", node)`` is 0 while the node's disk is full, its local volumes included (``kubelet.full_disk``);
-        without a record it is 1. ``("writable_claim", "namespace/claim")`` is the same of a network volume.
-        ``("disk_short", node)`` is 1 while the kubelet finds too little left, which it acts on before it reports it.
+        - ``("disk_used", node)`` is the bytes in use whenever the growth rate changes, and ``("disk_rate", node)`` is
+          the new rate in bytes per second. ``storage.disk_levels`` reads both.
+        - ``("writable", node)`` is 0 while the node's disk, with its local volumes, is full. Absent means 1.
+        - ``("writable_claim", "namespace/claim")`` is the same for a network volume.
+        - ``("disk_short", node)`` is 1 while the kubelet sees too little space. It acts before it reports DiskPressure.
         """
         if not self.watched:
             return {}
-        turned = [(node, self.state.nodes[node].name) for node in self._turned(now)]
-        used: dict[LevelKey, float] = {("disk_used", name): self.disks.used_bytes(node, now) for node, name in turned}
+        changed = [(node, self.state.nodes[node].name) for node in self._turned(now)]
+        used: dict[LevelKey, float] = {("disk_used", name): self.disks.used_bytes(node, now) for node, name in changed}
         rates: dict[LevelKey, float] = {
-            ("disk_rate", name): float(self.disks.rate_bytes[node]) for node, name in turned
+            ("disk_rate", name): float(self.disks.rate_bytes[node]) for node, name in changed
         }
         starved = self.disk_pressure.pressure.starved
         self._were_short |= starved
@@ -133,12 +133,12 @@ class NodeStorage:
         return {**self.no_space.levels(self.state), **self.volumes.levels(now), **used, **rates, **short}
 
     def _turned(self, now: float) -> list[int]:
-        """Nodes whose disk changed its course just now; a run that goes on begins with all that ever did."""
-        turned = set(self.disks.turned(now))
+        """Return the nodes whose disk growth changed at *now*. A resumed run first reports all earlier changes."""
+        changed = set(self.disks.turned(now))
         if not self._levels_recorded:
             self._levels_recorded = True
-            turned |= set(np.flatnonzero(self.disks.levels.since_s > 0).tolist())
-        return sorted(turned)
+            changed |= set(np.flatnonzero(self.disks.levels.since_s > 0).tolist())
+        return sorted(changed)
 
     def _exit(self, node: int, now: float) -> None:
         self.exited.add(node)
@@ -148,7 +148,7 @@ class NodeStorage:
             self.state.stop_kubelet(node)
 
     def _restarts_s(self, node: int) -> float:
-        """When the server on *node* runs again; inf while it cannot write."""
+        """Return when the control-plane process on *node* restarts; inf while it cannot write."""
         if not self.no_space.writable[node]:
             return math.inf
         return float(self.no_space.since_s[node]) + self.control_plane.supervisor_restart_s

@@ -1,4 +1,7 @@
-"""The consensus groups of a model on the clock: voters whose messages are events, among a run's faults."""
+"""Simulate the Raft elections of a Model's consensus groups under the faults of a run.
+
+This runs after the cluster simulation, on its own SimPy clock, and reads member and link status from the Timeline.
+"""
 
 import math
 from collections.abc import Callable, Generator, Iterable, Sequence
@@ -20,16 +23,16 @@ from gxsim.util.kernels.pairs import Pairs
 from gxsim.util.kernels.quorum import has_quorum
 from gxsim.util.rng import Streams
 
-WARM_UP_TRIES = 100  # waits of E ticks for a first leader
-QUIET_TIMEOUTS = 20  # election timeouts without a leader after which one is like another
+WARM_UP_TRIES = 100  # election timeouts to wait for a first leader
+QUIET_TIMEOUTS = 20  # after this many election timeouts without a leader, further ones look the same
 OnMoments = Callable[[Iterable[Moment]], None]
 
 
 class RaftGroup:
-    """A consensus group driven by *env*; *on_moments* is called with the moments of each step.
+    """A consensus group driven by *env*. *on_moments* receives the state changes of each step.
 
-    Every message and every timeout is an event. While only heartbeats would be sent the process sleeps, and the group
-    leaps over them when something acts on the group. The group's own clock is ahead by what its warm-up took.
+    Every message and timeout is a SimPy event. While only heartbeats would be sent, the process sleeps and later skips
+    them. The group's clock runs ahead of *env* by the length of its warm-up.
     """
 
     def __init__(self, env: simpy.Environment, group: Group, on_moments: OnMoments):
@@ -37,48 +40,49 @@ class RaftGroup:
         self.ahead_s = group.now_s - float(env.now)
         self._asleep = False
         self._acted_s = -math.inf
-        self._led_s = group.now_s  # when there last was a leader, or something acted on it
+        self._led_s = group.now_s  # when it last had a leader or was acted on
         self._wake = env.event()
         env.process(self._run())
 
     @property
     def now_s(self) -> float:
-        """The time by the group's clock."""
+        """The current time on the group's clock."""
         return float(self.env.now) + self.ahead_s
 
-    def act(self, verb: Callable[..., Iterable[Moment] | None], *arguments: Any) -> None:
-        """Crash, restart, cut, relink or propose: a method of the group with its arguments."""
+    def act(self, action: Callable[..., Iterable[Moment] | None], *arguments: Any) -> None:
+        """Bring the group up to date and call *action*, such as its crash, restart or propose method."""
         self._catch_up()
-        self.on_moments(verb(*arguments) or ())
+        self.on_moments(action(*arguments) or ())
         self._led_s = self._acted_s = self.group.now_s
         if not self._wake.triggered:
             self._wake.succeed()
 
     def _run(self) -> Generator[Any, Any, None]:
-        """Go from message to message, or sleep while nothing can come of them (process)."""
-        looks_s = self.group.now_s
+        """Advance from message to message, and sleep while the group is steady (SimPy process)."""
+        next_check_s = self.group.now_s
         while True:
             self._wake = self.env.event()
-            if self.group.now_s >= looks_s:
+            if self.group.now_s >= next_check_s:
                 self._asleep = self._quiet()
-                looks_s = self.group.now_s + self.group.profile.election_timeout_s
+                next_check_s = self.group.now_s + self.group.profile.election_timeout_s
             pause_s = math.inf if self._asleep else max(0.0, self.group.next_s - self.now_s)
             yield self._wake if math.isinf(pause_s) else self.env.timeout(pause_s) | self._wake
             self._catch_up()
 
     def _quiet(self) -> bool:
-        """Whether one election timeout is like the next: nothing is left of what acted on the group."""
+        """Return True if the group has settled, so that every election timeout looks like the next."""
         group, timeout_s = self.group, self.group.profile.election_timeout_s
         if group.leader != NO_MEMBER:
             self._led_s = group.now_s
-        vain = group.profile.pre_vote and group.now_s - self._led_s > QUIET_TIMEOUTS * timeout_s
-        restless = group.lossy or group.stalling
+        is_futile = group.profile.pre_vote and group.now_s - self._led_s > QUIET_TIMEOUTS * timeout_s
+        is_unstable = group.lossy or group.stalling
         trip_s = 2 * (max(map(max, group.delays_s)) + max(map(max, group.jitter_s)))
-        settles_s = timeout_s if trip_s < timeout_s / 2 else 2 * timeout_s + trip_s  # late answers miss a quorum check
-        return vain or (group.now_s - self._acted_s >= settles_s and group.steady() and not restless)
+        # late responses miss a quorum check
+        settles_s = timeout_s if trip_s < timeout_s / 2 else 2 * timeout_s + trip_s
+        return is_futile or (group.now_s - self._acted_s >= settles_s and group.steady() and not is_unstable)
 
     def _catch_up(self) -> None:
-        """Leap over the sleep in whole election timeouts, the period of a leader's checks, and see to the rest."""
+        """Skip the sleep in whole election timeouts, the period of a leader's checks, and simulate the rest."""
         if self._asleep:
             timeout_s = self.group.profile.election_timeout_s
             self.group.leap(max(0, int((self.now_s - self.group.now_s) / timeout_s) - 1) * timeout_s)
@@ -92,73 +96,73 @@ def leader_histories(
     delays_s: Pairs,  # (nodes, nodes), one way
     streams: Streams,
 ) -> list[LeaderHistory]:
-    """Play every group through the run; one that matches nothing is left out."""
+    """Simulate each of *groups* over *timeline* and return its leader history. Skip groups without members."""
     histories = []
     for group in groups:
         group_members = linked_members(timeline, group)
         if group_members.names:
-            meets = conditions(group_members, delays_s, timeline.degradations)
+            group_conditions = conditions(group_members, delays_s, timeline.degradations)
             rng = streams.take(f"consensus/{group.name}")
-            histories.append(leader_history(group_members, meets, timeline.horizon_s, rng))
+            histories.append(leader_history(group_members, group_conditions, timeline.horizon_s, rng))
     return histories
 
 
 def leader_history(
-    members: Members, meets: Sequence[Conditions], horizon_s: float, rng: np.random.Generator
+    members: Members, changes: Sequence[Conditions], horizon_s: float, rng: np.random.Generator
 ) -> LeaderHistory:
-    """Play the group of *members* through what it *meets*, oldest first, to *horizon_s*.
+    """Simulate the group of *members* under the time-ordered *changes* until *horizon_s*.
 
-    A group that starts with a majority has a leader at 0.
+    A group that starts with quorum has a leader at time 0.
     """
-    group = Group(profile_of(members.group), meets[0].delays_s, rng)
-    _set(group, meets[0])
-    for member in np.flatnonzero(~meets[0].running):
+    group = Group(profile_of(members.group), changes[0].delays_s, rng)
+    _set(group, changes[0])
+    for member in np.flatnonzero(~changes[0].running):
         group.crash(int(member))
-    _warm_up(group, bool(has_quorum(meets[0].running)))
+    _warm_up(group, bool(has_quorum(changes[0].running)))
     env, record = simpy.Environment(), Record(group)
-    story = Story(env, group, record, meets)
-    env.process(story.unfold())
+    driver = Story(env, group, record, changes)
+    env.process(driver.unfold())
     env.run(until=horizon_s)
     return record.history(members)
 
 
 class Story:
-    """What one group meets, given to it at its time, and what it then does, recorded."""
+    """Applies each change of conditions to a group at its time, and records how the group reacts."""
 
-    def __init__(self, env: simpy.Environment, group: Group, record: Record, meets: Sequence[Conditions]):
-        self.env, self.record, self.meets, self.now = env, record, meets, meets[0]
+    def __init__(self, env: simpy.Environment, group: Group, record: Record, changes: Sequence[Conditions]):
+        self.env, self.record, self.meets, self.now = env, record, changes, changes[0]
         self.raft = RaftGroup(env, group, self.write)
         record.note(0.0, self.now)
 
     def unfold(self) -> Generator[Any, Any, None]:
-        """Let one change after another come (process)."""
-        for then in self.meets[1:]:
-            yield self.env.timeout(then.time_s - float(self.env.now))
-            self.raft.act(self._change, then)
+        """Apply the changes in order (SimPy process)."""
+        for change in self.meets[1:]:
+            yield self.env.timeout(change.time_s - float(self.env.now))
+            self.raft.act(self._change, change)
             self.record.note(float(self.env.now), self.now)
 
     def write(self, moments: Iterable[Moment]) -> None:
         for moment in moments:
             self.record.note(moment.time_s - self.raft.ahead_s, self.now)
 
-    def _change(self, then: Conditions) -> Iterable[Moment]:
-        before, self.now = self.now, then
+    def _change(self, change: Conditions) -> Iterable[Moment]:
+        before, self.now = self.now, change
         group = self.raft.group
-        _set(group, then)
-        for member in np.flatnonzero(before.running & ~then.running):
+        _set(group, change)
+        for member in np.flatnonzero(before.running & ~change.running):
             group.crash(int(member))
-        for member in np.flatnonzero(~before.running & then.running):
+        for member in np.flatnonzero(~before.running & change.running):
             yield from group.restart(int(member))
 
 
-def _set(group: Group, now: Conditions) -> None:
-    """Let the links and disks of *group* be as they are *now*."""
-    group.relink(now.delays_s, jitter_s=now.jitter_s, loss=now.loss, passes=now.passes)
-    group.persist_s = now.persist_s.tolist()
+def _set(group: Group, current: Conditions) -> None:
+    """Apply the link and disk *current* conditions to *group*."""
+    group.relink(current.delays_s, jitter_s=current.jitter_s, loss=current.loss, passes=current.passes)
+    group.persist_s = current.persist_s.tolist()
 
 
 def _warm_up(group: Group, quorum: bool) -> None:
-    """Let the group find its first leader and forget how; without a quorum, or on links too slow for it, just try."""
+    """Run *group* until it has a stable leader. Give up without *quorum*, or if its links are too slow."""
     timeout_s = group.profile.election_timeout_s
     for _ in range(WARM_UP_TRIES):
         group.run(timeout_s)

@@ -1,4 +1,4 @@
-"""Pods that are rejected and replaced without end: what playing them costs shows only while a run goes on."""
+"""Detect pods that are rejected and recreated in an endless loop. The cost of such a loop shows only during a run."""
 
 from collections.abc import Sequence
 
@@ -13,11 +13,11 @@ from gxsim.model.k8s.control_plane import Kubelet
 from gxsim.model.spec.fault import Fault
 
 PODS_PER_LOOK = 1_000
-LATE_ROUND = 500  # of the controllers within one instant; chosen
+LATE_ROUND = 500  # reconcile rounds within one instant, after which a loop is suspected
 
 
 def refuse_endless_preemption(state: ClusterState, events: Sequence[Event]) -> None:
-    """Raise ScenarioError where *events*, of a late round of one instant, preempt a pod that names its node."""
+    """Raise ScenarioError if *events*, from a late reconcile round, preempt a pod that sets ``nodeName``."""
     for event in (event for event in events if event.reason == "Preempted"):
         pod = next(pod for pod in reversed(range(len(state.pod_names))) if state.pod_key(pod) == event.name)
         if node := state.templates[state.pod_template[pod]].node_name:
@@ -26,7 +26,7 @@ def refuse_endless_preemption(state: ClusterState, events: Sequence[Event]) -> N
 
 
 class Rejections:
-    """Counts the new pods of a run that have failed without a start, or were evicted as soon as they came."""
+    """Counts the new pods that fail without starting or are evicted right after their creation."""
 
     def __init__(self, state: ClusterState, faults: Sequence[Fault], start_s: float, kubelet: Kubelet):
         self._state = state
@@ -36,13 +36,13 @@ class Rejections:
         self._count, self._is_said = 0, False
 
     def look(self, now: float, until_s: float) -> None:
-        """Warn once where most new pods are rejected, and that takes long until a fault ends or until *until_s*.
+        """Warn once if most new pods are rejected and simulating that until a fault ends or *until_s* is slow.
 
-        Raises ScenarioError once more pods were rejected than gxsim simulates.
+        Raise ScenarioError once the number of rejected pods exceeds the limit.
         """
         state, new = self._state, slice(self._seen, None)
-        made = len(state.pod_names) - self._seen
-        if made < PODS_PER_LOOK or now <= self._seen_s:
+        created = len(state.pod_names) - self._seen
+        if created < PODS_PER_LOOK or now <= self._seen_s:
             return
         is_rejected = (state.pod_phase[new] == PHASE_FAILED) & np.isnan(state.pod_started_s[new])
         lives_s = state.pod_deleted_s[new] - state.pod_created_s[new]
@@ -50,18 +50,17 @@ class Rejections:
         rejected = self._seen + np.flatnonzero(is_rejected)
         rate = len(rejected) / (now - self._seen_s)
         self._seen, self._seen_s, self._count = len(state.pod_names), now, self._count + len(rejected)
-        if 2 * len(rejected) < made:
+        if 2 * len(rejected) < created:
             return
         workload = workload_of(state, int(rejected[-1]))
         if self._count > MOST_PODS:
             problem = f"{self._count:,} pods were rejected and recreated, most recently for {workload}"
             raise ScenarioError("horizon", f"{problem}; gxsim simulates {at_most(MOST_PODS)}")
-        pods = rate * (min([until_s, *(end_s for end_s in self._ends_s if end_s > now)]) - now)
-        if not self._is_said and pods * REJECTED_POD_S >= LONG_S:
+        expected_pods = rate * (min([until_s, *(end_s for end_s in self._ends_s if end_s > now)]) - now)
+        if not self._is_said and expected_pods * REJECTED_POD_S >= LONG_S:
             self._is_said = True
-            what = (
-                f"pods of {workload} keep being rejected and recreated (about {round(pods, -3):,.0f} more at this rate)"
-            )
-            if self._count + pods > MOST_PODS:
-                what += f", and the run will fail at {MOST_PODS:,} pods"
-            warn_of_cost(what, min(pods, MOST_PODS) * REJECTED_POD_S)
+            more = f"{round(expected_pods, -3):,.0f}"
+            message = f"pods of {workload} keep being rejected and recreated (about {more} more at this rate)"
+            if self._count + expected_pods > MOST_PODS:
+                message += f", and the run will fail at {MOST_PODS:,} pods"
+            warn_of_cost(message, min(expected_pods, MOST_PODS) * REJECTED_POD_S)

@@ -1,4 +1,4 @@
-"""What a run is set up with, beside its state: the parameters of the components, and what runs on the nodes."""
+"""The parameters of a run that are not part of its state."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,18 +12,31 @@ from gxsim.simulation.raft.profiles import PROFILES, Profile
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Setup:
-    """Parameters of one run; all of them have a default.
+    """The parameters of one run. All of them have defaults.
 
-    etcd runs on the nodes *etcd_members*, and so does the control plane, where it does not name its servers;
-    *etcd_outside* more members run on none of the nodes. *usage* and *host_usage* are the memory in use; a pod without
-    an entry uses what it requests. *contents* is what is on the disks and grows there; None: nothing is known of it,
-    and it matters once a fault fills a disk. Time 0 is *began_unix_s* after 1970. *recoveries_s* is how long the
-    pods of a workload, by namespace and name, take to answer after a crash.
-    Start times that no Model states vary by *start_spread_s*. The dependency graph is that of *model*, and so is
-    the load that autoscalers follow if the run *follows_load*.
-    Each write of a pod's creation and binding takes *write_s*. One that comes with many others takes *burst_write_s*:
-    of an eviction by a taint, of the start of a CronJob, of a restarted Job controller. A kubelet that
-    *counts_restarts_early*, as the imitated one of recordings, does so at the end of a container and not at its start.
+    Attributes
+    ----------
+    etcd_members, etcd_outside
+        The nodes that run etcd, and the number of members outside the cluster. The rest of the control plane runs
+        on the same nodes, unless *control_plane* names others.
+    usage, host_usage
+        The memory in use. A pod without an entry uses what it requests.
+    contents
+        What is on the disks and how it grows. If None, disks are ignored until a fault fills one.
+    began_unix_s
+        The Unix time of simulation time 0.
+    model, follows_load
+        The Model for the dependency graph, and whether HPAs follow the load that it configures.
+    start_spread_s
+        The random variation of the start times that no Model configures.
+    write_s
+        The latency of each write for a pod's creation and binding.
+    burst_write_s
+        The latency of a write in a burst: taint evictions, a CronJob start, a restarted Job controller.
+    counts_restarts_early
+        Count a restart when a container exits rather than when it starts, like the fake kubelet in the recordings.
+    recoveries_s
+        How long the pods of a workload, by namespace and name, take to serve after a crash.
     """
 
     control_plane: ControlPlane = field(default_factory=ControlPlane)

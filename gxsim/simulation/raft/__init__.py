@@ -1,1 +1,5 @@
-"""Raft: one voter as a pure state machine, groups of voters, and what a group of a model can survive."""
+"""Raft consensus for etcd and other groups: leader elections, quorum and lost voters.
+
+Start with ``voter`` (one member as a pure state machine) and ``group`` (members on a network). ``members`` maps a
+Model's consensus groups to pods and nodes.
+"""

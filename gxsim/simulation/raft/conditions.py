@@ -1,4 +1,4 @@
-"""What a group of voters meets in a run: which run, and what links and disks do to their messages and writes."""
+"""The conditions that a Raft group faces during a run: which members run, and how links and disks perform."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, fields
@@ -17,10 +17,11 @@ FELT = (PARTITION, DELAY, LOSS, DISK_SLOW)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Conditions:
-    """From ``time_s`` on: ``running`` and ``persist_s`` are (voters,), links (voters, voters) from row to column.
+    """The environment of a group from ``time_s`` on.
 
-    A message takes ``delays_s`` and up to ``jitter_s`` more where the link ``passes`` messages; ``loss`` is the share
-    of packets that are sent again. ``persist_s`` is one synchronous write.
+    ``running`` and ``persist_s`` (the time of one synchronous write) have one entry per voter. The others are (sender,
+    receiver) matrices. Where a link ``passes`` messages, they take ``delays_s`` plus up to ``jitter_s``. ``loss`` is
+    the fraction of packets that are retransmitted.
     """
 
     time_s: float
@@ -33,16 +34,16 @@ class Conditions:
 
 
 def conditions(members: Members, delays_s: Pairs, degradations: Sequence[Degradation] = ()) -> list[Conditions]:
-    """Everything that changes for the group of *members*, oldest first; *delays_s* is (nodes, nodes), one way.
+    """Return the successive conditions of the group of *members*. *delays_s* holds the one-way node delays.
 
-    A member that never ran counts as on the first node. A narrow bandwidth is not felt by messages as small as these.
+    A member that never ran is placed on the first node. Bandwidth limits are ignored, because Raft messages are small.
     """
-    felt = [degradation for degradation in degradations if degradation.action in FELT]
+    relevant = [degradation for degradation in degradations if degradation.action in FELT]
     changes: list[Conditions] = []
-    for time_s in np.unique(np.concatenate([members.times_s, change_times(felt)])):
-        present = _conditions(members, delays_s, felt, float(time_s))
-        if not changes or not _alike(changes[-1], present):
-            changes.append(present)
+    for time_s in np.unique(np.concatenate([members.times_s, change_times(relevant)])):
+        current = _conditions(members, delays_s, relevant, float(time_s))
+        if not changes or not _alike(changes[-1], current):
+            changes.append(current)
     return changes
 
 
@@ -50,12 +51,12 @@ def _conditions(members: Members, delays_s: Pairs, degradations: Sequence[Degrad
     change = int(np.searchsorted(members.times_s, time_s, side="right")) - 1
     node, pod = np.maximum(members.node[change], 0), members.pod[change]
     links = links_at(degradations, time_s, node, pod)
-    least_s = np.maximum(links.delay_s - links.jitter_s, 0.0)
+    min_delay_s = np.maximum(links.delay_s - links.jitter_s, 0.0)
     return Conditions(
         time_s=time_s,
         running=members.running[change],
-        delays_s=among(delays_s, node) + least_s,
-        jitter_s=links.delay_s + links.jitter_s - least_s,
+        delays_s=among(delays_s, node) + min_delay_s,
+        jitter_s=links.delay_s + links.jitter_s - min_delay_s,
         loss=links.loss,
         passes=links.passes if members.passes is None else links.passes & members.passes[change],
         persist_s=profile_of(members.group).persist_s + write_delays(degradations, time_s, node, pod),

@@ -1,4 +1,7 @@
-"""A group of voters on links with delay, loss and cuts: every message an event, quiet ticks counted, not simulated."""
+"""A discrete-event simulation of a Raft group on links with delay, loss and partitions.
+
+Every message is an event. Ticks on which nothing happens are counted rather than simulated.
+"""
 
 import heapq
 import itertools
@@ -15,17 +18,17 @@ from gxsim.simulation.raft.profiles import Profile
 from gxsim.simulation.raft.voter import NO_MEMBER, Role, Voter, campaign, follow, propose, step, tick
 from gxsim.util.kernels.retransmission import MIN_RTO_S, TRIES, retransmission_s
 
-DRAWS = 256  # election timeouts drawn at once
-STALLED_S = 5.0  # rafthttp closes a connection on which nothing comes for so long (DefaultConnReadTimeout)
+DRAWS = 256  # election timeouts drawn per batch
+STALLED_S = 5.0  # rafthttp closes a connection that is silent for this long (DefaultConnReadTimeout)
 
 
 class Timeout(int):
-    """A drawn election timeout; by identity, not by value, one tells whether a voter took it."""
+    """A drawn election timeout. Its identity, rather than its value, shows whether a voter has used it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """A voter changed its role, its term, its leader or what it knows to be committed."""
+    """A change in a voter's role, term, leader or commit index."""
 
     time_s: float
     before: Voter
@@ -33,11 +36,11 @@ class Moment:
 
 
 class Group:
-    """Voters 0 to n - 1; ``advance`` runs the clock and yields what changed.
+    """A Raft group of the voters 0 to n - 1. ``advance`` runs the clock and yields their changes.
 
-    A directed link (sender, receiver) has a one-way delay, uniform between ``delays_s`` and ``delays_s + jitter_s``,
-    and keeps the order of messages, as one TCP connection would. Messages under way when a link is cut still arrive.
-    *loss* is the share of messages that are gone for good; in ``relink`` packets are lost, and TCP sends them again.
+    Each directed link has a one-way delay, uniform between ``delays_s`` and ``delays_s + jitter_s``, and keeps messages
+    in order like a TCP connection. Messages in flight still arrive after their link is cut. *loss* is the fraction of
+    messages that are dropped permanently. The loss in ``relink`` is packet loss, which TCP retransmits.
     """
 
     delays_s: list[list[float]]
@@ -64,26 +67,26 @@ class Group:
         self._timeouts = self._drawn()
         rules = profile.rules(voters)
         self.voters = [Voter(id=i, rules=rules, timeout=next(self._timeouts)) for i in range(voters)]
-        self._offered = next(self._timeouts)  # for the next voter that needs one: heartbeats take none
+        self._offered = next(self._timeouts)  # for the next voter that needs one; heartbeats need none
         self.alive = [True] * voters
         self._stale: set[tuple[int, int]] = set()
-        self._ticked = [0] * voters  # ticks that each voter has counted
-        self._due_s = [math.inf] * voters  # earliest wake-up in the queue
+        self._ticked = [0] * voters  # the ticks that each voter has counted
+        self._due_s = [math.inf] * voters  # each voter's earliest wake-up in the queue
         self._arrived_s = [[-math.inf] * voters for _ in range(voters)]
         self._queue: list[tuple[float, int, int, Message | None]] = []
         self._sequence = itertools.count()
         for i in range(voters):
             self._wake(i)
 
-    # ---- what an operator or a fault does -----------------------------------------------------------------------
+    # ---- actions of an operator or a fault ----------------------------------------------------------------------
 
     def cut(self, links: Iterable[tuple[int, int]]) -> None:
-        """Nothing sent from now on passes these directed links."""
+        """Block all further messages on the directed (sender, receiver) *links*."""
         for sender, receiver in links:
             self.linked[sender][receiver] = False
 
     def heal(self) -> None:
-        """All links carry messages again."""
+        """Unblock all links."""
         self.linked = [[True] * len(row) for row in self.linked]
 
     def relink(
@@ -94,22 +97,22 @@ class Group:
         loss: NDArray | None = None,
         passes: NDArray | None = None,
     ) -> None:
-        """Let links take so long and lose so many packets, or pass nothing; (voters, voters), from row to column."""
-        none = np.zeros_like(delays_s, float)
+        """Set the delay, jitter, packet loss and connectivity of all links, as (sender, receiver) matrices."""
+        zeros = np.zeros_like(delays_s, float)
         self.delays_s = np.asarray(delays_s, float).tolist()
-        self.jitter_s = (none if jitter_s is None else jitter_s).tolist()
-        self.packet_loss = (none if loss is None else loss).tolist()
-        self.linked = (none == 0 if passes is None else passes).tolist()
+        self.jitter_s = (zeros if jitter_s is None else jitter_s).tolist()
+        self.packet_loss = (zeros if loss is None else loss).tolist()
+        self.linked = (zeros == 0 if passes is None else passes).tolist()
 
     def crash(self, member: int) -> None:
-        """The process is gone; what it has sent still arrives. Its streams break, as their next message finds out."""
+        """Stop *member*. Its messages in flight still arrive. Its streams break, which the next message discovers."""
         self.alive[member] = False
         if self.profile.stale_streams:
             others = (i for i in range(len(self.voters)) if i != member)
             self._stale.update(pair for i in others for pair in ((i, member), (member, i)))
 
     def restart(self, member: int) -> Iterator[Moment]:
-        """The process starts again with what it had on disk; one that is alone (solo ordering) leads at once."""
+        """Restart *member* from its persisted state. A sole voter (solo ordering) becomes leader at once."""
         self.alive[member] = True
         self.phases_s[member] = float(self.now_s % self.profile.tick_s)
         self._ticked[member] = self._ticks_until(member, self.now_s)
@@ -119,7 +122,7 @@ class Group:
             yield from self._become(member, *campaign(self.voters[member], self._offered))
 
     def propose(self, member: int, count: int = 1) -> Iterator[Moment]:
-        """A client hands *count* entries to a member; only a leader takes them."""
+        """Submit *count* entries to *member*. Only a leader accepts them."""
         if self.alive[member]:
             yield from self._become(member, *propose(self.voters[member], count))
 
@@ -127,11 +130,11 @@ class Group:
 
     @property
     def next_s(self) -> float:
-        """Time of the next event; inf if everybody is dead."""
+        """The time of the next event; inf if all voters are down."""
         return self._queue[0][0] if self._queue else math.inf
 
     def advance(self, until_s: float) -> Iterator[Moment]:
-        """Handle every event up to *until_s*."""
+        """Process all events up to *until_s*, yielding each voter change."""
         while self._queue and self._queue[0][0] <= until_s:
             self.now_s, _, member, message = heapq.heappop(self._queue)
             if not self.alive[member]:
@@ -145,12 +148,12 @@ class Group:
         self.now_s = max(self.now_s, until_s)
 
     def run(self, duration_s: float) -> None:
-        """Let *duration_s* pass without a tick for any voter."""
+        """Advance the clock by *duration_s*, discarding the voter changes."""
         for _ in self.advance(self.now_s + duration_s):
             pass
 
     def leap(self, duration_s: float) -> None:
-        """Let a steady group pass *duration_s*, a whole number of ticks, in which only heartbeats would be sent."""
+        """Skip *duration_s*, a whole number of ticks, in a steady group that would only exchange heartbeats."""
         ticks = round(duration_s / self.profile.tick_s)
         if not math.isclose(ticks * self.profile.tick_s, duration_s, rel_tol=1e-9, abs_tol=1e-9):
             raise InvariantError(f"cannot skip {duration_s} s: not a whole number of ticks")
@@ -160,32 +163,32 @@ class Group:
         self._due_s = [time_s + duration_s for time_s in self._due_s]
         self._arrived_s = [[time_s + duration_s for time_s in row] for row in self._arrived_s]
 
-    # ---- questions ----------------------------------------------------------------------------------------------
+    # ---- queries ------------------------------------------------------------------------------------------------
 
     @property
     def leader(self) -> int:
-        """The live leader of the highest term; NO_MEMBER without one."""
+        """The running leader with the highest term; NO_MEMBER if there is none."""
         leading = [v for v in self.voters if v.role is Role.LEADER and self.alive[v.id]]
         return max(leading, key=lambda v: v.term).id if leading else NO_MEMBER
 
     @property
     def rivals(self) -> list[int]:
-        """Live voters beside the leader that believe they lead, in older terms."""
+        """The other running voters that still consider themselves leader, in older terms."""
         leader = self.leader
         return [v.id for v in self.voters if v.role is Role.LEADER and self.alive[v.id] and v.id != leader]
 
     @property
     def lossy(self) -> bool:
-        """Whether chance may delay a heartbeat beyond an election timeout."""
+        """True if message or packet loss can delay a heartbeat beyond an election timeout."""
         return self.loss > 0 or any(map(any, self.packet_loss))
 
     @property
     def stalling(self) -> bool:
-        """Whether writes of the leader may hold its heartbeats up for about an election timeout."""
+        """True if the leader's disk writes can delay its heartbeats by about an election timeout."""
         return self.leader != NO_MEMBER and self.persist_s[self.leader] >= self.profile.election_timeout_s / 2
 
     def writable(self) -> bool:
-        """Whether a write handed to the leader now would be committed if nothing changed."""
+        """Return True if a write submitted to the leader now would commit, provided nothing changes."""
         if self.leader == NO_MEMBER:
             return False
         leader = self.voters[self.leader]
@@ -193,10 +196,10 @@ class Group:
         return leader.log.term_at(leader.commit) == leader.term and len(reached) >= leader.rules.quorum
 
     def steady(self) -> bool:
-        """Whether nothing but heartbeats and vain campaigns would happen, so that time may pass in a ``leap``.
+        """Return True if only heartbeats and futile campaigns remain, so that ``fast_forward`` is safe.
 
-        All that are connected with the leader follow it; of the others none can be elected, enter a term, or disturb
-        those that follow.
+        Every voter connected to the leader must follow it. No other voter may be able to win an election, raise the
+        term or disturb the followers.
         """
         if not self.writable():
             return False
@@ -209,15 +212,15 @@ class Group:
         ) and all(self._at_rest(voter, following) for voter in separated)
 
     def _connected(self, voter: int, other: int) -> bool:
-        """Whether two live voters hear each other."""
+        """Return True if the two voters are the same, or both run and can exchange messages."""
         both = self.alive[voter] and self.alive[other]
         return voter == other or (both and self.linked[voter][other] and self.linked[other][voter])
 
     def _at_rest(self, voter: Voter, following: Sequence[Voter]) -> bool:
-        """Whether a voter apart from the leader goes on as it is.
+        """Return True if *voter*, which is separated from the leader, will stay as it is.
 
-        It hears its leader, or leads unchecked, or asks in vain: with PreVote it enters no term, and those
-        that follow do not listen, within their lease or over a cut.
+        That holds if it hears its own leader, leads without CheckQuorum, or campaigns in vain. With PreVote it does not
+        raise its term, and the voters in *following* ignore it because of their lease or a cut.
         """
         if voter.leader != NO_MEMBER:
             leader = self.voters[voter.leader]
@@ -226,10 +229,10 @@ class Group:
         listened = any(self.linked[voter.id][v.id] for v in following)
         return voter.rules.pre_vote and (voter.rules.check_quorum or not listened)
 
-    # ---- inside -------------------------------------------------------------------------------------------------
+    # ---- internals ----------------------------------------------------------------------------------------------
 
     def _ring(self, member: int) -> Iterator[Moment]:
-        """A wake-up: count the ticks if the voter is really due, else go on waiting."""
+        """Handle a wake-up of *member*: apply its ticks if it is really due, and otherwise reschedule it."""
         self._due_s[member] = math.inf
         voter = self.voters[member]
         ticks = self._ticks_until(member, self.now_s) - self._ticked[member]
@@ -240,13 +243,14 @@ class Group:
         yield from self._become(member, *tick(voter, self._offered, ticks))
 
     def _count_ticks(self, member: int) -> None:
-        """Tell a voter of the quiet ticks before a message; one that is due at this very instant comes after it."""
+        """Apply the idle ticks of *member* before a message. A tick due at this instant follows the message."""
         passed = self._ticks_until(member, self.now_s) - self._ticked[member]
         if passed > 0 and (ticks := min(passed, self.voters[member].due_ticks - 1)) > 0:
             self._ticked[member] += ticks
             self.voters[member], _ = tick(self.voters[member], 0, ticks)
 
     def _become(self, member: int, voter: Voter, messages: Iterable[Message] = ()) -> Iterator[Moment]:
+        """Store the new state *voter* of *member*, send its *messages* once persisted, and yield any change."""
         before = self.voters[member]
         self.voters[member] = voter
         if voter.timeout is self._offered:
@@ -264,6 +268,7 @@ class Group:
             yield Moment(self.now_s, before, voter)
 
     def _send(self, message: Message, time_s: float) -> None:
+        """Queue *message*, sent at *time_s*, unless it is blocked or lost."""
         sender, to = message.sender, message.to
         if not self.linked[sender][to] or (self.loss and self.rng.random() < self.loss):
             return
@@ -284,9 +289,10 @@ class Group:
         heapq.heappush(self._queue, (arrives_s, next(self._sequence), to, message))
 
     def _leaves_s(self, sender: int, time_s: float) -> float:
-        """When a message leaves: a member whose disk is slow sends nothing while it writes, and always writes.
+        """Return when a message sent at *time_s* departs. A sender with a slow disk sends only between writes.
 
-        etcd and etcdraft write and send in one loop (etcdserver/raft.go, etcdraft/node.go).
+        Such a member is assumed to write continuously. etcd and etcdraft write and send in one loop
+        (etcdserver/raft.go, etcdraft/node.go).
         """
         write_s = self.persist_s[sender]
         if write_s <= self.profile.persist_s:
@@ -294,12 +300,12 @@ class Group:
         return math.ceil(time_s / write_s - 1e-9) * write_s
 
     def _resent_s(self, loss: float, delay_s: float) -> float:
-        """What lost packets add to a message: TCP sends it again after its time-out, then after twice that."""
+        """Draw the delay that packet loss adds to a message. TCP's retransmission timeout doubles each time."""
         lost = min(int(self.rng.geometric(1 - loss)) - 1, TRIES) if loss < 1 else TRIES
         return float(retransmission_s(np.array(lost), MIN_RTO_S + 2 * delay_s)) if lost else 0.0
 
     def _wake(self, member: int) -> None:
-        """See to it that the voter is woken when it is due; a wake-up that comes too early does no harm."""
+        """Schedule a wake-up for when *member* is next due. An early wake-up is harmless."""
         tick_number = self._ticked[member] + self.voters[member].due_ticks
         due_s = self.phases_s[member] + tick_number * self.profile.tick_s
         if due_s < self._due_s[member]:
@@ -307,7 +313,7 @@ class Group:
             heapq.heappush(self._queue, (due_s, next(self._sequence), member, None))
 
     def _ticks_until(self, member: int, time_s: float) -> int:
-        """Ticks of a voter's clock up to *time_s*; the small term keeps a tick at its own instant, even after years."""
+        """Count the ticks of *member* up to *time_s*. The epsilon keeps a tick on its instant even after years."""
         return math.floor((time_s - self.phases_s[member]) / self.profile.tick_s + 1e-6)
 
     def _drawn(self) -> Iterator[Timeout]:
@@ -317,5 +323,5 @@ class Group:
 
 
 def symmetric(delay_s: float, voters: int) -> NDArray:
-    """(voters, voters) equal delays between different voters."""
+    """Return a (voters, voters) matrix with *delay_s* between all pairs of different voters."""
     return delay_s * (1.0 - np.eye(voters))

@@ -1,4 +1,4 @@
-"""Who led a group of a model, in which term, and when a write could be committed."""
+"""The leader history of a consensus group: who led in which term, and when writes could commit."""
 
 from dataclasses import dataclass, field
 
@@ -16,12 +16,20 @@ from gxsim.util.kernels.retransmission import MIN_RTO_S, mean_retransmission_s
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderHistory:
-    """(changes,) from ``times_s`` on ``leader`` (a member's position, -1: none) leads in ``term``.
+    """The leadership of a group over time. Each array has one value per change, which holds from ``times_s`` on.
 
-    Without a leader ``term`` is the highest that a live member has entered. ``rival``: a member cut off from the others
-    that still believes it leads, in an older term; -1: none. ``writable``: whether a write would be committed.
-    ``believed``: whether no live member doubts that there is a leader, so that requests are still forwarded to it.
-    ``commit_s``: from a proposal to its commit; inf where not.
+    Attributes
+    ----------
+    leader, term
+        The leader's member index and its term. Without a leader, -1 and the highest term of a running member.
+    rival
+        A partitioned member that still considers itself leader in an older term; -1 if there is none.
+    writable
+        Whether a write would commit.
+    believed
+        Whether every running member believes that there is a leader, and so still forwards requests to it.
+    commit_s
+        The time from a proposal to its commit; inf while the group is not writable.
     """
 
     members: Members
@@ -36,19 +44,22 @@ class LeaderHistory:
 
 @dataclass(slots=True)
 class Record:
-    """Change-points of one group as they are seen."""
+    """Collects the change-points of a ``LeaderHistory`` while *group* is simulated."""
 
     group: Group
     rows: list[tuple[float, int, int, int, bool, bool, float]] = field(default_factory=list)
 
-    def note(self, time_s: float, now: Conditions) -> None:
-        """Take down what holds after everything at this instant, if it differs from what held before."""
+    def note(self, time_s: float, current: Conditions) -> None:
+        """Record the group's state at *time_s* under the *current* conditions, if it has changed.
+
+        The last call wins.
+        """
         group = self.group
         leader, writable = group.leader, group.writable()
         alive = [v for v in group.voters if group.alive[v.id]]
         term = group.voters[leader].term if leader != NO_MEMBER else max((v.term for v in alive), default=0)
         believed = bool(alive) and all(v.leader != NO_MEMBER for v in alive)
-        commit_s = _commit_s(group.profile, leader, now) if writable else float("inf")
+        commit_s = _commit_s(group.profile, leader, current) if writable else float("inf")
         row = (
             max(0.0, round(time_s, 9)),
             leader,
@@ -64,7 +75,7 @@ class Record:
             self.rows.append(row)
 
     def history(self, members: Members) -> LeaderHistory:
-        """The record as arrays."""
+        """Convert the recorded rows into a ``LeaderHistory``."""
         times_s, leader, term, rival, writable, believed, commit_s = map(np.array, zip(*self.rows, strict=True))
         return LeaderHistory(
             members=members,
@@ -78,13 +89,13 @@ class Record:
         )
 
 
-def _commit_s(profile: Profile, leader: int, now: Conditions) -> float:
-    """What a write at *leader* takes on average, by the members that it reaches and that reach it."""
-    reached = now.running & now.passes[leader] & now.passes[:, leader]
-    delays_s = now.delays_s + now.jitter_s / 2
-    if now.loss.any():
-        delays_s = delays_s + mean_retransmission_s(now.loss, MIN_RTO_S + delays_s + delays_s.T)
-    everyone = commit_latency(
-        delays_s, reached, persist_s=now.persist_s, leader_writes_first=profile.leader_writes_first
+def _commit_s(profile: Profile, leader: int, current: Conditions) -> float:
+    """Return the mean commit latency at *leader*, using the members with links to it in both directions."""
+    reached = current.running & current.passes[leader] & current.passes[:, leader]
+    delays_s = current.delays_s + current.jitter_s / 2
+    if current.loss.any():
+        delays_s = delays_s + mean_retransmission_s(current.loss, MIN_RTO_S + delays_s + delays_s.T)
+    by_leader_s = commit_latency(
+        delays_s, reached, persist_s=current.persist_s, leader_writes_first=profile.leader_writes_first
     )
-    return float(everyone[leader])
+    return float(by_leader_s[leader])

@@ -1,8 +1,8 @@
-"""Member pods that start without the log of the voter whose place they take, and so cannot be that voter.
+"""Detect member pods that start without their voter's Raft log, and so cannot vote.
 
-A leader tells a follower to commit what that has acknowledged. One that has forgotten it panics: 'tocommit is out of
-range. Was the raft log corrupted, truncated, or lost?' (commitTo in etcd-io/raft log.go, which etcd, K3s and Fabric's
-etcdraft run). It has to be removed from the group and added as a new member.
+A leader tells a follower to commit what that follower has acknowledged. One that has lost those entries panics:
+'tocommit is out of range. Was the raft log corrupted, truncated, or lost?' (commitTo in etcd-io/raft log.go, which
+etcd, K3s and Fabric's etcdraft use). It must be removed from the group and added as a new member.
 """
 
 import math
@@ -19,12 +19,15 @@ from gxsim.kube.state.records import Log
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.voter_names import EndedMembers, voter_of
 
-VOTER_LOST = "VoterLost"  # the reason of the Event
+VOTER_LOST = "VoterLost"  # an Event reason
 EMPTIED = "its log was on an erased disk"
 
 
 class LogPlace(NamedTuple):
-    """Where a pod has its Raft log: pods with an equal ``key`` find the same log; ``loss`` is why others do not."""
+    """Where a pod keeps its Raft log.
+
+    Pods with the same ``key`` share the log, and ``loss`` says why others lack it.
+    """
 
     key: tuple[object, ...]
     loss: str
@@ -32,22 +35,22 @@ class LogPlace(NamedTuple):
 
 @dataclass(slots=True)
 class VoterLogs:
-    """Where each voter has its log, and since when pods run without it; a record of the state, one per group."""
+    """State record, one per group, of where each voter's log is and since when pods have run without it."""
 
     pods: Log = field(default_factory=Log)
-    places: dict[str, LogPlace] = field(default_factory=dict)  # by the name of the voter
-    erasures: dict[str, int] = field(default_factory=dict)  # how often that place had been erased before
-    lost_s: dict[int, float] = field(default_factory=dict)  # by the row of the pod
-    rebooted: set[int] = field(default_factory=set)  # pods whose host has stopped under them
+    places: dict[str, LogPlace] = field(default_factory=dict)  # by voter name
+    erasures: dict[str, int] = field(default_factory=dict)  # how often that disk had been erased before
+    lost_s: dict[int, float] = field(default_factory=dict)  # by pod row
+    rebooted: set[int] = field(default_factory=set)  # pods whose host stopped while they were on it
 
 
 def voter_logs(state: ClusterState, group: ConsensusGroup) -> VoterLogs:
-    """The record of *group*."""
+    """Return the ``VoterLogs`` record of *group*."""
     return state.records.take(VoterLogs, name=group.name)
 
 
 class LostVoters:
-    """Compares where each member pod that starts has its log with where its voter had it first."""
+    """Controller that compares the log location of each starting member pod with its voter's original one."""
 
     def __init__(self, groups: Sequence[ConsensusGroup]):
         self.groups = [group for group in groups if group.namespace]
@@ -69,6 +72,7 @@ class LostVoters:
 
 
 def _look(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> None:
+    """Mark *pod* as a lost voter, with an Event, if it runs without its voter's original log."""
     logs, node = voter_logs(state, group), int(state.pod_node[pod])
     if not state.pod_running[pod]:
         if node >= 0 and state.node_down[node] > (node in state.records.read(Processes).cut_off):
@@ -76,23 +80,26 @@ def _look(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> N
         return
     if pod in logs.lost_s:
         return
-    place = _log_place(state, pod, rebooted=pod in logs.rebooted)
+    location = _log_place(state, pod, rebooted=pod in logs.rebooted)
     voter, erasures = voter_of(state, pod), _erasures(state, pod)
-    first = logs.places.setdefault(voter, place)
-    if erasures != logs.erasures.setdefault(voter, erasures) or place.key != first.key:
+    original = logs.places.setdefault(voter, location)
+    if erasures != logs.erasures.setdefault(voter, erasures) or location.key != original.key:
         logs.lost_s[pod] = now
-        why = EMPTIED if place.key == first.key else first.loss
+        why = EMPTIED if location.key == original.key else original.loss
         state.emit(Event(now, "Pod", state.pod_key(pod), VOTER_LOST, why, related=group.name))
 
 
 def _erasures(state: ClusterState, pod: int) -> int:
-    """How often the disk with the log of *pod* has been erased; a network volume never is."""
+    """Count how often the disk that holds the log of *pod* has been erased; 0 for a network volume."""
     is_elsewhere = has_lasting_data(state, pod) and not (host_paths(state, pod) or lost_volumes_of(state, pod))
     return 0 if is_elsewhere else state.records.take(LostDisks).reinstalls[int(state.pod_node[pod])]
 
 
 def _log_place(state: ClusterState, pod: int, *, rebooted: bool) -> LogPlace:
-    """The most lasting place that *pod* has for data (kubernetes.io/docs/concepts/storage/volumes)."""
+    """Return the most durable storage of *pod*, which is assumed to hold its log.
+
+    Source: kubernetes.io/docs/concepts/storage/volumes.
+    """
     template = state.templates[state.pod_template[pod]]
     if has_lasting_data(state, pod):
         deletions = tuple(state.storage.deletions[key] for key in template.lasting_claim_keys)

@@ -1,4 +1,7 @@
-"""Who belongs to a consensus group of a model, and when each member was up."""
+"""The members of a consensus group, and when each of them was up.
+
+Members are identified by pod name and fixed at the start, so a replacement pod is the same voter.
+"""
 
 from dataclasses import dataclass, replace
 
@@ -19,16 +22,23 @@ OF_PODS = ("pod_serving", "pod_running", "pod_stalled", "pod_node")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Members:
-    """A group's voters, a fixed set, over time: all but ``group`` and ``names`` are (changes, members).
+    """The fixed set of voters of a group over time. Arrays are (changes, members), and hold from ``times_s`` on.
 
-    From ``times_s`` on a member is ``running`` while its process runs, and ``up`` while it can be reached as well; a
-    server's process ends while it cannot write. ``node`` is where it is or last was, PENDING for one that was never
-    placed or runs outside the cluster, ``pod`` the row of its pod, OUTSIDE for one that is or had none. Pods of a
-    StatefulSet are members whether they have been made or not. A pod that has started without the log of its voter
-    is neither up nor running (``lost_voters``).
+    StatefulSet pods are members even before they are created. A pod that started without its voter's log is neither
+    up nor running (see ``lost_voters``).
 
-    ``passes``, (changes, members, members), is False where a network policy keeps the messages of the row from the
-    column; None: nowhere. Members that it leaves outside the largest part of the group are running, and not up.
+    Attributes
+    ----------
+    running
+        Whether the member's process runs. etcd on a node exits while it cannot write.
+    up
+        Whether it runs and is reachable. A member that policies cut off from the largest part is not up.
+    node
+        The row of its current or last node; PENDING if it was never scheduled or runs outside the cluster.
+    pod
+        The row of its pod; OUTSIDE if it has none.
+    passes
+        A (changes, sender, receiver) mask that is False where a NetworkPolicy blocks messages; None if none does.
     """
 
     group: ConsensusGroup
@@ -42,13 +52,13 @@ class Members:
 
 
 def members(timeline: Timeline, group: ConsensusGroup) -> Members:
-    """The pods (by name) or nodes that the group's selector matches; none is no error."""
+    """Return the history of the pods or nodes that *group* selects. It may have no members."""
     inside = _pods(timeline, group) if group.namespace else _nodes(timeline, group)
     return _with_outside(inside, group.outside) if group.outside else inside
 
 
 def members_up(state: ClusterState, group: ConsensusGroup) -> tuple[int, int]:
-    """How many members of *group* are up in *state*, and how many vote; by the rules of ``members``."""
+    """Return how many members of *group* are up in *state*, and the total number of voters."""
     nodes, voters = nodes_of_voters(state, group)
     return len(nodes), voters
 
@@ -56,9 +66,9 @@ def members_up(state: ClusterState, group: ConsensusGroup) -> tuple[int, int]:
 def nodes_of_voters(
     state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None
 ) -> tuple[list[int], int]:
-    """The node of each member of *group* that is up in *state*, PENDING outside the cluster, and how many vote.
+    """Return the node row of each member of *group* that is up, and the total number of voters.
 
-    The pods in the mask *without* count as down.
+    Members outside the cluster have the row PENDING. The pods in the mask *without* count as down.
     """
     if group.namespace:
         up = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]
@@ -70,14 +80,14 @@ def nodes_of_voters(
 
 
 def pods_of_voters(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
-    """The pod of each member of a *group* of pods that is up in *state*, and not in the mask *without*."""
+    """Return one serving pod row for each voter of *group* that is up, ignoring pods in the mask *without*."""
     is_up, lost_s = member_pods(state, group) & state.pod_serving, voter_logs(state, group).lost_s
     serving = np.flatnonzero(is_up if without is None else is_up & ~without).tolist()
     return list({voter_of(state, pod): pod for pod in serving if pod not in lost_s}.values())
 
 
 def member_pods(state: ClusterState, group: ConsensusGroup) -> NDArray[np.bool_]:
-    """(pods,) True for every incarnation of a member pod."""
+    """Return a mask over all pods that selects the past and present member pods of *group*."""
     matches = np.zeros(len(state.templates), bool)
     for row in state.templates_in(group.namespace):
         matches[row] = group.selects_pod(group.namespace, state.templates[row].labels)
@@ -85,7 +95,7 @@ def member_pods(state: ClusterState, group: ConsensusGroup) -> NDArray[np.bool_]
 
 
 def member_nodes(state: ClusterState, group: ConsensusGroup) -> list[int]:
-    """Positions of the nodes that the group names or that carry its labels, by name; none for a group of pods."""
+    """Return the rows of the nodes that *group* names or selects, sorted by name; empty for a group of pods."""
     if group.namespace:
         return []
     if group.nodes:
@@ -95,16 +105,17 @@ def member_nodes(state: ClusterState, group: ConsensusGroup) -> list[int]:
 
 
 def voter_names(state: ClusterState, group: ConsensusGroup, rows: NDArray) -> set[str]:
-    """Names of the group's pods: those of its StatefulSets, whether made or not, and those of *rows*."""
+    """Return the voter names of *group*: its StatefulSets' desired pods, and the voters of the pod *rows*."""
     return {voter_of(state, int(row)) for row in rows} | _labels(state, group)
 
 
 def _pods(timeline: Timeline, group: ConsensusGroup) -> Members:
+    """Build the history of a group whose members are pods."""
     state = timeline.state
-    rows_of = np.flatnonzero(member_pods(state, group))
-    names = sorted(voter_names(state, group, rows_of))
+    member_rows = np.flatnonzero(member_pods(state, group))
+    names = sorted(voter_names(state, group, member_rows))
     is_member = np.zeros(len(state.pod_names), bool)
-    is_member[rows_of] = True
+    is_member[member_rows] = True
     changes = [timeline.changes(quantity) for quantity in OF_PODS]
     picked = [(c.times_s[is_member[c.rows]], c.rows[is_member[c.rows]], c.values[is_member[c.rows]]) for c in changes]
     times_s, rows, values = combine(picked, [0, 0, 0, PENDING])
@@ -112,22 +123,22 @@ def _pods(timeline: Timeline, group: ConsensusGroup) -> Members:
     grid = np.unique(np.concatenate([[0.0], times_s]))
     up, running = np.zeros((2, len(grid), len(names)), bool)
     node, pod = np.full((len(grid), len(names)), PENDING), np.full((len(grid), len(names)), OUTSIDE)
-    for row in rows_of:  # later incarnations of a name come later
+    for row in member_rows:  # later pods with the same name have higher rows
         points, member = rows == row, names.index(voter_of(state, int(row)))
         if not points.any():
-            continue  # bound nowhere during the whole run
+            continue  # never scheduled during the run
         last = np.searchsorted(times_s[points], grid, side="right") - 1
-        serving, runs, stalled, where = np.where(last[:, None] >= 0, values[points][last], [0, 0, 0, PENDING]).T
+        serving, runs, stalled, node_rows = np.where(last[:, None] >= 0, values[points][last], [0, 0, 0, PENDING]).T
         has_log = grid < lost_s.get(int(row), np.inf)
         up[:, member] |= (serving > 0) & has_log
         running[:, member] |= (runs > 0) & (stalled == 0) & has_log
-        node[:, member] = np.where(where != PENDING, where, node[:, member])
-        pod[:, member] = np.where(where != PENDING, row, pod[:, member])
+        node[:, member] = np.where(node_rows != PENDING, node_rows, node[:, member])
+        pod[:, member] = np.where(node_rows != PENDING, row, pod[:, member])
     return Members(group=group, names=tuple(names), times_s=grid, up=up, running=running, node=node, pod=pod)
 
 
 def _labels(state: ClusterState, group: ConsensusGroup) -> set[str]:
-    """Names of the pods that the group's StatefulSets want."""
+    """Return the names of the pods that the StatefulSets of *group* should have."""
     return {
         owner.pod_name(ordinal)
         for owner in state.owners
@@ -137,25 +148,26 @@ def _labels(state: ClusterState, group: ConsensusGroup) -> set[str]:
 
 
 def _nodes(timeline: Timeline, group: ConsensusGroup) -> Members:
+    """Build the history of a group whose members run directly on nodes."""
     state = timeline.state
     nodes = member_nodes(state, group)
     down = timeline.changes("node_down")
     names = tuple(state.nodes[node].name for node in nodes)
-    servers = [timeline.levels("server", name) for name in names]  # whose etcd can write
+    etcd_levels = [timeline.levels("server", name) for name in names]  # 1 while the node's etcd can write
     cut_off = [timeline.levels("cut_off", name) for name in names]
-    changes_s = [times_s for times_s, _ in (*servers, *cut_off)]
+    changes_s = [times_s for times_s, _ in (*etcd_levels, *cut_off)]
     grid = np.unique(np.concatenate([[0.0], down.times_s[np.isin(down.rows, nodes)], *changes_s]))
     up, running = np.ones((2, len(grid), len(nodes)), bool)
     for member, node in enumerate(nodes):
-        faults, writes = at(*down.of(node), grid), at(*servers[member], grid, 1) > 0
+        faults, writes = at(*down.of(node), grid), at(*etcd_levels[member], grid, 1) > 0
         up[:, member] = (faults == 0) & writes
-        running[:, member] = (faults == at(*cut_off[member], grid)) & writes  # to be cut off counts as one fault
+        running[:, member] = (faults == at(*cut_off[member], grid)) & writes  # being cut off counts as one fault
     on_nodes, no_pods = np.tile(np.array(nodes, np.int64), (len(grid), 1)), np.full(up.shape, OUTSIDE)
     return Members(group=group, names=names, times_s=grid, up=up, running=running, node=on_nodes, pod=no_pods)
 
 
 def _with_outside(inside: Members, count: int) -> Members:
-    """*inside*, and after them *count* members that are always up."""
+    """Append *count* external members, which are always up, to the history *inside*."""
 
     def widened(columns: NDArray, value: int) -> NDArray:
         return np.pad(columns, ((0, 0), (0, count)), constant_values=value)

@@ -1,4 +1,4 @@
-"""What voters send each other; terms and indices as in the Raft paper and etcd-io/raft."""
+"""The messages between Raft voters. Terms and indices are as in the Raft paper and etcd-io/raft."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,7 @@ from gxsim.simulation.raft.log import Run
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """Every message carries the term it speaks for."""
+    """The base class of all messages. Each carries a term."""
 
     sender: int
     to: int
@@ -16,7 +16,7 @@ class Message:
 
 @dataclass(frozen=True, slots=True)
 class PreVote(Message):
-    """Would you vote for me in *term*, which I have not entered yet?"""
+    """Asks whether the receiver would vote for the sender in *term*, which the sender has not entered yet."""
 
     last_term: int
     last_index: int
@@ -24,7 +24,7 @@ class PreVote(Message):
 
 @dataclass(frozen=True, slots=True)
 class Vote(Message):
-    """Vote for me in *term*."""
+    """Requests a vote in *term*."""
 
     last_term: int
     last_index: int
@@ -32,21 +32,21 @@ class Vote(Message):
 
 @dataclass(frozen=True, slots=True)
 class PreVoteResponse(Message):
-    """A grant carries the term asked for, a refusal that of the voter which refuses."""
+    """The reply to a PreVote. A grant carries the requested term, and a rejection the voter's own."""
 
     granted: bool
 
 
 @dataclass(frozen=True, slots=True)
 class VoteResponse(Message):
-    """As PreVoteResponse, for a real vote."""
+    """The reply to a Vote."""
 
     granted: bool
 
 
 @dataclass(frozen=True, slots=True)
 class Append(Message):
-    """Entries after (*previous_index*, *previous_term*); *runs* may be empty."""
+    """AppendEntries: the entries after (*previous_index*, *previous_term*). *runs* may be empty."""
 
     previous_index: int
     previous_term: int
@@ -56,7 +56,7 @@ class Append(Message):
 
 @dataclass(frozen=True, slots=True)
 class AppendResponse(Message):
-    """Accepted up to *index*; or refused, with the last place where the logs may agree."""
+    """Accepts entries up to *index*, or rejects them with the last index at which the logs may agree."""
 
     index: int
     accepted: bool
@@ -65,11 +65,11 @@ class AppendResponse(Message):
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat(Message):
-    """I lead; *commit* is never beyond what the receiver has acknowledged."""
+    """A leader's heartbeat. *commit* never exceeds what the receiver has acknowledged."""
 
     commit: int
 
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatResponse(Message):
-    """I follow."""
+    """A follower's reply to a heartbeat."""

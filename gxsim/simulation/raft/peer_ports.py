@@ -1,4 +1,4 @@
-"""On which TCP ports the members of a consensus group or of a datastore connect to each other."""
+"""Determine the TCP ports on which the members of a consensus group or datastore connect to each other."""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -8,15 +8,15 @@ from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import ConsensusGroup
 
-ORDERER_PORT = 7050  # General.ListenPort in Fabric's orderer.yaml, which Raft shares unless Cluster has its own
-# In the names that charts and operators give such a port; chosen.
+ORDERER_PORT = 7050  # General.ListenPort in Fabric's orderer.yaml; Raft shares it unless Cluster has its own
+# Words that charts and operators commonly use in the name of a peer port.
 PEER_WORDS = frozenset(
     {"peer", "peers", "raft", "cluster", "quorum", "election", "follower", "transport", "controller", "ctrlplane"}
 )
 
 
 class Peering(NamedTuple):
-    """Members need all *ports*; none: they are unknown. *basis* says where they are from; empty: from the Model."""
+    """The *ports* that members need, all of them; empty if unknown. *basis* is their origin ("" for the Model)."""
 
     ports: tuple[int, ...]
     basis: str = ""
@@ -24,9 +24,9 @@ class Peering(NamedTuple):
 
 
 def peering_of(template: PodTemplate, services: Iterable[Service], group: ConsensusGroup | None = None) -> Peering:
-    """How members with *template* connect: by the Model's *group*, else by their program or their headless Service.
+    """Determine the peer ports of *template* from the Model's *group*, the software, or a headless Service.
 
-    The default of a program counts unless the pod and those Services declare ports, and that is not among them.
+    The software's default applies unless the pod and its headless Services declare only other ports.
     """
     stores = datastores_of(template, has_volume=True)
     quorum = next((store.quorum for store in stores if store.quorum), Quorum(effect="", source=""))
@@ -41,16 +41,16 @@ def peering_of(template: PodTemplate, services: Iterable[Service], group: Consen
             return Peering((named[0],), "inferred from the port name")
     if quorum.operator_peer_port and quorum.operator_peer_port in declared:
         return Peering((quorum.operator_peer_port,), "the operator's default", quorum.one_way_is_enough)
-    usual = (ORDERER_PORT,) if group and group.protocol == "fabric" else quorum.peer_ports
-    if usual and (not declared or declared.intersection(usual)):
-        return Peering(usual, "the software's default", quorum.one_way_is_enough)
+    defaults = (ORDERER_PORT,) if group and group.protocol == "fabric" else quorum.peer_ports
+    if defaults and (not declared or declared.intersection(defaults)):
+        return Peering(defaults, "the software's default", quorum.one_way_is_enough)
     named = [port for port, name in offered.items() if _is_for_peers(name)]
-    ports = named or ([*offered] if len(declared) == 1 and not usual else [])
+    ports = named or ([*offered] if len(declared) == 1 and not defaults else [])
     return Peering(tuple(sorted(ports)), "exposed by the headless Service", quorum.one_way_is_enough)
 
 
 def declared_ports(template: PodTemplate) -> dict[int, str]:
-    """The name of each TCP port that a container of *template* declares."""
+    """Map each TCP container port of *template* to its name."""
     containers = (template.manifest.get("spec") or {}).get("containers") or ()
     ports = (port for container in containers for port in container.get("ports") or ())
     return {int(p["containerPort"]): p.get("name") or "" for p in ports if p.get("containerPort") and _is_tcp(p)}
@@ -61,7 +61,7 @@ def _is_tcp(port: dict[str, object]) -> bool:
 
 
 def _offered(template: PodTemplate, services: Sequence[Service]) -> dict[int, str]:
-    """The name that *services* give each TCP port of the pods of *template*."""
+    """Map each TCP port of *template* that *services* expose to its name in the Service."""
     numbers: dict[int | str, int] = {name: number for number, name in declared_ports(template).items()}
     ports = (port for service in services for port in service.ports if port.protocol == "TCP")
     return {

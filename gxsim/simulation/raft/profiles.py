@@ -1,4 +1,4 @@
-"""How real consensus groups are set: etcd's defaults, K3s, Fabric's etcdraft, and what a model changes."""
+"""Timer settings of real Raft implementations (etcd, K3s, Fabric's etcdraft), and a Model's overrides."""
 
 from dataclasses import dataclass, replace
 
@@ -8,13 +8,19 @@ from gxsim.simulation.raft.voter import Rules
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Profile:
-    """Timers and costs of one implementation.
+    """The timers and costs of one Raft implementation.
 
-    ``persist_s`` is one synchronous write of the log. ``leader_writes_first``: the leader's own write precedes the
-    sending (Fabric), else both go on at once (etcd). ``stale_streams``: when a member dies, the first message on each
-    stream to or from it is lost, however late it is sent, unless it comes from or goes to a leader.
-    ``rpc_timeout_s``: a follower that still believes in a dead leader holds a request for so long; absent: etcd's 5 s
-    and two election timeouts.
+    Attributes
+    ----------
+    persist_s
+        The time of one synchronous log write.
+    leader_writes_first
+        The leader writes its log before sending (Fabric) rather than in parallel (etcd).
+    stale_streams
+        After a member crashes, the first message on each stream to or from it is lost, however late it is sent,
+        unless it comes from or goes to a leader.
+    rpc_timeout_s
+        How long a follower holds a request for a dead leader. If None, etcd's 5 s plus two election timeouts.
     """
 
     tick_s: float
@@ -38,20 +44,21 @@ class Profile:
 
     @property
     def election_timeout_s(self) -> float:
-        """The least election timeout; the longest is just under twice this."""
+        """The minimum election timeout. The maximum is just under twice this."""
         return self.tick_s * self.election_ticks
 
     def keeps_leader(self, voters: int, write_s: float) -> bool:
-        """Whether a group keeps a leader while the slowest disk of its fastest majority takes *write_s* for a write.
+        """Return True if a group keeps its leader while its fastest majority needs *write_s* per write.
 
-        A member answers once per write, and with CheckQuorum a leader steps down that has not heard a majority within
-        an election timeout (MsgCheckQuorum in etcd-io/raft raft.go). The heartbeat counts only as the tick of that.
+        A member responds once per write. With CheckQuorum, a leader steps down unless it hears from a majority within
+        an election timeout (MsgCheckQuorum in etcd-io/raft raft.go). The heartbeat interval matters only as the tick
+        length.
         """
         return voters == 1 or not self.check_quorum or write_s <= self.election_timeout_s
 
     @property
     def patience_s(self) -> float:
-        """How long a request waits that was forwarded to a dead leader; then it fails, though others succeed."""
+        """The time after which a request that was forwarded to a dead leader fails."""
         return 5.0 + 2 * self.election_timeout_s if self.rpc_timeout_s is None else self.rpc_timeout_s
 
 
@@ -65,7 +72,7 @@ PROFILES = {
     "fabric": Profile(tick_s=HEARTBEATS_S["fabric"], leader_writes_first=True, stale_streams=True, rpc_timeout_s=7.0),
 }
 
-# What an operator may choose between, side by side; the last is the heartbeat that the documented cluster gives Fabric.
+# The settings that reports compare. The last one has the Fabric heartbeat of the bundled example cluster.
 TIMERS = {
     "etcd": PROFILES["etcd"],
     "etcd, no PreVote": replace(PROFILES["etcd"], pre_vote=False),  # the default of 3.4
@@ -76,7 +83,7 @@ TIMERS = {
 
 
 def profile_of(group: ConsensusGroup) -> Profile:
-    """The group's profile, with what the model sets otherwise."""
+    """Return the profile of the protocol of *group*, with the Model's overrides applied."""
     profile = PROFILES[group.protocol]
     return replace(
         profile,
@@ -88,7 +95,7 @@ def profile_of(group: ConsensusGroup) -> Profile:
 
 
 def assumed_timeout(group: ConsensusGroup) -> str:
-    """Which election timeout is taken for a group that states its heartbeat only; empty for others."""
+    """Explain the election timeout assumed for a group that configures only its heartbeat; "" otherwise."""
     if group.heartbeat_s is None or group.election_timeout_s is not None:
         return ""
     if group.protocol == "fabric":
@@ -107,10 +114,10 @@ def _tick_s(group: ConsensusGroup) -> float:
 
 
 def _election_ticks(group: ConsensusGroup) -> int | None:
-    """Whole ticks in the group's election timeout; None where that is not known as a time.
+    """Return the election timeout of *group* in whole ticks; None if the default tick count applies.
 
-    Fabric counts ticks. etcd has a flag for the time and divides (ElectionTicks in server/embed/config.go); it does not
-    start with its default beside a heartbeat that is too long for it.
+    Fabric is configured in ticks. etcd has a flag for the time and divides it (ElectionTicks in
+    server/embed/config.go). It does not start with its default timeout if the heartbeat is too long for that.
     """
     if group.election_timeout_s is not None:
         return int(round(group.election_timeout_s / _tick_s(group), 6))

@@ -1,4 +1,4 @@
-"""Every subset of a group's members, or of their nodes, that may be lost, and what is left."""
+"""Enumerate the combinations of member or node failures in a consensus group, and the quorum that each leaves."""
 
 from dataclasses import dataclass
 
@@ -8,15 +8,16 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.util.kernels.quorum import has_quorum, tolerated_members, tolerated_nodes
 
-MOST = 16  # members or nodes whose subsets are listed: 65 536 rows
+MOST = 16  # members or nodes; gives 65,536 subsets
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Subsets:
-    """(subsets,) what the loss of each leaves; ``lost`` is (subsets, members), ``nodes_lost`` (subsets, nodes).
+    """The outcome of each failure combination. Every array has one row per combination.
 
-    ``up`` counts the members that are left. ``tolerates_*``: further members or nodes, whichever they are, that may be
-    lost then; -1 without quorum.
+    ``lost`` and ``nodes_lost`` are masks of the failed members and nodes. ``up`` counts the remaining members.
+    ``tolerates_members`` and ``tolerates_nodes`` count the further failures that the group survives in the worst case;
+    -1 without quorum.
     """
 
     lost: NDArray
@@ -28,15 +29,15 @@ class Subsets:
 
 
 def member_subsets(node: NDArray, up: NDArray) -> Subsets:
-    """Every subset of the members; *node* is (members,) where each is, *up* which of them run, being lost or not."""
+    """Evaluate every combination of member failures. *node* and *up* give each member's node and initial status."""
     return _judged(_all_subsets(len(node)), node, up)
 
 
 def node_subsets(node: NDArray, up: NDArray) -> Subsets:
-    """Every subset of the nodes that carry members, with all members on them; one on no node (-1) is never lost."""
-    nodes, where = np.unique(node[node >= 0], return_inverse=True)
+    """Evaluate every combination of failures of the members' nodes. A member without a node (-1) never fails."""
+    nodes, node_index = np.unique(node[node >= 0], return_inverse=True)
     lost = np.zeros((2 ** len(nodes), len(node)), bool)
-    lost[:, node >= 0] = _all_subsets(len(nodes))[:, where]
+    lost[:, node >= 0] = _all_subsets(len(nodes))[:, node_index]
     return _judged(lost, node, up)
 
 
@@ -46,7 +47,7 @@ def without_failure(node: NDArray, up: NDArray) -> Subsets:
 
 
 def _all_subsets(count: int) -> NDArray:
-    """(2 ** count, count) bool, by size and then by position."""
+    """Return a (2 ** count, count) mask of all subsets, ordered by size and then by position."""
     if count > MOST:
         raise ScenarioError("consensusGroups", f"cannot enumerate the subsets of {count} members; the limit is {MOST}")
     every = (np.arange(2**count)[:, None] >> np.arange(count)) & 1 == 1
@@ -54,9 +55,10 @@ def _all_subsets(count: int) -> NDArray:
 
 
 def _judged(lost: NDArray, node: NDArray, up: NDArray) -> Subsets:
+    """Evaluate the combinations in *lost*, a (subsets, members) mask of failed members."""
     alive = up & ~lost
     nodes = np.unique(node[node >= 0])
-    by_node, lost_on = (of @ (node[:, None] == nodes).astype(np.int64) for of in (alive, lost))
+    by_node, lost_on = (mask @ (node[:, None] == nodes).astype(np.int64) for mask in (alive, lost))
     return Subsets(
         lost=lost,
         nodes_lost=lost_on == [np.count_nonzero(node == i) for i in nodes],

@@ -1,7 +1,7 @@
-"""One Raft voter as a pure state machine, with the rules of etcd-io/raft 3.6 (raft/raft.go).
+"""One Raft voter as a pure state machine, following etcd-io/raft 3.6 (raft/raft.go).
 
-A function takes a voter and returns the voter that follows and the messages it wants sent. It has no clock and draws
-nothing: the caller counts ticks and offers the election timeout that is used if the rules ask for a new one.
+Each function takes a voter and returns its next state and the messages to send. There is no clock and no randomness:
+the caller counts ticks, and passes the election *timeout* to use if a new one is needed.
 """
 
 from collections.abc import Callable, Sequence
@@ -27,7 +27,7 @@ NO_MEMBER = -1
 
 
 class Role(IntEnum):
-    """What a voter believes it is."""
+    """The role that a voter believes it has."""
 
     FOLLOWER = 0
     PRE_CANDIDATE = 1
@@ -37,7 +37,10 @@ class Role(IntEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
-    """What all voters of a group share; an election timeout is drawn from {E, ..., 2E - 1} ticks."""
+    """The configuration shared by all voters.
+
+    Election timeouts range from E to 2E - 1 ticks, where E is ``election_ticks``.
+    """
 
     voters: int
     election_ticks: int = 10
@@ -51,9 +54,10 @@ class Rules:
 
 
 class Progress(NamedTuple):
-    """What a leader knows of one voter; ``heard`` is since the last check of the quorum.
+    """A leader's view of one voter. ``heard`` is True if it has responded since the last quorum check.
 
-    While it is ``probing`` for the place where the logs agree, one append at a time is under way: ``paused``.
+    While the leader is ``probing`` for the index at which the logs agree, it sends one append at a time and is
+    ``paused`` until the response.
     """
 
     match: int = 0
@@ -64,9 +68,9 @@ class Progress(NamedTuple):
 
 
 class Voter(NamedTuple):
-    """One member. Ticks are counted since the last reset; ``timeout`` is this voter's drawn election timeout.
+    """The state of one member. Ticks count from the last reset, and ``timeout`` is its drawn election timeout.
 
-    A tuple, because each message makes a new one, and that costs a fifth of a frozen dataclass's replacement.
+    It is a NamedTuple because every message creates a new one, which costs a fifth of replacing a frozen dataclass.
     """
 
     id: int
@@ -82,16 +86,16 @@ class Voter(NamedTuple):
     refused: frozenset[int] = frozenset()
     log: Log = Log()
     commit: int = 0
-    progress: tuple[Progress, ...] = ()  # of every voter while this one leads
+    progress: tuple[Progress, ...] = ()  # one entry per voter while this one leads
 
     @property
     def in_lease(self) -> bool:
-        """Whether a leader was heard so recently that requests for votes are not even looked at."""
+        """True if the voter heard from a leader so recently that it ignores vote requests."""
         return self.rules.check_quorum and self.leader != NO_MEMBER and self.elapsed < self.rules.election_ticks
 
     @property
     def due_ticks(self) -> int:
-        """Ticks until something happens by itself."""
+        """The number of ticks until its next timer fires."""
         if self.role is not Role.LEADER:
             return max(1, self.timeout - self.elapsed)
         to_heartbeat = self.rules.heartbeat_ticks - self.since_heartbeat
@@ -99,11 +103,11 @@ class Voter(NamedTuple):
 
     @property
     def durable(self) -> tuple[int, int, Log]:
-        """What must be on disk before the messages of a step may leave."""
+        """The state that must be on disk before messages are sent."""
         return self.term, self.vote, self.log
 
     def check(self) -> None:
-        """Raise InvariantError unless what must hold of one voter holds."""
+        """Raise InvariantError if the voter's state is inconsistent."""
         if self.commit > self.log.last_index:
             raise InvariantError(f"voter {self.id} committed {self.commit} of {self.log.last_index} entries")
         if (self.role is Role.LEADER) != bool(self.progress):
@@ -116,7 +120,7 @@ Outcome = tuple[Voter, tuple[Message, ...]]
 
 
 def tick(voter: Voter, timeout: int, ticks: int = 1) -> Outcome:
-    """Let *ticks* pass, at most ``due_ticks``; *timeout* is the next election timeout if one is needed."""
+    """Advance *voter* by *ticks*, at most ``due_ticks``. *timeout* is its next election timeout if it needs one."""
     if ticks > voter.due_ticks:
         raise InvariantError(f"cannot advance {ticks} ticks: a timer fires after {voter.due_ticks}")
     elapsed = voter.elapsed + ticks
@@ -128,7 +132,7 @@ def tick(voter: Voter, timeout: int, ticks: int = 1) -> Outcome:
 
 
 def step(voter: Voter, message: Message, timeout: int) -> Outcome:
-    """Return the voter after *message*, and the messages it wants sent."""
+    """Process *message*, and return the voter's next state and the messages to send."""
     if message.term < voter.term:
         return voter, _answer_to_the_past(voter, message)
     if message.term > voter.term:
@@ -141,7 +145,7 @@ def step(voter: Voter, message: Message, timeout: int) -> Outcome:
 
 
 def campaign(voter: Voter, timeout: int) -> Outcome:
-    """Ask for votes, or with PreVote first whether votes would be given."""
+    """Start an election, with a PreVote round first if that is enabled."""
     if voter.role is Role.LEADER:
         return voter, ()
     if not voter.rules.pre_vote:
@@ -155,7 +159,7 @@ def campaign(voter: Voter, timeout: int) -> Outcome:
 
 
 def propose(voter: Voter, count: int = 1) -> Outcome:
-    """Append *count* entries at a leader; other voters drop them."""
+    """Append *count* entries if *voter* is the leader. Other voters drop them."""
     if voter.role is not Role.LEADER:
         return voter, ()
     voter = voter._replace(log=voter.log.append(voter.term, count))
@@ -163,7 +167,7 @@ def propose(voter: Voter, count: int = 1) -> Outcome:
 
 
 def follow(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
-    """The voter as a follower in *term* with a fresh election timeout; a new term forgets the vote."""
+    """Return *voter* as a follower of *leader* in *term* with a fresh *timeout*. A new term clears its vote."""
     return voter._replace(
         term=term,
         vote=voter.vote if term == voter.term else NO_MEMBER,
@@ -182,7 +186,7 @@ def follow(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
 
 
 def _stand(voter: Voter, timeout: int) -> Outcome:
-    """Enter the next term as a candidate and ask everybody for the vote."""
+    """Enter the next term as a candidate and request votes from all other voters."""
     voter = follow(voter, voter.term + 1, NO_MEMBER, timeout)._replace(
         vote=voter.id,
         role=Role.CANDIDATE,
@@ -205,22 +209,22 @@ def _lead(voter: Voter, timeout: int) -> Outcome:
 
 
 def _on_request(voter: Voter, message: PreVote | Vote, timeout: int) -> Outcome:
-    """Grant a vote to the first candidate with a log that is as up to date; PreVotes are not remembered."""
-    real = isinstance(message, Vote)
-    free = voter.vote == message.sender or (voter.vote == NO_MEMBER and voter.leader == NO_MEMBER)
-    willing = free or (not real and message.term > voter.term)
-    granted = willing and voter.log.at_least(message.last_term, message.last_index)
-    response = VoteResponse if real else PreVoteResponse
+    """Grant the vote to the first candidate whose log is up to date. A PreVote grant is not recorded."""
+    is_real_vote = isinstance(message, Vote)
+    is_uncommitted = voter.vote == message.sender or (voter.vote == NO_MEMBER and voter.leader == NO_MEMBER)
+    can_vote = is_uncommitted or (not is_real_vote and message.term > voter.term)
+    granted = can_vote and voter.log.at_least(message.last_term, message.last_index)
+    response = VoteResponse if is_real_vote else PreVoteResponse
     term = message.term if granted else voter.term
-    if granted and real:
+    if granted and is_real_vote:
         voter = voter._replace(elapsed=0, vote=message.sender)
     return voter, (response(voter.id, message.sender, term, granted),)
 
 
 def _on_response(voter: Voter, message: PreVoteResponse | VoteResponse, timeout: int) -> Outcome:
-    """Count a vote while the campaign it belongs to lasts; a majority decides either way."""
-    asked = Role.CANDIDATE if isinstance(message, VoteResponse) else Role.PRE_CANDIDATE
-    if voter.role is not asked:
+    """Count a vote for the current campaign, which ends once a majority has granted or rejected it."""
+    expected_role = Role.CANDIDATE if isinstance(message, VoteResponse) else Role.PRE_CANDIDATE
+    if voter.role is not expected_role:
         return voter, ()
     if message.sender not in voter.granted | voter.refused:
         if message.granted:
@@ -228,19 +232,19 @@ def _on_response(voter: Voter, message: PreVoteResponse | VoteResponse, timeout:
         else:
             voter = voter._replace(refused=voter.refused | {message.sender})
     if len(voter.granted) >= voter.rules.quorum:
-        return _stand(voter, timeout) if asked is Role.PRE_CANDIDATE else _lead(voter, timeout)
+        return _stand(voter, timeout) if expected_role is Role.PRE_CANDIDATE else _lead(voter, timeout)
     if len(voter.refused) > voter.rules.voters - voter.rules.quorum:
         return follow(voter, voter.term, NO_MEMBER, timeout), ()
     return voter, ()
 
 
 def _speaks_of_the_future(message: Message) -> bool:
-    """PreVotes and their grants name a term that no voter has entered; they change no voter's term."""
+    """Return True for a PreVote or its grant, whose term nobody has entered and must not be adopted."""
     return isinstance(message, PreVote) or (isinstance(message, PreVoteResponse) and message.granted)
 
 
 def _answer_to_the_past(voter: Voter, message: Message) -> tuple[Message, ...]:
-    """Tell a leader or pre-candidate of an older term that it is behind."""
+    """Return the reply that tells a leader or pre-candidate from an older term that it is behind."""
     if isinstance(message, Append | Heartbeat) and (voter.rules.check_quorum or voter.rules.pre_vote):
         return (AppendResponse(voter.id, message.sender, voter.term, 0, True),)
     if isinstance(message, PreVote):
@@ -252,13 +256,13 @@ def _answer_to_the_past(voter: Voter, message: Message) -> tuple[Message, ...]:
 
 
 def _on_append(voter: Voter, message: Append, timeout: int) -> Outcome:
-    """Follow the sender; take over its entries if the log agrees with it before them."""
+    """Follow the sender, and append its entries if the logs agree at the preceding index."""
     voter = _heed(voter, message, timeout)
     log = voter.log
     if log.term_at(message.previous_index) != message.previous_term:
         hint = log.last_before(min(message.previous_index, log.last_index), message.previous_term)
-        refusal = AppendResponse(voter.id, message.sender, voter.term, hint, False, log.term_at(hint))
-        return voter, (refusal,)
+        rejection = AppendResponse(voter.id, message.sender, voter.term, hint, False, log.term_at(hint))
+        return voter, (rejection,)
     last = message.runs[-1][1] if message.runs else message.previous_index
     log = log.spliced(message.previous_index, message.runs)
     voter = voter._replace(log=log, commit=max(voter.commit, min(message.commit, last)))
@@ -273,7 +277,7 @@ def _on_heartbeat(voter: Voter, message: Heartbeat, timeout: int) -> Outcome:
 
 
 def _on_append_response(voter: Voter, message: AppendResponse, timeout: int) -> Outcome:
-    """Advance what the follower has and with it the commit index; or look further back for where the logs agree."""
+    """Advance the follower's match and the commit index, or probe further back after a rejection."""
     if voter.role is not Role.LEADER:
         return voter, ()
     if not message.accepted:
@@ -289,7 +293,7 @@ def _on_append_response(voter: Voter, message: AppendResponse, timeout: int) -> 
 
 
 def _on_heartbeat_response(voter: Voter, message: HeartbeatResponse, timeout: int) -> Outcome:
-    """A follower is there; send what it lacks."""
+    """Mark the follower as active, and send it any entries that it lacks."""
     if voter.role is not Role.LEADER:
         return voter, ()
     progress = voter.progress[message.sender]
@@ -301,10 +305,10 @@ def _on_heartbeat_response(voter: Voter, message: HeartbeatResponse, timeout: in
 
 
 def _heed(voter: Voter, message: Message, timeout: int) -> Voter:
-    """The voter as follower of the sender, which leads this term; only a change of role draws a new timeout."""
+    """Return *voter* as a follower of the sender of *message*. Only a change of role takes a new *timeout*."""
     if voter.role is Role.FOLLOWER:
-        is_news = voter.elapsed or voter.leader != message.sender
-        return voter._replace(elapsed=0, leader=message.sender) if is_news else voter
+        has_changed = voter.elapsed or voter.leader != message.sender
+        return voter._replace(elapsed=0, leader=message.sender) if has_changed else voter
     return follow(voter, message.term, message.sender, timeout)
 
 
@@ -325,7 +329,7 @@ def _tick_leader(voter: Voter, elapsed: int, since_heartbeat: int, timeout: int)
 
 
 def _replicate(voter: Voter, only: int | None = None) -> Outcome:
-    """Send everybody, or *only* one, what follows the last entry sent, and expect it to arrive unless probing."""
+    """Send pending entries to all followers, or *only* to one. Unless probing, assume that they arrive."""
     log, sent = voter.log, []
     for to, follower in _others(voter):
         if follower.paused or (only is not None and to != only):
@@ -345,9 +349,10 @@ def _replicate(voter: Voter, only: int | None = None) -> Outcome:
 
 
 def _acknowledge(voter: Voter, sender: int, index: int) -> Voter:
+    """Record that *sender* has the log up to *index*."""
     progress = voter.progress[sender]
     if index <= progress.match < progress.next and progress.heard and not (progress.probing or progress.paused):
-        return voter  # the answer to an append that only announced a commit
+        return voter  # the response to an append that only announced a commit
     match = max(progress.match, index)
     return _with_progress(
         voter, sender, Progress(match=match, next=max(progress.next, match + 1), heard=True, probing=False)
@@ -355,7 +360,7 @@ def _acknowledge(voter: Voter, sender: int, index: int) -> Voter:
 
 
 def _advance_commit(voter: Voter) -> Voter:
-    """Commit what a majority has, if it is of this term."""
+    """Commit the highest index that a majority has, if its entry is from the current term."""
     matches = sorted((p.match for p in voter.progress), reverse=True)
     index = matches[voter.rules.quorum - 1]
     if index > voter.commit and voter.log.term_at(index) == voter.term:

@@ -1,4 +1,4 @@
-"""Which voter a member pod is, where its workload gives every new pod a new name."""
+"""Map member pods to stable voter names, for workloads that give each new pod a new name."""
 
 import math
 from dataclasses import dataclass, field
@@ -11,13 +11,13 @@ from gxsim.kube.state.names import roots
 
 @dataclass(slots=True)
 class EndedMembers:
-    """Since when member pods are over or being deleted; a record of the state."""
+    """State record of when each member pod finished or started terminating, by pod row."""
 
     since_s: dict[int, float] = field(default_factory=dict)
 
 
 def voter_of(state: ClusterState, pod: int) -> str:
-    """The name of the voter that *pod* is meant to be: its own, or that of the first pod whose place it has."""
+    """Return the voter name of *pod*: its own name, or that of the original pod that it replaces."""
     root = root_of(state, pod)
     if root == NO_OWNER or (owner := state.owners[root]).kind not in ("Deployment", "ReplicaSet", "DaemonSet"):
         return state.pod_names[pod]
@@ -27,18 +27,22 @@ def voter_of(state: ClusterState, pod: int) -> str:
 
 
 def _first_in_place(state: ClusterState, pods: list[int], replicas: int) -> int:
-    """Which of the *pods* of one workload first had the place that the last one has.
+    """Return the original pod whose slot the last of *pods*, all from one workload, occupies.
 
-    A pod takes a place that is free, if it can the one on its node. One of a rollout beyond the *replicas* takes that
-    of the old pod that ends next. Any other is a member more.
+    A new pod takes a free slot, preferably on its own node. A surge pod beyond *replicas* takes the slot of the old pod
+    that ends next. Any other pod is an additional member.
     """
     is_active, since_s = state.pod_active, state.records.read(EndedMembers).since_s
     ends_s = {pod: math.inf if is_active[pod] else since_s.get(pod, 0.0) for pod in pods}
-    firsts = dict[int, int]()  # by the pod that has the place
+    originals = dict[int, int]()  # by the pod that holds the slot now
     for pod in pods:
-        free = [one for one in firsts if ends_s[one] <= max(0.0, state.pod_created_s[pod])]
-        on_its_node = [one for one in free if state.pod_node[one] == state.pod_node[pod]]
-        old = [one for one in firsts if state.pod_owner[one] != state.pod_owner[pod] and len(firsts) >= replicas]
-        before = min(on_its_node or free or old, key=ends_s.__getitem__, default=pod)
-        firsts[pod] = firsts.pop(before, pod)
-    return firsts[pods[-1]]
+        free = [holder for holder in originals if ends_s[holder] <= max(0.0, state.pod_created_s[pod])]
+        on_its_node = [holder for holder in free if state.pod_node[holder] == state.pod_node[pod]]
+        old = [
+            holder
+            for holder in originals
+            if state.pod_owner[holder] != state.pod_owner[pod] and len(originals) >= replicas
+        ]
+        predecessor = min(on_its_node or free or old, key=ends_s.__getitem__, default=pod)
+        originals[pod] = originals.pop(predecessor, pod)
+    return originals[pods[-1]]

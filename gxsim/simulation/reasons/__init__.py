@@ -1,4 +1,4 @@
-"""Typed answers to "why?". Start with ``reason``; ``catalogue`` has the text of every reason."""
+"""Typed explanations of why something does not work. Start with ``reason``; ``catalogue`` has the text of each."""
 
 from gxsim.simulation.reasons.catalogue import ReasonCode
 from gxsim.simulation.reasons.causes import Cause

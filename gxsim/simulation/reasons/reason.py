@@ -143,7 +143,7 @@ class _ReasonFormatter(Formatter):
             case "list", _, limit:
                 return listed(value, int(limit)) if limit else listed(value)
             case "join", _, separator:
-                return separator.join(self.format_field(item, "brief") for item in value)
+                return separator.join(self.format_field(element, "brief") for element in value)
             case "brief", _, _:
                 return brief_text(value)
             case "nodes", _, _:
