@@ -1,1 +1,5 @@
-"""The kinds of fault, and their injection into a run. Start with ``kinds``."""
+"""The fault types, and their injection into a run.
+
+Start with ``kinds`` (the registry) and ``kind`` (what a fault type defines). ``injections`` validates a scenario's
+faults, and ``runner`` starts and ends them.
+"""

@@ -1,4 +1,4 @@
-"""Faults whose nodes fail together: one fault for each failure domain, zone or region that is selected."""
+"""Common-cause faults, whose nodes fail together. Each selected failure domain, zone or region gets its own fault."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -15,14 +15,14 @@ ZONE_CHAOS, REGION_OUTAGE = "ZoneChaos", "region-outage"
 
 
 def has_common_cause(fault: Fault) -> bool:
-    """Whether the nodes of *fault* share one clock; otherwise each fails by itself."""
+    """Return True if the nodes of *fault* fail at the same times, and False if each fails independently."""
     return fault.kind in (ZONE_CHAOS, "NetworkChaos") or bool(fault.selector.failure_domains)
 
 
 def by_cause(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str) -> list[Fault]:
-    """*fault* once for each of its causes, with the nodes of failure domains by name. Raises ScenarioError.
+    """Split *fault* into one fault per failure domain or zone, resolving domains to node names.
 
-    Several causes have names of their own, and so their own random times.
+    Each part gets its own name, and therefore its own random times. *path* locates the fault in a ScenarioError.
     """
     if fault.target is not None:
         fault = replace(fault, target=_with_nodes(state, fault.target, domains, f"{path}.target"))
@@ -40,13 +40,14 @@ def by_cause(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain]
 def _by_domain(
     state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
 ) -> dict[str, FaultSelector]:
-    selector, here = fault.selector, f"{path}.selector"
+    """Return a node selector for each failure domain of *fault*."""
+    selector, selector_path = fault.selector, f"{path}.selector"
     if fault.mode != "all":
         problem = f"a failure domain fails as a whole; remove mode {fault.mode}, or select nodes instead"
         raise ScenarioError(f"{path}.mode", problem)
-    _with_nodes(state, selector, domains, here)  # for the position of a wrong name
+    _with_nodes(state, selector, domains, selector_path)  # validates first, so that an error has the right index
     return {
-        name: _with_nodes(state, replace(selector, failure_domains=(name,)), domains, here)
+        name: _with_nodes(state, replace(selector, failure_domains=(name,)), domains, selector_path)
         for name in selector.failure_domains
     }
 
@@ -54,7 +55,7 @@ def _by_domain(
 def _with_nodes(
     state: ClusterState, selector: FaultSelector, domains: Sequence[FailureDomain], path: str
 ) -> FaultSelector:
-    """*selector* with only those of its nodes that are in one of its failure domains."""
+    """Narrow *selector* to the names of its nodes that are in one of its failure domains."""
     if not selector.failure_domains:
         return selector
     rows = set[int]()
@@ -68,6 +69,7 @@ def _with_nodes(
 
 
 def _by_place(state: ClusterState, fault: Fault) -> dict[str, FaultSelector]:
+    """Return a node selector for each zone or region that *fault* selects."""
     selector = fault.selector
     if not (selector.nodes or selector.node_selectors or selector.field_selectors):
         selector = replace(selector, nodes=tuple(state.node_index))
@@ -78,13 +80,13 @@ def _by_place(state: ClusterState, fault: Fault) -> dict[str, FaultSelector]:
 
 
 def places_of(state: ClusterState, fault: Fault, rows: Sequence[int]) -> dict[str, list[int]]:
-    """The nodes in *rows* by their zone, or by their region if *fault* takes regions.
+    """Group the node *rows* by zone, or by region if *fault* is a region outage.
 
-    A node without a zone goes by its region, and those without either go together.
+    A node without a zone is grouped by its region. Nodes with neither form one group.
     """
-    places = dict[str, list[int]]()
+    groups = dict[str, list[int]]()
     for row in rows:
         zone = "" if fault.action == REGION_OUTAGE else place_of(state.nodes[row], "Zone")
-        place = "/".join(filter(None, (place_of(state.nodes[row], "Region"), zone)))
-        places.setdefault(place or "no zone", []).append(row)
-    return places
+        name = "/".join(filter(None, (place_of(state.nodes[row], "Region"), zone)))
+        groups.setdefault(name or "no zone", []).append(row)
+    return groups

@@ -1,4 +1,4 @@
-"""Faults of the control plane's own components."""
+"""Faults of control-plane components and the image registry."""
 
 from dataclasses import dataclass, replace
 from typing import ClassVar
@@ -28,10 +28,12 @@ def start_component(context: FaultContext, component: int) -> None:
 
 
 def raise_alarm(context: FaultContext, component: int) -> None:
+    """Raise etcd's NOSPACE alarm."""
     context.components.fail(QUOTA, context.now)
 
 
 def disarm_alarm(context: FaultContext, component: int) -> None:
+    """Clear etcd's NOSPACE alarm."""
     context.components.repair(QUOTA, context.now)
 
 
@@ -59,7 +61,7 @@ KINDS = (
         end=start_component,
     ),
     QUORUM_LOSS,
-    # etcd's NOSPACE alarm: its database is over its quota and refuses puts; its majority, reads and deletes stay
+    # etcd's NOSPACE alarm: the database is over its quota and rejects writes. Quorum, reads and deletes still work.
     replace(
         QUORUM_LOSS,
         action="etcd-nospace",

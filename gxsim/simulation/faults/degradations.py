@@ -1,4 +1,8 @@
-"""Faults that slow their targets down: links, disks, processors and clocks."""
+"""Faults that degrade network links, disks, CPUs and clocks, including network partitions.
+
+Each is stored as one row with its targets, start and end. A (nodes, nodes) matrix per change would be large, could not
+describe a single pod, and would make overlapping faults hard to undo.
+"""
 
 import math
 from collections.abc import Sequence
@@ -24,7 +28,7 @@ from gxsim.simulation.faults.targets import nodes_of, pods_of, selects_pods
 INDEPENDENT = "messages are simulated independently"
 UNLIMITED = "requests are not queued behind each other"
 
-# ---- parameters: each gives amount and spread of a Degradation ------------------------------------------------------
+# ---- parameters: ``amounts`` returns the amount and the spread of a Degradation -------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,20 +76,21 @@ class DiskSlow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CpuStress:
-    """Either ``cores``, or ``workers`` and their load."""
+    """The load, given either as ``cores`` or as ``workers`` and the load of each."""
 
     cores_milli: int | None = spec(None, doc="Number of cores to keep busy", ge=0)
     workers: int | None = spec(None, doc="Number of threads. Defaults to 1", ge=1)
     load_fraction: float | None = spec(None, doc="Load per worker, as a percentage of one core. Defaults to 100%")
 
     def __post_init__(self) -> None:
-        of_workers = self.workers is not None or self.load_fraction is not None
-        if self.cores_milli is not None and of_workers:
+        uses_workers = self.workers is not None or self.load_fraction is not None
+        if self.cores_milli is not None and uses_workers:
             raise ValueError("set either cores or workers and load, not both")
-        if self.cores_milli is None and not of_workers:
+        if self.cores_milli is None and not uses_workers:
             raise ValueError("must not be empty; set cores, or workers and load")
 
     def amounts(self) -> tuple[float, float]:
+        """Return the number of busy cores and the number of threads."""
         workers = float(self.workers or 1)
         load = 1.0 if self.load_fraction is None else self.load_fraction
         cores = workers * load if self.cores_milli is None else self.cores_milli / 1000
@@ -104,7 +109,7 @@ class ClockSkew:
 
 
 def degrade(context: FaultContext, rows: Sequence[int]) -> None:
-    """Begin the fault at *rows* together; one that lets nothing pass between nodes is a partition."""
+    """Start the fault on all *rows* at once. If it blocks all traffic between nodes, also start a partition."""
     fault, (amount, spread) = context.fault, context.parameters.amounts()
     near = _near(fault, rows)
     degradation = Degradation(
@@ -124,10 +129,10 @@ def degrade(context: FaultContext, rows: Sequence[int]) -> None:
 
 
 def recover(context: FaultContext, rows: Sequence[int]) -> None:
-    """End the fault at the *rows* at which it began."""
-    over = context.state.recover(context.fault.name, _near(context.fault, rows), context.now)
-    if over.severs and over.near.nodes and (over.far is None or over.far.nodes):
-        context.components.heal(_cut(context, over))
+    """End the fault that was started on *rows*."""
+    ended = context.state.recover(context.fault.name, _near(context.fault, rows), context.now)
+    if ended.severs and ended.near.nodes and (ended.far is None or ended.far.nodes):
+        context.components.heal(_cut(context, ended))
 
 
 def _near(fault: Fault, rows: Sequence[int]) -> Ends:
@@ -135,7 +140,7 @@ def _near(fault: Fault, rows: Sequence[int]) -> Ends:
 
 
 def _far(context: FaultContext, target: FaultSelector, near: Ends, *, severs: bool) -> Ends:
-    """The other side of a fault at *near*; where *target* has no others, the fault is among those of *near*."""
+    """Resolve *target* to the far side of a link fault. If it selects only *near*, the fault applies within *near*."""
     if selects_pods(target):
         pods = tuple(pods_of(context.state, target))
         return Ends(pods=tuple(pod for pod in pods if pod not in near.pods) or pods)
@@ -148,6 +153,7 @@ def _far(context: FaultContext, target: FaultSelector, near: Ends, *, severs: bo
 
 
 def _cut(context: FaultContext, severed: Degradation) -> tuple[frozenset[int], frozenset[int]]:
+    """Return the two sets of node rows that the partition *severed* separates."""
     near = frozenset(severed.near.nodes)
     far = range(len(context.state.nodes)) if severed.far is None else severed.far.nodes
     return near, frozenset(far) - near

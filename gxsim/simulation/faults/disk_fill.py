@@ -1,4 +1,4 @@
-"""Faults that fill a node's disk: an amount or up to a share of the disk, at once or at a rate; or inodes."""
+"""Faults that fill a node's disk with data, at once or at a rate, or that exhaust its inodes."""
 
 import math
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from gxsim.simulation.faults.kind import FaultContext, FaultKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodDiskFill:
-    """``size`` is written, or as much as lets ``percent`` of the disk be used."""
+    """How much to write: a fixed ``size``, or enough to reach ``percent`` of the disk."""
 
     size_bytes: float | None = spec(None, doc="Amount of data to write, such as 900G", gt=0)
     used_fraction: float | None = spec(None, doc="Disk usage to reach, such as 97%", gt=0, name="percent")
@@ -25,7 +25,7 @@ class PodDiskFill:
             raise ValueError("set either size (such as 900G) or percent (such as 97%)")
 
     def fill(self, context: FaultContext, node: int, pod: int = HOST) -> None:
-        """Begin to write to the disk of *node*."""
+        """Start writing to the disk of *node*, on behalf of *pod* or of the host."""
         storage, now = context.components.storage, context.now
         amount_bytes = self.size_bytes or 0.0
         if self.used_fraction is not None:
@@ -45,20 +45,20 @@ class DiskFill(PodDiskFill):
 
 
 def fill_disk(context: FaultContext, node: int) -> None:
-    """Something outside pods begins to write; from now on the kubelets watch their disks."""
+    """Start filling the disk of *node* from outside any pod. Disks are simulated from now on."""
     context.components.storage.watch(context.now)
     _take_inodes(context, node, context.parameters.inodes_fraction)
     context.parameters.fill(context, node)
 
 
 def empty_disk(context: FaultContext, node: int) -> None:
-    """What the fault has written is removed."""
+    """Free the space and inodes that the fault has used on *node*."""
     _take_inodes(context, node, -context.parameters.inodes_fraction)
     context.components.storage.disks.empty(context.fault.name, node, context.now)
 
 
 def _take_inodes(context: FaultContext, node: int, share: float) -> None:
-    """Use or free a *share* of the inodes; the level ``("inodes_used", node)`` of the Timeline is that in use."""
+    """Use a *share* of the node's inodes (negative to free them), and record the ``inodes_used`` level."""
     if share:
         disks = context.components.storage.disks
         disks.take_inodes(node, share)
@@ -66,7 +66,7 @@ def _take_inodes(context: FaultContext, node: int, share: float) -> None:
 
 
 def fill_by_pod(context: FaultContext, pod: int) -> None:
-    """A pod begins to write to its containers' layers, its logs or its emptyDirs; ``storage_limits`` may end it."""
+    """Start writing to the container layers, logs or emptyDirs of *pod*. Its storage limit may evict it."""
     context.components.storage.watch(context.now)
     node = int(context.state.pod_node[pod])
     if node != PENDING:
@@ -74,13 +74,13 @@ def fill_by_pod(context: FaultContext, pod: int) -> None:
 
 
 def empty_by_pod(context: FaultContext, pod: int) -> None:
-    """The pod removes what it wrote, unless that went with it."""
+    """Free what *pod* wrote, unless that was already deleted with the pod."""
     node = int(context.state.pod_node[pod])
     context.components.storage.disks.empty(context.fault.name, node, context.now, pod=pod)
 
 
 def check_disks(state: ClusterState, _: Fault, __: PodDiskFill, nodes: Sequence[int]) -> tuple[str, str] | None:
-    """Each of *nodes* has to say how large its disk is."""
+    """Return the offending field and the problem if one of *nodes* does not report its disk size; else None."""
     for node in (state.nodes[row] for row in nodes):
         if DISK not in node.capacity and DISK not in node.allocatable:
             return "selector", f"node {node.name} does not report its {DISK} capacity"
@@ -108,7 +108,7 @@ KINDS = (
         begins="{t}: fills the disk of its node",
         ends="{t}: disk fill ended",
         parameters=PodDiskFill,
-        # pods may come to any node
+        # pods can move to any node
         check=lambda state, fault, parameters, _: check_disks(state, fault, parameters, range(len(state.nodes))),
         begin=fill_by_pod,
         end=empty_by_pod,

@@ -1,4 +1,4 @@
-"""The faults of a scenario, checked against the cluster, with their kinds, parameters and targets."""
+"""Validate the faults of a scenario against the cluster, and resolve their types, parameters and targets."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -27,17 +27,17 @@ from gxsim.util.rng import Streams
 
 @dataclass(slots=True)
 class Injection:
-    """A fault with a name of its own, its kind and its targets; a workflow has steps in place of a kind."""
+    """A validated, uniquely named fault with its type and targets. A workflow has ``steps`` and no type."""
 
     fault: Fault
     kind: FaultKind | None = None
-    parameters: Any = None  # an object of the kind's ``parameters``
-    rows: list[int] = field(default_factory=list)  # fixed targets; pods are chosen when the fault begins
+    parameters: Any = None  # an instance of the fault type's ``parameters`` class
+    rows: list[int] = field(default_factory=list)  # fixed targets; pods are selected when the fault starts
     steps: list["Injection"] = field(default_factory=list)
-    templates: list[bool] = field(default_factory=list)  # whether the selector selects the pods of each
+    templates: list[bool] = field(default_factory=list)  # cache: whether the selector matches each pod template
 
     def run_keys(self) -> list[Key]:
-        """One key; with random times one for each fixed target, unless they have a common cause."""
+        """Return one key per independent schedule: one per target for random independent failures, else one."""
         if has_common_cause(self.fault):
             return [(self.fault.name,)]
         if self.fault.mtbf_s is None or self.kind is None or self.kind.targets == "pods" or self.fault.mode != "all":
@@ -45,7 +45,7 @@ class Injection:
         return [(self.fault.name, row) for row in self.rows]
 
     def at(self, key: Key) -> "Injection":
-        """What *key* means: this fault, one target of it, or a step of it."""
+        """Return the injection that *key* refers to: this fault, one of its targets, or one of its steps."""
         injection = self
         for part in key[1:]:
             assert isinstance(part, int)
@@ -53,19 +53,19 @@ class Injection:
         return injection
 
     def targets(self, state: ClusterState, streams: Streams, count: int) -> list[int]:
-        """The rows that the occurrence after *count* others hits; the mode of a ZoneChaos counts whole zones."""
+        """Return the rows that occurrence number *count* (from 0) hits. A ZoneChaos mode counts whole zones."""
         if self.fault.kind == ZONE_CHAOS and self.fault.mode != "all":
-            places = list(places_of(state, self.fault, self.rows).values())
-            keys = np.array([state.node_draw_key[nodes].min() for nodes in places], np.uint64)
-            hit = chosen(range(len(places)), self.fault, streams, keys, count)
-            return sorted(row for place in hit for row in places[place])
-        pods = self.kind is not None and self.kind.targets == "pods"
-        rows = pods_of(state, self.fault.selector, self.templates) if pods else self.rows
+            zones = list(places_of(state, self.fault, self.rows).values())
+            keys = np.array([state.node_draw_key[nodes].min() for nodes in zones], np.uint64)
+            hit = chosen(range(len(zones)), self.fault, streams, keys, count)
+            return sorted(row for zone in hit for row in zones[zone])
+        targets_pods = self.kind is not None and self.kind.targets == "pods"
+        rows = pods_of(state, self.fault.selector, self.templates) if targets_pods else self.rows
         keys = np.array([self.draw_key(state, row) for row in rows], np.uint64)
         return chosen(rows, self.fault, streams, keys, count)
 
     def draw_key(self, state: ClusterState, row: int) -> int:
-        """What keyed draws know the target in *row* by."""
+        """Return the stable key that identifies the target in *row* in random draws."""
         match self.kind.targets if self.kind else "":
             case "nodes":
                 return int(state.node_draw_key[row])
@@ -77,7 +77,7 @@ class Injection:
 
 
 def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[FailureDomain] = ()) -> list[Injection]:
-    """An Injection for each cause of *faults*; raises ScenarioError for one that the cluster does not allow."""
+    """Validate *faults* and return their injections, one per common cause. Raise ScenarioError for an invalid fault."""
     result = []
     names: dict[str, int] = {}
     replicas = {row: owner.replicas for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER}
@@ -94,9 +94,9 @@ def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[F
 
 
 def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -> None:
-    """Count in *replicas* what *injection* scales; raise ScenarioError where all together are too many pods.
+    """Raise ScenarioError if the scale operations in *injection* bring the cluster over the pod limit.
 
-    *replicas* are the most that each workload has had so far.
+    *replicas* holds the highest replica count of each owner row so far, and is updated in place.
     """
     for i, step in enumerate(injection.steps):
         _check_replicas(step, replicas, f"{path}.steps[{i}]")
@@ -109,16 +109,16 @@ def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -
 
 
 def _as_traced(injection: Injection) -> list[Injection]:
-    """*injection* with its trace in order, so that each occurrence begins and ends as written, whatever overlaps.
+    """Sort the trace of *injection* and resolve overlaps, splitting it into several injections if necessary.
 
-    Of a kind that lasts, those of 0 s change nothing and are left out; so are repetitions that leave no pause.
+    For a fault type with an end, occurrences of 0 s are dropped. A schedule without pauses becomes one permanent fault.
     """
     if _has_no_pause(injection):
         return [replace(injection, fault=replace(injection.fault, schedule_s=None, duration_s=None))]
     fault, traces = injection.fault, [tuple(sorted(injection.fault.trace))]
     if fault.trace and injection.kind is not None and injection.kind.end is not None:
-        lasting = tuple(moment for moment in traces[0] if moment[1])
-        traces = [united(lasting)] if fault.mode == "all" else side_by_side(lasting)
+        nonzero = tuple(moment for moment in traces[0] if moment[1])
+        traces = [united(nonzero)] if fault.mode == "all" else side_by_side(nonzero)
     names = [fault.name, *(f"{fault.name} ({number})" for number in range(2, len(traces) + 1))]
     return [
         replace(injection, fault=replace(fault, name=name, trace=trace))
@@ -127,13 +127,14 @@ def _as_traced(injection: Injection) -> list[Injection]:
 
 
 def _has_no_pause(injection: Injection) -> bool:
-    """Whether a schedule begins a fault anew at the same targets as soon as it is over."""
+    """Return True if a schedule restarts the fault on the same targets as soon as it ends."""
     fault, kind = injection.fault, injection.kind
     is_same = kind is not None and kind.end is not None and kind.targets != "pods" and fault.mode == "all"
     return is_same and fault.schedule_s is not None and (fault.duration_s or 0.0) >= fault.schedule_s
 
 
 def _of_causes(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str) -> list[Injection]:
+    """Validate one fault or workflow and return an injection for each of its common causes."""
     check_times(fault, path)
     if fault.kind == WORKFLOW and fault.action in STEPS:
         if fault.action != "suspend" and not fault.steps:
@@ -174,21 +175,23 @@ def _injection(state: ClusterState, fault: Fault, kind: FaultKind, path: str) ->
 
 
 def _step(state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[FailureDomain], path: str) -> Injection:
-    """A step happens once; what follows it in a series waits for its end."""
-    step, here = workflow.steps[i], f"{path}.steps[{i}]"
+    """Build the injection for step *i* of *workflow*. A step cannot repeat."""
+    step, step_path = workflow.steps[i], f"{path}.steps[{i}]"
     for name in ("mtbf_s", "schedule_s", "trace", "trace_file"):
         if getattr(step, name):
-            raise ScenarioError(f"{here}.{name.removesuffix('_s')}", "a step cannot repeat; make it a separate fault")
+            raise ScenarioError(
+                f"{step_path}.{name.removesuffix('_s')}", "a step cannot repeat; make it a separate fault"
+            )
     step = replace(step, name=step_name(workflow.name, step, i))
-    parts = _of_causes(state, step, domains, here)
+    parts = _of_causes(state, step, domains, step_path)
     if len(parts) == 1:
         return parts[0]
-    at_once = Fault(name=step.name, kind=WORKFLOW, action="parallel", at_s=step.at_s)
-    return Injection(at_once, steps=[replace(part, fault=replace(part.fault, at_s=0.0)) for part in parts])
+    parallel = Fault(name=step.name, kind=WORKFLOW, action="parallel", at_s=step.at_s)
+    return Injection(parallel, steps=[replace(part, fault=replace(part.fault, at_s=0.0)) for part in parts])
 
 
 def _check_length(fault: Fault, kind: FaultKind, path: str) -> None:
-    """Raise ScenarioError where *fault* is of a kind that lasts, but never lasts longer than 0 s."""
+    """Raise ScenarioError if *fault* needs a duration but has none, or only durations of 0 s."""
     if kind.end is None:
         return
     if fault.trace and not any(duration_s for _, duration_s in fault.trace):
@@ -215,7 +218,7 @@ def _check_mode(fault: Fault, path: str) -> None:
 
 
 def _rows(state: ClusterState, fault: Fault, kind: FaultKind, parameters: Any, path: str) -> list[int]:
-    """Targets that are known before the run."""
+    """Return the target rows that are known before the run; empty for faults that target pods."""
     match kind.targets:
         case "nodes":
             return _node_rows(state, fault, path)
@@ -252,10 +255,10 @@ def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
 
 
 def step_name(workflow: str, step: Fault, position: int) -> str:
-    """The name of the *step* at this *position* of the Workflow named *workflow*."""
+    """Return the name of *step*, defaulting to the name of its *workflow* and its *position*."""
     return step.name or f"{workflow}/{position}"
 
 
 def fault_name(fault: Fault, position: int) -> str:
-    """The name of the *fault* at this *position* of a Scenario."""
+    """Return the name of *fault*, defaulting to its action and its *position* in the Scenario."""
     return fault.name or f"{fault.action}-{position}"

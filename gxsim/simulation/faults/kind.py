@@ -1,4 +1,4 @@
-"""What a kind of fault is: its targets, parameters, effect and words, and the functions that begin and end it."""
+"""The definition of a fault type: its targets, parameters, effect, messages, and start and end functions."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -8,21 +8,21 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.spec.fault import Effect, Fault
 from gxsim.simulation.engine.components import Components
 
-OTHERS = "any other"  # name of the field that takes all parameters without a field of their own
+OTHERS = "any other"  # the name of the field that collects all undeclared parameters
 Targets = Literal["nodes", "pods", "nodes or pods", "components", "workloads", "the cluster"]
 
 
 @dataclass(frozen=True, slots=True)
 class NoParameters:
-    """Of a kind that takes none."""
+    """The parameters of a fault type that takes none."""
 
 
 @dataclass(frozen=True, slots=True)
 class FaultContext:
-    """What the functions of a kind work with: the fault, its parameters, and the cluster at the time ``now``."""
+    """What the start and end functions of a fault receive: the fault, its parameters, and the cluster at ``now``."""
 
     fault: Fault
-    parameters: Any  # an object of the kind's ``parameters``
+    parameters: Any  # an instance of the fault type's ``parameters`` class
     components: Components
     now: float
 
@@ -37,23 +37,32 @@ Check = Callable[[ClusterState, Fault, Any, Sequence[int]], tuple[str, str] | No
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultKind:
-    """One kind of fault, by Chaos Mesh's ``kind`` and ``action``.
+    """One fault type, identified by Chaos Mesh's ``kind`` and ``action``.
 
-    ``begin`` and ``end`` act on the row of one target, or, with ``together``, on the rows of all; a kind without an
-    ``end`` happens once, unless ``lasting`` gives it one for a fault with a duration. ``by_operator``: a request to the
-    API server, which has to answer; ``only_deletes``: it begins without a put to etcd, unlike the deletion of a pod,
-    which is graceful.
-
-    ``begins`` and ``ends`` are what reports say, nothing where that is empty: a plain phrase after the targets ``{t}``,
-    with the ``{amount}`` of a degradation; ``remark`` adds to ``begins`` what the parameters say.
-
-    ``parameters`` is a dataclass of fields that ``spec`` declares. ``check`` looks at what they mean for the rows of
-    the targets that are known before the run, and returns a field of the fault and what is wrong with it.
+    Attributes
+    ----------
+    begin, end
+        Called with the row of each target, or once with all rows if ``together`` is set. A type without ``end`` is
+        instantaneous.
+    lasting
+        Returns a variant of the type that has an ``end``, for a fault that is given a duration.
+    by_operator
+        The fault is a request to the API server, so it waits until that is up.
+    only_deletes
+        Starting it needs no put to etcd. A graceful pod deletion does need one.
+    begins, ends, remark
+        Message templates for reports; empty for no message. ``{t}`` stands for the targets and ``{amount}`` for the
+        size of a degradation. ``remark`` returns a suffix for ``begins`` from the parameters.
+    parameters
+        A dataclass whose fields are declared with ``spec``.
+    check
+        Validates the parameters against the target rows that are known before the run. Returns the offending field
+        and the problem, or None.
     """
 
     kind: str
     action: str
-    aliases: tuple[str, ...] = ()  # names that krkn and Litmus give the action
+    aliases: tuple[str, ...] = ()  # the action's names in krkn and Litmus
     targets: Targets
     effect: Effect
     by_operator: bool = False
@@ -67,10 +76,10 @@ class FaultKind:
     end: Action | None = None
     lasting: "Callable[[FaultKind, ClusterState, Any], FaultKind] | None" = None
     together: bool = False
-    without_targets: bool = False  # with ``together``: it begins and ends even where nothing is selected now
+    without_targets: bool = False  # with ``together``: start and end even if nothing is selected
 
     def groups(self, rows: Sequence[int]) -> list[Any]:
-        """What ``begin`` and ``end`` are called with, one after the other."""
+        """Return the arguments for successive calls of ``begin`` or ``end``: each row, or one tuple of all."""
         if self.together:
             return [tuple(rows)] if rows or self.without_targets else []
         return list(rows)

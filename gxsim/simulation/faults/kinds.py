@@ -1,4 +1,4 @@
-"""Every kind of fault, by Chaos Mesh's kind and action, or by the name that another tool gives the action."""
+"""The registry of fault types, by Chaos Mesh kind and action, or by another tool's name for the action."""
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import nearest_name, unknown_name
@@ -14,7 +14,7 @@ from gxsim.simulation.faults import pods as fault_pods
 from gxsim.simulation.faults.kind import FaultKind
 
 WORKFLOW = "Workflow"
-STEPS = ("serial", "parallel", "suspend")  # its actions
+STEPS = ("serial", "parallel", "suspend")  # the actions of a Workflow
 
 _KINDS = (
     *fault_nodes.KINDS,
@@ -33,21 +33,23 @@ ALIASES = {alias: kind.action for kind in _KINDS for alias in kind.aliases}
 
 
 def kind_of(fault: Fault, path: str) -> FaultKind:
-    """The kind of *fault*; raises ScenarioError for an unknown kind or action."""
+    """Look up the type of *fault*. Raise ScenarioError at *path* for an unknown kind or action."""
     kinds = sorted({WORKFLOW, *(kind for kind, _ in FAULTS)})
     if fault.kind not in kinds:
         raise ScenarioError(f"{path}.kind", f"unknown kind {fault.kind!r}; {unknown_name(fault.kind, kinds)}")
     action = ALIASES.get(fault.action, fault.action)
     if (fault.kind, action) not in FAULTS:
-        own = [a for k, a in FAULTS if k == fault.kind] or list(STEPS)
-        hint = unknown_name(fault.action, own)
-        if not nearest_name(fault.action, own):  # a name of another tool may be nearer
-            hint = unknown_name(fault.action, [*own, *(a for a, to in ALIASES.items() if (fault.kind, to) in FAULTS)])
+        actions = [a for k, a in FAULTS if k == fault.kind] or list(STEPS)
+        hint = unknown_name(fault.action, actions)
+        if not nearest_name(fault.action, actions):  # an alias from another tool may be closer
+            hint = unknown_name(
+                fault.action, [*actions, *(a for a, to in ALIASES.items() if (fault.kind, to) in FAULTS)]
+            )
         raise ScenarioError(f"{path}.action", f"unknown action {fault.action!r}; {hint}")
     return FAULTS[fault.kind, action]
 
 
 def lasts(fault: Fault) -> bool:
-    """Whether *fault*, whose kind is known, is one that begins and ends; a pod is deleted at one moment."""
+    """Return True if the type of *fault* has a start and an end, and False if it is instantaneous like a pod kill."""
     kind = FAULTS.get((fault.kind, ALIASES.get(fault.action, fault.action)))
     return kind is not None and kind.end is not None

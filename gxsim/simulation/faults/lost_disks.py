@@ -1,4 +1,4 @@
-"""Faults that take the disks of a node: it is gone for good, or comes back empty under its old name."""
+"""Faults that destroy a node's disks: the node is terminated, or is reinstalled empty under its old name."""
 
 from dataclasses import dataclass, replace
 
@@ -19,7 +19,7 @@ from gxsim.simulation.raft.lost_voters import EMPTIED, VOTER_LOST
 
 
 def lose_node(context: FaultContext, node: int) -> None:
-    """The host is gone for good and its disks with it: the volumes on it are lost."""
+    """Stop *node* permanently and mark the volumes on its disks as lost."""
     stop_node(context, node)
     if context.state.nodes[node].goes_with_instance:
         context.state.records.take(GoneInstances).nodes.add(node)
@@ -27,6 +27,7 @@ def lose_node(context: FaultContext, node: int) -> None:
 
 
 def _lose_volumes(context: FaultContext, node: int, *, comes_back: bool) -> None:
+    """Mark the volumes on *node* as lost. If the node *comes_back*, record whether each then mounts empty."""
     state, name = context.state, context.state.nodes[node].name
     for volume in state.storage.volumes.values():
         if node in disk_nodes(state, volume):
@@ -47,7 +48,7 @@ class Reinstall:
 
 
 def empty_node(context: FaultContext, node: int) -> None:
-    """The host stops, and its volumes, directories, images and logs are erased."""
+    """Stop *node* and erase its volumes, directories, images and logs."""
     state, components = context.state, context.components
     stop_node(context, node)
     state.records.take(LostDisks).reinstalls[node] += 1
@@ -63,7 +64,7 @@ def empty_node(context: FaultContext, node: int) -> None:
 
 
 def join_again(context: FaultContext, node: int) -> None:
-    """The node joins under its old name. Its member of etcd has no log, and votes only if it is added anew."""
+    """Bring *node* back under its old name. Its etcd member has no log, and votes only if it is re-added."""
     components, state = context.components, context.state
     if node in components.etcd:
         group = components.etcd_group

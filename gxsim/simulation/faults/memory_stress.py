@@ -14,7 +14,7 @@ from gxsim.simulation.faults.targets import selects_pods
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemoryStress:
-    """Chaos Mesh's names."""
+    """The parameters, named as in Chaos Mesh."""
 
     size_bytes: float = spec(doc="Amount of memory to allocate, such as 512Mi")
     time_s: float = spec(0.0, doc="Time to reach the full size. 0 allocates it at once", ge=0)
@@ -24,7 +24,7 @@ class MemoryStress:
 
 
 def stress_memory(context: FaultContext, row: int) -> None:
-    """A pod takes more memory, again after each start of its containers; or a process of the node's host does."""
+    """Add memory load to the pod in *row*, again after each container start, or to the host of a node row."""
     fault, parameters, memory = context.fault, context.parameters, context.components.memory
     stress = Stress(
         begins_s=context.now,
@@ -49,12 +49,12 @@ def relieve_memory(context: FaultContext, row: int) -> None:
 
 
 def _level(fault: Fault) -> LevelKey:
-    """``("memory-stress", "leak")``: a level of the Timeline, in bytes."""
+    """Return the key of the Timeline level with the stress size in bytes, such as ``("memory-stress", "leak")``."""
     return fault.action, fault.name
 
 
 def check_process(_: ClusterState, fault: Fault, parameters: MemoryStress, __: Sequence[int]) -> tuple[str, str] | None:
-    """Only a process on a node has an oomScoreAdj of its own."""
+    """Return the offending field and the problem if oomScoreAdj is set for pod targets; else None."""
     if parameters.oom_score_adj is not None and selects_pods(fault.selector):
         return "parameters.oomScoreAdj", "only valid for node targets; the kubelet sets it for pods"
     return None

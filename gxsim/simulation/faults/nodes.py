@@ -1,4 +1,4 @@
-"""Faults of nodes, and what operators do to nodes."""
+"""Node failures, and operator actions on nodes such as cordon, drain and taint."""
 
 from dataclasses import dataclass, replace
 
@@ -13,7 +13,7 @@ from gxsim.simulation.faults.kind import FaultContext, FaultKind
 
 
 def stop_node(context: FaultContext, node: int) -> None:
-    """The host is gone: its containers are dead, and the control plane does not know it yet."""
+    """Stop the host of *node* and kill its containers. The control plane notices only later."""
     state = context.state
     state.fail(node)
     for pod in np.flatnonzero(state.pod_running & (state.pod_node == node)):
@@ -21,7 +21,7 @@ def stop_node(context: FaultContext, node: int) -> None:
 
 
 def reboot_node(context: FaultContext, node: int) -> None:
-    """The host goes down as planned, so that its kubelet may end the pods first."""
+    """Stop *node* after a graceful node shutdown, in which the kubelet may terminate the pods first."""
     context.components.kubelets.shut_down(context.state, node, context.now)
     stop_node(context, node)
 
@@ -47,7 +47,7 @@ def uncordon(context: FaultContext, node: int) -> None:
 
 
 def drain(context: FaultContext, node: int) -> None:
-    """kubectl drain: cordon, then evict every pod that is not a DaemonSet's."""
+    """Cordon *node* and start evicting all its pods except those of DaemonSets, like kubectl drain."""
     context.state.cordon(node)
     context.components.evictions.drain(context.state, node, context.now)
 

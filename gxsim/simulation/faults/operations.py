@@ -1,4 +1,4 @@
-"""What operators do to the objects of a cluster while a scenario runs."""
+"""Operator actions during a scenario: kubectl apply, scale, rollout restart and undo, forced deletion and quotas."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -37,13 +37,16 @@ class Scale:
 
 
 def scale_workload(context: FaultContext, owner: int) -> None:
-    """kubectl scale; an autoscaler brings the replicas back within its bounds, here at once."""
-    state, asked = context.state, context.parameters.replicas
+    """Scale the workload in row *owner*, like kubectl scale.
+
+    An HPA clamps the replicas to its bounds at once. A real HPA does so at its next sync, within 15 s.
+    """
+    state, requested = context.state, context.parameters.replicas
     key = state.owners[owner].workload.full_key
     autoscaler = {autoscaler.target: autoscaler for autoscaler in state.cluster.autoscalers}.get(key)
-    replicas = autoscaler.replicas(asked, 0) if autoscaler else asked
-    if autoscaler and replicas != asked:
-        state.emit(rescale_event(autoscaler, replicas, out_of_bounds(autoscaler, asked), context.now))
+    replicas = autoscaler.replicas(requested, 0) if autoscaler else requested
+    if autoscaler and replicas != requested:
+        state.emit(rescale_event(autoscaler, replicas, out_of_bounds(autoscaler, requested), context.now))
     before = state.owners[owner].replicas
     state.scale(owner, replicas)
     _record_resize(context, owner, before)
@@ -64,13 +67,14 @@ class Rollout:
     )
 
     def remark(self) -> str:
+        """Return the suffix that describes a bad release in the fault's message; "" otherwise."""
         return {CRASH: "; the new pods crash", NEVER_READY: "; the new pods never become Ready"}.get(
             self.new_pods or "", ""
         )
 
 
 def restart_rollout(context: FaultContext, owner: int) -> None:
-    """kubectl rollout restart: the same template with another annotation, so with another hash."""
+    """Roll out the same template with a new ``restartedAt`` annotation, like kubectl rollout restart."""
     template, releases = context.state.owners[owner].template, context.state.records.take(BadRevisions).releases
     new_pods = context.parameters.new_pods or releases.get(present_revision(context.state, owner))
     stamp = {RESTARTED_AT: f"{context.now:g}"}
@@ -79,18 +83,18 @@ def restart_rollout(context: FaultContext, owner: int) -> None:
 
 
 def _release(state: ClusterState, owner: int, new_pods: str | None) -> None:
-    """Take note of what the pods of the present template of *owner* do, if that is stated."""
+    """Record how pods of the current template of *owner* behave, if *new_pods* is configured."""
     if new_pods is not None:
         state.records.take(BadRevisions).releases[present_revision(state, owner)] = new_pods
 
 
 def undo_rollout(context: FaultContext, owner: int) -> None:
-    """kubectl rollout undo: back to the template of the revision before the present one, if it is kept."""
+    """Roll *owner* back to its previous revision, like kubectl rollout undo."""
     roll_back(context.state, owner, context.now)
 
 
 def roll_back(state: ClusterState, owner: int, now: float) -> None:
-    """Give *owner* its earlier template, or leave an Event if none is kept."""
+    """Give *owner* its previous template, or emit an Event if there is none."""
     controller, template = state.owners[owner], _earlier_template(state, owner)
     if template is None:
         name, message = controller.key, "no previous revision exists"
@@ -100,7 +104,7 @@ def roll_back(state: ClusterState, owner: int, now: float) -> None:
 
 
 def _earlier_template(state: ClusterState, owner: int) -> PodTemplate | None:
-    """That of a Deployment's newest ReplicaSet that is not the current one; of others, that before the last rollout."""
+    """Return the previous template of *owner*, or None. For a Deployment, it is the newest old ReplicaSet's."""
     if state.owners[owner].kind != "Deployment":
         return state.records.take(EarlierTemplates).templates.get(owner)
     current = template_hash(state.owners[owner].template)
@@ -125,9 +129,12 @@ class ForceDelete:
         "new pods start empty",
     )
 
+    def remark(self) -> str:
+        return ", along with their PVCs and pods waiting for a lost volume" if self.claims else ""
+
 
 def force_delete(context: FaultContext, owner: int) -> None:
-    """kubectl delete pod --force of the pods of *owner* on nodes that are not Ready, also of those that terminate."""
+    """Force-delete the pods of *owner* on NotReady nodes, including Terminating ones, and optionally their PVCs."""
     state = context.state
     is_stranded = state.pod_exists & np.isin(state.pod_node, np.flatnonzero(state.node_ready != READY))
     for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (roots(state) == owner)).tolist():
@@ -136,10 +143,10 @@ def force_delete(context: FaultContext, owner: int) -> None:
         template = state.templates[state.pod_template[pod]]
         delete_pod(state, pod, context.now, 0.0)
         keys = template.lasting_claim_keys if context.parameters.claims else []
-        for claim in (state.storage.claims[key] for key in keys if key in state.storage.claims):
-            state.storage.release_claim(claim.key)
-            state.records.take(LostDisks).replace_claim(claim.key, context.now)
-            state.storage.put_claim(replace(claim, volume="", bound=False, selected_node="", lost=False, uid=""))
+        for pvc in (state.storage.claims[key] for key in keys if key in state.storage.claims):
+            state.storage.release_claim(pvc.key)
+            state.records.take(LostDisks).replace_claim(pvc.key, context.now)
+            state.storage.put_claim(replace(pvc, volume="", bound=False, selected_node="", lost=False, uid=""))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -152,7 +159,7 @@ class Quota:
 
 
 def set_quota(context: FaultContext, _: int) -> None:
-    """Write the bounds of a ResourceQuota."""
+    """Create or update the hard limits of a ResourceQuota."""
     quota = context.parameters
     context.components.admission.set_quota(quota.namespace, quota.name, quota.hard)
 
@@ -170,14 +177,14 @@ class Apply(Rollout):
 
 
 def apply_manifests(context: FaultContext, _: int) -> None:
-    """kubectl apply: policies, Services and budgets, then claims, workloads and pods are created or changed."""
+    """Apply a file like kubectl apply: first policies, Services and PDBs, then PVCs, workloads and pods."""
     state, admission = context.state, context.components.admission
     objects = state.cluster.later_manifests[context.parameters.file]
     apply_policies(context.components, objects)
-    for claim in objects.claims:
-        if claim.key not in state.storage.claims:
-            with _reported(context, "PersistentVolumeClaim", claim.key):
-                admission.create_claim(state, claim)
+    for pvc in objects.claims:
+        if pvc.key not in state.storage.claims:
+            with _reported(context, "PersistentVolumeClaim", pvc.key):
+                admission.create_claim(state, pvc)
     _delete_balancers(state, objects)
     _apply_workloads(context, objects)
     present = {state.pod_key(pod) for pod in np.flatnonzero(state.pod_exists).tolist()} if objects.pods else ()
@@ -189,10 +196,14 @@ def apply_manifests(context: FaultContext, _: int) -> None:
 
 
 def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
-    """*kind* with an end, where its file has what can be taken back: network policies, or labels of a namespace."""
+    """Return *kind* with an end if the file has revertible changes: NetworkPolicies or namespace labels."""
     objects = state.cluster.later_manifests[parameters.file]
-    others = (state.cluster, *state.cluster.later_manifests.values())
-    relabels = any(one.namespaces.get(name, own) != own for one in others for name, own in objects.namespaces.items())
+    clusters = (state.cluster, *state.cluster.later_manifests.values())
+    relabels = any(
+        cluster.namespaces.get(name, labels) != labels
+        for cluster in clusters
+        for name, labels in objects.namespaces.items()
+    )
     if not (objects.network_policies or relabels):
         return kind
     ends = "the applied network policies and namespace labels are reverted"
@@ -220,7 +231,7 @@ class DeletePolicy:
 
 
 def delete_policy(context: FaultContext, _: int) -> None:
-    """kubectl delete of a network policy of any kind, if it is there."""
+    """Delete the named network policy, of any kind, if it exists."""
     named = (policy for policy in context.state.cluster.network_policies if policy.key == context.parameters.name)
     restore(context.state, Replaced(dict.fromkeys(policy.title for policy in named), {}))
 
@@ -229,27 +240,27 @@ def _check_policy(
     state: ClusterState, fault: Fault, policy: DeletePolicy, rows: Sequence[int]
 ) -> tuple[str, str] | None:
     clusters = (state.cluster, *state.cluster.later_manifests.values())
-    known = sorted({one.key for cluster in clusters for one in cluster.network_policies})
+    known = sorted({existing.key for cluster in clusters for existing in cluster.network_policies})
     problem = f"network policy {policy.name!r} not found; {unknown_name(policy.name, known)}"
     return None if policy.name in known else ("parameters.name", problem)
 
 
 def apply_policies(components: Components, objects: Cluster) -> None:
-    """Create or change the policies, Services and budgets of *objects*."""
+    """Create or update the policies, Services and PDBs in *objects*."""
     state = components.state
-    for budget in objects.disruption_budgets:
-        if _spec(budget) not in map(_spec, state.cluster.disruption_budgets):
-            components.budgets.outdate(budget)
+    for pdb in objects.disruption_budgets:
+        if _spec(pdb) not in map(_spec, state.cluster.disruption_budgets):
+            components.budgets.outdate(pdb)
     store_objects(state, objects)
     components.admission.follow_policies(state, objects)
 
 
-def _spec(budget: PodDisruptionBudget) -> PodDisruptionBudget:
-    return replace(budget, disruptions_allowed=0, owner=None, source="")
+def _spec(pdb: PodDisruptionBudget) -> PodDisruptionBudget:
+    return replace(pdb, disruptions_allowed=0, owner=None, source="")
 
 
 def _delete_balancers(state: ClusterState, objects: Cluster) -> None:
-    """Delete the DaemonSets that ServiceLB of K3s has for Services of *objects* that are no LoadBalancer any more."""
+    """Delete the K3s ServiceLB DaemonSets of the Services in *objects* that are no longer LoadBalancers."""
     plain = {(service.namespace, service.name) for service in objects.services if service.type != "LoadBalancer"}
     for row, owner in enumerate(state.owners):
         if owner.kind == "DaemonSet" and not owner.deleted and served_by(owner.template.labels) in plain:
@@ -257,7 +268,7 @@ def _delete_balancers(state: ClusterState, objects: Cluster) -> None:
 
 
 def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
-    """Create or change the workloads of *objects*; they and the targets of its autoscalers get replicas in bounds."""
+    """Create or update the workloads in *objects*, keeping replicas within the bounds of their HPAs."""
     state = context.state
     owners = enumerate(state.owners)
     rows = {owner.workload.full_key: row for row, owner in owners if owner.parent == NO_OWNER and not owner.deleted}
@@ -284,11 +295,11 @@ def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
 
 
 def update_workload(state: ClusterState, owner: int, workload: Workload, defaults: AdmissionContext) -> None:
-    """Let *owner* be as *workload* says; its pods stay if their template differs by a restart or *defaults* at most."""
+    """Update *owner* to *workload*. No rollout starts if the template differs only by a restart or *defaults*."""
     template = state.owners[owner].template
-    own = {name: value for name, value in template.annotations.items() if name != RESTARTED_AT}
+    annotations = {name: value for name, value in template.annotations.items() if name != RESTARTED_AT}
     stamp = {name: value for name, value in workload.template.annotations.items() if name == RESTARTED_AT}
-    unstamped = replace(template, annotations=own | stamp)
+    unstamped = replace(template, annotations=annotations | stamp)
     if unstamped.is_written_like(workload.template) or is_written_alike(unstamped, workload.template, defaults):
         workload = replace(workload, template=template)
     else:
@@ -298,11 +309,11 @@ def update_workload(state: ClusterState, owner: int, workload: Workload, default
 
 @contextmanager
 def _reported(context: FaultContext, kind: str, name: str) -> Iterator[None]:
-    """Leave an Event where the API server refuses to create an object."""
+    """Turn an admission rejection inside the block into a FailedCreate Event."""
     try:
         yield
-    except Refused as refusal:
-        context.state.emit(Event(context.now, kind, name, "FailedCreate", str(refusal), denial=refusal.denial))
+    except Refused as rejection:
+        context.state.emit(Event(context.now, kind, name, "FailedCreate", str(rejection), denial=rejection.denial))
 
 
 def _check_file(state: ClusterState, fault: Fault, parameters: Apply, rows: Sequence[int]) -> tuple[str, str] | None:
@@ -377,7 +388,7 @@ KINDS = (
         by_operator=True,
         begins="{t}: pods on NotReady nodes force-deleted",
         parameters=ForceDelete,
-        remark=lambda parameters: ", along with their PVCs and pods waiting for a lost volume" * parameters.claims,
+        remark=ForceDelete.remark,
         begin=force_delete,
     ),
     FaultKind(

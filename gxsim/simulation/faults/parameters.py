@@ -1,4 +1,4 @@
-"""The parameters of a fault, read as the dataclass that its kind declares."""
+"""Parse the parameters of a fault into the dataclass that its type declares."""
 
 import dataclasses
 import typing
@@ -17,16 +17,16 @@ from gxsim.simulation.faults.kinds import kind_of
 
 
 class _Parameters(Document):
-    """Parameters of a Fault, whose file is not known here: errors begin with the path of the fault."""
+    """The parameters of a Fault as a document. The file is unknown here, so errors start with the fault's path."""
 
     def error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
         return ScenarioError(".".join(filter(None, [self.file, dotted_path(path)])), problem)
 
 
 def read_parameters(kind: FaultKind, fault: Fault, path: str) -> Any:
-    """The object of ``kind.parameters`` that *fault* at *path* describes; numbers may be written as text.
+    """Parse the parameters of *fault* into an instance of ``kind.parameters``. Numbers may be quoted.
 
-    Raises ScenarioError for a parameter that is missing, unknown or not understood.
+    Raise ScenarioError at *path* for a missing, unknown or invalid parameter.
     """
     fields = {file_name(field.name, field.metadata["name"]): field for field in dataclasses.fields(kind.parameters)}
     hints = typing.get_type_hints(kind.parameters)
@@ -47,9 +47,9 @@ def read_parameters(kind: FaultKind, fault: Fault, path: str) -> Any:
 def parameters_without_effect(
     faults: Sequence[Fault], document: Document, path: Sequence[str | int] = ("faults",)
 ) -> Iterator[Note]:
-    """A note for each parameter of *faults*, and each duration, that changes nothing; they stand at *path* of the spec.
+    """Yield a note for each parameter or duration in *faults* that has no effect.
 
-    A fault that a run would refuse has none.
+    *path* locates *faults* in the spec of *document*. Invalid faults are skipped.
     """
     for index, fault in enumerate(faults):
         yield from parameters_without_effect(fault.steps, document, (*path, index, "steps"))
@@ -60,15 +60,15 @@ def parameters_without_effect(
             continue
         for name in ("duration_s", "mttr_s") if kind.end is None and kind.lasting is None else ():
             if getattr(fault, name) is not None:
-                place = (*path, index, file_name(name))
-                source = document.at(("spec", *place))
+                field_path = (*path, index, file_name(name))
+                source = document.at(("spec", *field_path))
                 reason = f"{kind.action} is instantaneous"
-                yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
+                yield Note(category=NO_EFFECT, subject=dotted_path(field_path), reason=reason, source=source)
         yield from notes_without_effect(document, parameters, (*path, index, "parameters"))
 
 
 def _unquoted(value: Any, hint: Any) -> Any:
-    """*value* as text where the field takes text, and a number or truth value that is written as text as such."""
+    """Coerce *value* to the type *hint*: text, a boolean or a number. Return it unchanged if that fails."""
     hints = typing.get_args(hint) or (hint,)
     if str in hints:
         return str(value)

@@ -41,9 +41,9 @@ class PodFailure:
 
 
 def break_pod(context: FaultContext, pod: int) -> None:
-    """Its containers run another image until the end of the fault, so no restart brings the application back.
+    """Make *pod* stop serving until the fault ends. Restarts do not help.
 
-    That is what Chaos Mesh does (controllers/chaosimpl/podchaos/podfailure/impl.go).
+    Chaos Mesh does this by replacing the container images (controllers/chaosimpl/podchaos/podfailure/impl.go).
     """
     context.state.stall(pod, broken=True)
     if context.parameters.successors:
@@ -51,7 +51,7 @@ def break_pod(context: FaultContext, pod: int) -> None:
 
 
 def mend_pod(context: FaultContext, pod: int) -> None:
-    """The pod has its own image again, and starts at once: the back-off after crashes is that of another container.
+    """Restore the image of *pod*, which then starts at once because the new container has no crash back-off.
 
     Source: getStableKey in kubernetes pkg/kubelet/kuberuntime/helpers.go.
     """
@@ -72,7 +72,7 @@ class CrashLoop:
 
 
 def loop_pods(context: FaultContext, pods: Sequence[int]) -> None:
-    """Let *pods* crash, and all that are made from their templates where the fault is about these."""
+    """Make *pods* crash-loop. If the fault selects whole workloads, new pods of their templates do too."""
     state, loop = context.state, CrashingPods(after_s=context.parameters.after_seconds)
     if context.parameters.successors and _selects_templates(context.fault):
         loop.revisions.update(present_revision(state, owner) for owner in owners_of(state, context.fault.selector))
@@ -89,7 +89,7 @@ def unloop_pods(context: FaultContext, _: Sequence[int]) -> None:
 
 
 def _selects_templates(fault: Fault) -> bool:
-    """Whether *fault* means all pods of some workloads, whatever their names and nodes."""
+    """Return True if *fault* selects all pods of some workloads, regardless of pod names and nodes."""
     selector = fault.selector
     is_narrow = selector.pods or selector.nodes or selector.node_selectors or selector.field_selectors
     return fault.mode == "all" and selects_pods(selector) and not is_narrow

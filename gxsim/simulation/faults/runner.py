@@ -1,4 +1,4 @@
-"""Faults on the clock: when each begins and ends, and workflows that string them together."""
+"""Start and end faults at their scheduled times, and run workflows of faults."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -17,11 +17,11 @@ from gxsim.simulation.faults.kind import FaultContext, FaultKind
 from gxsim.simulation.faults.schedule import occurrence
 from gxsim.util.rng import NO_OBJECT, Streams
 
-ASK_AGAIN_S = 5.0  # pause of an operator, or of a chaos tool, whose request failed
+ASK_AGAIN_S = 5.0  # how long an operator or chaos tool waits after a failed request
 
 
 class Faults:
-    """Begins and ends the faults of a run. What is open or due is in the state, so that another run can go on."""
+    """Starts and ends the faults of a run. Active and pending faults are in the state, so a copy can resume them."""
 
     def __init__(
         self,
@@ -34,15 +34,15 @@ class Faults:
         settle: Callable[[], None],
         domains: Sequence[FailureDomain] = (),
     ):
-        """*settle* lets the controllers act on what a fault has changed."""
+        """Validate *faults*. *settle* is called after each change, so that the controllers react."""
         self.env, self.components, self.state = env, components, components.state
         self.streams, self.timeline, self.settle = streams, timeline, settle
         self.injections = {injection.fault.name: injection for injection in injections(self.state, faults, domains)}
         self.runs = self.state.records.take(FaultRuns)
 
     def start(self) -> None:
-        """Let come what the state has open or due, in the order in which it was entered, and plan new faults."""
-        for key, run in sorted(self.runs.by_key.items(), key=lambda item: item[1].turn):
+        """Resume the state's active and pending faults in their original order, and schedule the new ones."""
+        for key, run in sorted(self.runs.by_key.items(), key=lambda entry: entry[1].turn):
             if math.isfinite(run.due_s) and key[0] not in self.injections:
                 raise InvariantError(f"fault {key[0]!r} is active in the state but unknown to this run")
             self._await(key, run)
@@ -53,7 +53,7 @@ class Faults:
                     self._plan(key, 0, 0.0)
 
     def _plan(self, key: Key, count: int, over_s: float) -> None:
-        """Enter the next occurrence, if there is one."""
+        """Schedule occurrence number *count* of the fault *key*, if any. The previous one ended at *over_s*."""
         self.runs.by_key.pop(key, None)
         injection = self.injections[str(key[0])].at(key)
         draw_key = injection.draw_key(self.state, injection.rows[0]) if len(key) > 1 else NO_OBJECT
@@ -77,9 +77,9 @@ class Faults:
             timeout.callbacks.append(lambda _: self._act(key, run))
 
     def _act(self, key: Key, run: FaultRun) -> None:
-        """Begin what is due, or end what is open.
+        """Start the fault *key* if it is pending, or end it if it is active.
 
-        An operator, or a chaos tool, asks again while no API server answers.
+        An operator action is retried while the API server is down.
         """
         injection, now = self.injections[str(key[0])].at(key), float(self.env.now)
         if injection.kind is None:
@@ -109,7 +109,7 @@ class Faults:
         run.open = True
         self._set_due(key, run, math.inf if run.duration_s is None else now + run.duration_s)
         if run.duration_s is None and self._is_step(key):
-            self._step_over(key[:-1])  # the workflow goes on while this lasts
+            self._step_over(key[:-1])  # the workflow continues while this fault stays active
 
     def _end(self, key: Key, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
         assert kind.end is not None
@@ -121,7 +121,7 @@ class Faults:
         self._over(key, run)
 
     def _over(self, key: Key, run: FaultRun) -> None:
-        """Go on with the workflow of a step, or plan the next occurrence."""
+        """Continue the workflow of a finished step, or schedule the next occurrence of a finished fault."""
         if self._is_step(key):
             del self.runs.by_key[key]
             self._step_over(key[:-1])
@@ -129,7 +129,7 @@ class Faults:
             self._plan(key, run.count + 1, float(self.env.now))
 
     def _record(self, injection: Injection, kind: FaultKind, targets: Sequence[int], *, begins: bool) -> None:
-        """Tell the Timeline at which objects a fault begins or ends."""
+        """Add the start or end of a fault on the rows *targets* to the Timeline."""
         state = self.state
         names: dict[str, Callable[[int], str]] = {
             "nodes": lambda row: state.nodes[row].name,
@@ -157,7 +157,7 @@ class Faults:
         return len(key) > 1 and self.injections[str(key[0])].kind is None
 
     def _act_workflow(self, key: Key, run: FaultRun, workflow: Injection) -> None:
-        """Take the steps of a workflow one after another, or all at once; a pause has none."""
+        """Start the first or all steps of *workflow*, or start or finish a ``suspend`` pause."""
         if run.open:
             self._over(key, run)
             return
@@ -170,7 +170,7 @@ class Faults:
             self._begin_step(key, run, workflow, i)
 
     def _begin_step(self, key: Key, run: FaultRun, workflow: Injection, i: int) -> None:
-        """Enter a step; its ``at`` counts from its turn."""
+        """Schedule step *i* of *workflow*. Its ``at`` is relative to now."""
         step = workflow.steps[i].fault
         due_s = float(self.env.now) + step.at_s
         self._enter((*key, i), FaultRun(due_s=due_s, duration_s=step.duration_s, count=run.count))

@@ -1,4 +1,4 @@
-"""When a fault happens, whatever the fault is."""
+"""Compute when a fault occurs: once, on a schedule, from a trace, or at random by MTBF and MTTR."""
 
 import math
 from typing import NamedTuple
@@ -7,22 +7,22 @@ from gxsim.errors import ScenarioError
 from gxsim.model.spec.fault import Fault
 from gxsim.util.rng import Streams
 
-Trace = tuple[tuple[float, float], ...]  # begin and duration of each occurrence
+Trace = tuple[tuple[float, float], ...]  # the start time and duration of each occurrence
 
 
 class Occurrence(NamedTuple):
-    """When a fault begins, and how long it lasts; None: for ever."""
+    """When a fault starts and how long it lasts. A duration of None is permanent."""
 
     begin_s: float
     duration_s: float | None
 
 
 def check_times(fault: Fault, path: str) -> None:
-    """Raise ScenarioError where *fault* says twice when it happens, or says what nothing would read."""
+    """Raise ScenarioError if the timing fields of *fault* conflict, are unused or are invalid."""
     fields = {"trace": bool(fault.trace or fault.trace_file), "mtbf": fault.mtbf_s, "schedule": fault.schedule_s}
-    stated = [name for name, value in fields.items() if value]
-    if len(stated) > 1:
-        raise ScenarioError(f"{path}.{stated[1]}", f"conflicts with {stated[0]}; set only one of them")
+    configured = [name for name, value in fields.items() if value]
+    if len(configured) > 1:
+        raise ScenarioError(f"{path}.{configured[1]}", f"conflicts with {configured[0]}; set only one of them")
     if fault.mttr_s is not None and fault.mtbf_s is None:
         raise ScenarioError(f"{path}.mttr", "requires mtbf; add mtbf, or use duration instead")
     for i, moment in enumerate(fault.trace):
@@ -32,9 +32,10 @@ def check_times(fault: Fault, path: str) -> None:
 
 
 def occurrence(fault: Fault, count: int, over_s: float, streams: Streams, key: int) -> Occurrence | None:
-    """The occurrence of *fault* after *count* others, the last of which was over at *over_s*; None after the last one.
+    """Return occurrence number *count* (from 0) of *fault*, or None if there are no more.
 
-    Its trace is in order. Random times are drawn for the object with this *key*, or for the fault as a whole.
+    The previous occurrence ended at *over_s*. A trace must be sorted. Random times are drawn for *key*, which
+    identifies one target or the fault as a whole.
     """
     if fault.trace:
         if count >= len(fault.trace):
@@ -50,7 +51,7 @@ def occurrence(fault: Fault, count: int, over_s: float, streams: Streams, key: i
 
 
 def united(trace: Trace) -> Trace:
-    """The times of *trace*, in order, with those that overlap as one: for a fault that always has the same targets."""
+    """Merge the overlapping occurrences of a sorted *trace*, for a fault that always hits the same targets."""
     result: list[tuple[float, float]] = []
     for begin_s, duration_s in trace:
         last_s = sum(result[-1]) if result else -1.0
@@ -62,7 +63,7 @@ def united(trace: Trace) -> Trace:
 
 
 def side_by_side(trace: Trace) -> list[Trace]:
-    """The times of *trace*, in order, as traces without overlaps: for a fault that has other targets each time."""
+    """Split a sorted *trace* into traces without overlaps, for a fault that picks new targets each time."""
     result: list[list[tuple[float, float]]] = []
     for moment in trace:
         free = next((times for times in result if sum(times[-1]) <= moment[0]), None)
@@ -73,9 +74,9 @@ def side_by_side(trace: Trace) -> list[Trace]:
 
 
 def _random(fault: Fault, mtbf_s: float, count: int, over_s: float, streams: Streams, key: int) -> Occurrence:
-    """Exponential times to failure and to repair; a fixed ``duration`` stands for a missing ``mttr``.
+    """Draw exponential times to failure and to repair. Without ``mttr``, the fixed ``duration`` applies.
 
-    Each has a purpose of its own, so that variants that differ in the repair only meet the same times to failure.
+    The two use separate random streams, so variants that differ only in repair time get the same times to failure.
     """
     works_s, repair_s = (
         -math.log1p(-streams.draw_one(f"faults/{fault.name}/{purpose}", key, count)) * mean_s

@@ -1,4 +1,4 @@
-"""The targets of a fault: nodes and pods by selector, and how many of them by mode."""
+"""Resolve the targets of a fault: its selector picks nodes or pods, and its mode picks how many."""
 
 import math
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ from gxsim.util.rng import Streams
 
 
 def nodes_of(state: ClusterState, selector: FaultSelector) -> list[int]:
-    """Rows of the nodes that the selector's ``nodes``, ``nodeSelectors`` and ``fieldSelectors`` select."""
+    """Return the rows of the nodes that match the selector's ``nodes``, ``nodeSelectors`` and ``fieldSelectors``."""
     names = set(selector.nodes)
     name = selector.field_selectors.get("metadata.name")
     return [
@@ -32,15 +32,15 @@ def nodes_of(state: ClusterState, selector: FaultSelector) -> list[int]:
 
 
 def selects_pods(selector: FaultSelector) -> bool:
-    """Whether it selects pods rather than nodes: it names something that only pods have."""
-    of_pods = (selector.namespaces, selector.label_selectors, selector.expression_selectors, selector.pods)
-    return any(of_pods) or bool(selector.workloads or selector.field_selectors.keys() - {"metadata.name"})
+    """Return True if *selector* targets pods rather than nodes, because it uses a field that only pods have."""
+    pod_fields = (selector.namespaces, selector.label_selectors, selector.expression_selectors, selector.pods)
+    return any(pod_fields) or bool(selector.workloads or selector.field_selectors.keys() - {"metadata.name"})
 
 
 def pods_of(state: ClusterState, selector: FaultSelector, templates: list[bool] | None = None) -> list[int]:
-    """Rows of the selected pods that exist now and are neither over nor being deleted.
+    """Return the rows of the active pods that match *selector*.
 
-    *templates* is a cache for one selector: whether it selects each template.
+    *templates* is an optional cache for this selector, extended in place with whether each template matches.
     """
     templates = [] if templates is None else templates
     templates += [_selects(selector, template) for template in state.templates[len(templates) :]]
@@ -53,7 +53,7 @@ def pods_of(state: ClusterState, selector: FaultSelector, templates: list[bool] 
 
 
 def owners_of(state: ClusterState, selector: FaultSelector) -> list[int]:
-    """Rows of the workloads without a parent whose new pods *selector* selects by namespace, labels and workload."""
+    """Return the rows of the top-level workloads whose new pods match *selector* by namespace, labels and name."""
     return [
         row
         for row, owner in enumerate(state.owners)
@@ -64,7 +64,7 @@ def owners_of(state: ClusterState, selector: FaultSelector) -> list[int]:
 
 
 def _selects(selector: FaultSelector, template: PodTemplate) -> bool:
-    """Whether the pods of *template* are selected, as far as a template can tell."""
+    """Return True if *template* matches the namespaces and label selectors of *selector*."""
     if selector.namespaces and template.namespace not in selector.namespaces:
         return False
     requirements = (Requirement(e.key, e.operator, e.values) for e in selector.expression_selectors)
@@ -74,7 +74,7 @@ def _selects(selector: FaultSelector, template: PodTemplate) -> bool:
 
 
 def _is_selected(state: ClusterState, pod: int, selector: FaultSelector) -> bool:
-    """Whether a pod is selected by its own name, fields and owner."""
+    """Return True if *pod* matches the pod names, workloads and field selectors of *selector*."""
     template = state.templates[state.pod_template[pod]]
     if selector.pods and state.pod_names[pod] not in selector.pods.get(template.namespace, ()):
         return False
@@ -95,7 +95,7 @@ def _field(state: ClusterState, pod: int, key: str) -> str:
 
 
 def _belongs_to(state: ClusterState, pod: int, workload: str) -> bool:
-    """Whether *workload* names the pod's owner, or one of the owner's parents."""
+    """Return True if *workload* names the owner of *pod* or one of that owner's parents."""
     row = int(state.pod_owner[pod])
     while row != NO_OWNER and not names_workload(workload, state.owners[row]):
         row = state.owners[row].parent
@@ -105,30 +105,30 @@ def _belongs_to(state: ClusterState, pod: int, workload: str) -> bool:
 def chosen(
     targets: Sequence[int], fault: Fault, streams: Streams, keys: NDArray[np.uint64], count: int = 0
 ) -> list[int]:
-    """Those of *targets* that the fault's mode hits in its occurrence after *count* others, in their own order.
+    """Return the *targets* that the mode of *fault* picks in occurrence number *count*, in their original order.
 
-    Each of *keys* (targets,) draws a number, and the lowest numbers are hit: another target in the input takes the
-    place of at most one.
+    Each target draws a number from its entry in *keys*, and the lowest numbers are picked. Adding a target to the input
+    therefore displaces at most one pick.
     """
-    most = len(targets)
+    limit = len(targets)
     match fault.mode:
         case "one":
-            most = min(1, most)
+            limit = min(1, limit)
         case "fixed":
-            most = min(int(mode_number(fault)), most)
+            limit = min(int(mode_number(fault)), limit)
         case "fixed-percent":
-            most = math.floor(most * mode_number(fault) / 100)
+            limit = math.floor(limit * mode_number(fault) / 100)
         case "random-max-percent":
             share = streams.draw_one(f"faults/{fault.name}/share", count=count) * mode_number(fault)
-            most = math.floor(most * share / 100)
-    if most == len(targets):
+            limit = math.floor(limit * share / 100)
+    if limit == len(targets):
         return list(targets)
     drawn = streams.draw(f"faults/{fault.name}/targets", keys, count)
-    return [targets[i] for i in sorted(np.argsort(drawn, kind="stable")[:most].tolist())]
+    return [targets[i] for i in sorted(np.argsort(drawn, kind="stable")[:limit].tolist())]
 
 
 def mode_number(fault: Fault) -> float:
-    """How many targets, or what percentage of them, the mode of *fault* hits; raises ValueError for what cannot be."""
+    """Parse the ``value`` of *fault* as a count or a percentage, depending on its mode. Raise ValueError if invalid."""
     is_count = fault.mode == "fixed"
     try:
         number = float(str(fault.value) if is_count else str(fault.value).removesuffix("%"))
@@ -142,7 +142,7 @@ def mode_number(fault: Fault) -> float:
 
 
 def check_selector(state: ClusterState, selector: FaultSelector, path: str) -> None:
-    """Raise ScenarioError for a node, namespace, label or workload that the cluster does not have."""
+    """Raise ScenarioError if *selector* names a node, namespace, label, workload or pod that does not exist."""
     names = [node.name for node in state.nodes]
     for i, name in enumerate(selector.nodes):
         _require(name, names, f"{path}.nodes[{i}]", "node")
@@ -162,8 +162,14 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
     for i, name in enumerate(selector.workloads):
         if not any(names_workload(name, owner) for owner in state.owners):
             refuse_if_left_out(state.cluster.notes, name)
-            owners = [f"{o.namespace}/{own}" for o in state.owners for own in (o.name, f"{o.kind}/{o.name}")]
-            owners = list(dict.fromkeys([*owners, *(f"{o.kind}/{o.name}" for o in state.owners)]))
+            owners = [
+                f"{candidate.namespace}/{spelling}"
+                for candidate in state.owners
+                for spelling in (candidate.name, f"{candidate.kind}/{candidate.name}")
+            ]
+            owners = list(
+                dict.fromkeys([*owners, *(f"{candidate.kind}/{candidate.name}" for candidate in state.owners)])
+            )
             _require(name, owners, f"{path}.workloads[{i}]", "workload")
     for namespace, pods in selector.pods.items():
         _require(namespace, namespaces, f"{path}.pods", "namespace")
@@ -173,6 +179,6 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
             _require(name, names, f"{path}.pods.{namespace}[{i}]", "pod")
 
 
-def _require(name: str, names: Sequence[str], path: str, what: str) -> None:
+def _require(name: str, names: Sequence[str], path: str, noun: str) -> None:
     if name not in names:
-        raise ScenarioError(path, f"{what} {name!r} not found; {unknown_name(name, names)}")
+        raise ScenarioError(path, f"{noun} {name!r} not found; {unknown_name(name, names)}")
