@@ -1,4 +1,4 @@
-"""Pods that came back on another node only because that has an image which cannot be pulled."""
+"""Find pods that could be rescheduled only because their new node has an image that cannot be pulled."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,27 +10,30 @@ from gxsim.kube.state.timeline import Timeline
 
 
 def returns_by_image(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> dict[str, str]:
-    """By workload, where its pods come back; *fates* are rows of the table ``pods``."""
+    """Map each workload that recovered thanks to a cached image to a clause that says where.
+
+    *fates* are rows of the table ``pods``.
+    """
     state, images = timeline.state, timeline.state.records.take(Images)
     moved = {
         (fate["workload"], fate["successor"]): fate
         for fate in fates
         if fate["serving_s"] is not None and fate["successor_node"] not in ("", fate["node"])
     }
-    names, returns = {name for _, name in moved}, dict[str, str]()
+    names, clauses = {name for _, name in moved}, dict[str, str]()
     for pod in (pod for pod, name in enumerate(state.pod_names) if name in names):
         fate = moved.get((workload_of(state, pod), state.pod_names[pod]))
-        if fate and fate["workload"] not in returns and (needed := list(_unpulled(state, pod))):
+        if fate and fate["workload"] not in clauses and (needed := list(_unpulled(state, pod))):
             is_up = timeline.at("node_down", fate["serving_s"]) == 0
             holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
             if state.node_index[fate["successor_node"]] in holders:
                 which = f"one of {len(holders)} nodes" if holders[1:] else "the last node"
-                returns[fate["workload"]] = f"rescheduled on {fate['successor_node']}, {which} with its image"
-    return returns
+                clauses[fate["workload"]] = f"rescheduled on {fate['successor_node']}, {which} with its image"
+    return clauses
 
 
 def _unpulled(state: ClusterState, pod: int) -> Iterator[str]:
-    """The images of *pod* that cannot be pulled; all, where no registry answers at the end."""
+    """Yield the images of *pod* that cannot be pulled. That is all of them if the registry is down at the end."""
     images, template = state.records.take(Images), state.templates[state.pod_template[pod]]
     is_down = images.registry_back_s == math.inf
     containers = (*template.init_containers, *template.containers) if is_down else images.never_pulled(template)

@@ -1,4 +1,4 @@
-"""Leaders, terms and write gaps of every consensus group of a model over a run."""
+"""The tables of leaders, terms and write gaps of each consensus group during a run."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ from gxsim.simulation.raft.members import Members
 from gxsim.simulation.raft.profiles import profile_of
 from gxsim.util.kernels.intervals import durations, runs
 
-BY_FAULTS = 10  # times the assumed write to disk: from then on faults decide how long a commit takes; chosen
+BY_FAULTS = 10  # a commit this many times slower than the assumed disk write is dominated by faults
 LEADERS = TableSchema(
     "leaders",
     "Leader of each consensus group over time, with its term and commit latency",
@@ -43,17 +43,17 @@ WRITE_GAPS = TableSchema(
 
 
 def commit_is_known(members: Members, *, has_network: bool) -> bool:
-    """Whether the time of a commit is more than the write to disk that is assumed: round trips of a known network."""
+    """Return True if commit latency rests on round trips in a known network, not just an assumed disk write."""
     return has_network and len(members.names) > 1
 
 
 def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_network: bool = True) -> Table:
-    """One row per group and term of a leader, and per time without one."""
+    """Build the table ``leaders``, with one row per group and leader term or leaderless period."""
     rows = []
     for history in histories:
-        lasts_s = durations(history.times_s, horizon_s)
+        durations_s = durations(history.times_s, horizon_s)
         is_known = commit_is_known(history.members, has_network=has_network)
-        known_s = 0.0 if is_known else BY_FAULTS * profile_of(history.members.group).persist_s
+        min_reported_s = 0.0 if is_known else BY_FAULTS * profile_of(history.members.group).persist_s
         changed = np.ones(len(history.times_s), bool)
         changed[1:] = (np.diff(history.leader) != 0) | ((np.diff(history.term) != 0) & (history.leader[1:] >= 0))
         starts = np.flatnonzero(changed)
@@ -69,18 +69,18 @@ def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_ne
                     "to_s": until_s,
                     "leader": _name(history, int(history.leader[start])),
                     "term": int(history.term[end - 1]),
-                    "commit_s": _from(commits_s.min(initial=np.inf), known_s),
-                    "slowest_commit_s": _from(commits_s.max(initial=-np.inf), known_s),
+                    "commit_s": _from(commits_s.min(initial=np.inf), min_reported_s),
+                    "slowest_commit_s": _from(commits_s.max(initial=-np.inf), min_reported_s),
                     "rival": _name(history, int(rivals.max())),
-                    "rival_s": float(lasts_s[start:end][rivals >= 0].sum()),
+                    "rival_s": float(durations_s[start:end][rivals >= 0].sum()),
                 }
             )
     return LEADERS.table(rows)
 
 
-def _from(commit_s: float, known_s: float) -> float | None:
-    """*commit_s* where there is a commit, and it takes *known_s* at least."""
-    return float(commit_s) if known_s <= commit_s < np.inf else None
+def _from(commit_s: float, minimum_s: float) -> float | None:
+    """Return *commit_s* if it is finite and at least *minimum_s*; otherwise None."""
+    return float(commit_s) if minimum_s <= commit_s < np.inf else None
 
 
 def _name(history: LeaderHistory, member: int) -> str:
@@ -88,13 +88,13 @@ def _name(history: LeaderHistory, member: int) -> str:
 
 
 def write_gaps(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
-    """One row per group and stretch in which no write could be committed."""
+    """Build the table ``write_gaps``, with one row per group and interval in which no write could commit."""
     rows = []
     for history in histories:
         for first, end in zip(*runs(~history.writable), strict=True):
             from_s = float(history.times_s[first])
             to_s = float(history.times_s[end]) if end < len(history.times_s) else horizon_s
-            over = end < len(history.times_s)
+            has_ended = end < len(history.times_s)
             before = history.leader[first - 1] if first else -1
             terms = int(history.term[min(end, len(history.term) - 1)] - history.term[max(first - 1, 0)])
             rows.append(
@@ -104,7 +104,7 @@ def write_gaps(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
                     "to_s": to_s,
                     "gap_s": to_s - from_s,
                     "led": _name(history, int(before)),
-                    "leads": _name(history, int(history.leader[end])) if over else "",
+                    "leads": _name(history, int(history.leader[end])) if has_ended else "",
                     "terms": terms,
                     "patience_s": profile_of(history.members.group).patience_s,
                 }

@@ -1,4 +1,4 @@
-"""What became of the schedule of each CronJob: runs that started, came late or were skipped, and why."""
+"""The table of CronJob runs: which started on time, which were late or skipped, and why."""
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
@@ -26,7 +26,8 @@ FORBID, DEADLINE, AWAY, SUSPENDED, OTHER = SKIPS = (
     "skipped_suspended",
     "skipped_other",
 )
-STILL_RUNS = "the previous Job is still running"  # without a setback: it takes longer than the schedule allows
+# nothing went wrong; the Job just takes longer than the schedule allows
+STILL_RUNS = "the previous Job is still running"
 IS_SUSPENDED = "the CronJob is suspended"
 CONTROLLER_AWAY = "the control plane is down"
 CRON_JOBS = TableSchema(
@@ -65,17 +66,17 @@ CRON_JOBS = TableSchema(
 
 
 def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> list[Table]:
-    """The tables ``jobs`` and ``cron_jobs`` of a run whose time 0 is *began_unix_s* after 1970."""
+    """Build the tables ``jobs`` and ``cron_jobs`` for a run that starts at the Unix time *began_unix_s*."""
     pods, owners = JobPods(timeline), timeline.state.owners
     jobs = job_rows(pods, model)
-    jobs_of, events_of = defaultdict[int, dict[int, Row]](dict), defaultdict[str, list[Event]](list)
+    jobs_by_parent, events_by_name = defaultdict[int, dict[int, Row]](dict), defaultdict[str, list[Event]](list)
     for job, row in jobs.items():
-        jobs_of[owners[job].parent][job] = row
+        jobs_by_parent[owners[job].parent][job] = row
     for event in timeline.events:
         if event.kind == "CronJob":
-            events_of[event.name].append(event)
+            events_by_name[event.name].append(event)
     rows = [
-        _Runs(pods, row, jobs_of[row], events_of[owner.key]).row(model, began_unix_s)
+        _Runs(pods, row, jobs_by_parent[row], events_by_name[owner.key]).row(model, began_unix_s)
         for row, owner in enumerate(owners)
         if owner.kind == "CronJob"
     ]
@@ -83,7 +84,7 @@ def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> list[Ta
 
 
 class _Runs:
-    """The runs of the CronJob in *row* of the owners, which has *jobs* (rows of that table) and *events*."""
+    """The runs of the CronJob in owner *row*. *jobs* holds the ``jobs`` table rows of its Jobs, by owner row."""
 
     def __init__(self, pods: JobPods, row: int, jobs: Mapping[int, Row], events: Sequence[Event]):
         self.pods, self.timeline, self.owner_row, self.jobs = pods, pods.timeline, row, jobs
@@ -96,12 +97,12 @@ class _Runs:
         self.levels = [self.timeline.levels(name) for name in ("control_plane", "etcd_quorum")]
 
     def row(self, model: Model, began_unix_s: float) -> Row:
-        """The row of the table ``cron_jobs``."""
+        """Build this CronJob's row of the table ``cron_jobs``."""
         late, skipped_s = self._late_and_skipped(self._due_s(model, began_unix_s), model)
         skips = [self._obstacle(due_s) for due_s in skipped_s]
         counts = Counter(column for column, _ in skips)
-        whys = Counter(why for _, why in skips)
-        why_skipped = max(whys, key=lambda why: (why != STILL_RUNS, whys[why]), default="")
+        reason_counts = Counter(why for _, why in skips)
+        why_skipped = max(reason_counts, key=lambda why: (why != STILL_RUNS, reason_counts[why]), default="")
         most_late_s, made_up_s = max(late, default=(None, None))
         successes_s = sorted(job["ended_s"] for job in self.jobs.values() if job["outcome"] == COMPLETE)
         return {
@@ -119,25 +120,25 @@ class _Runs:
             "failed": sum(has_failed(job) for job in self.jobs.values()),
             "without_success_s": float(np.diff([max(0.0, self.owner.created_s), *successes_s, self._until_s()]).max()),
             "why_skipped": why_skipped,
-            "skipped_for_that": whys[why_skipped],
+            "skipped_for_that": reason_counts[why_skipped],
             "why_late": self._why_late(late),
             "assumed_run_s": assumed_run_s(self.pods.state, self.owner_row, model),
         }
 
     def _until_s(self) -> float:
-        """The end of the run; for a CronJob that is deleted, the first operator action after its last Job."""
+        """Return the end of the run, or for a deleted CronJob the first operator action after its last Job."""
         last_s = max([self.owner.created_s, *self.starts_s[-1:]])
         actions_s = (e.time_s for e in self.timeline.fault_events if e.by_operator and e.time_s >= last_s)
         return min(actions_s if self.owner.deleted else (), default=self.timeline.horizon_s)
 
     def _due_s(self, model: Model, began_unix_s: float) -> list[float]:
-        """When the schedule comes round within the run."""
+        """Return all times in the run at which the schedule fires."""
         try:
             schedule = Schedule(self.cron.schedule, self.cron.time_zone or model.control_plane.time_zone)
-        except (ValueError, KeyError):  # an unknown time zone: the controller starts none of them
+        except (ValueError, KeyError):  # an unknown time zone; the controller starts none of these runs
             schedule = Schedule(self.cron.schedule)
         unix_s, until_s = began_unix_s + max(0.0, self.owner.created_s), self._until_s()
-        if schedule.every_s:  # in step with status.lastScheduleTime
+        if schedule.every_s:  # aligned with status.lastScheduleTime
             last_unix_s = self.pods.state.records.take(Jobs).scheduled_unix_s.get(self.owner_row, unix_s)
             unix_s -= (unix_s - last_unix_s) % schedule.every_s
         due_s = []
@@ -146,17 +147,18 @@ class _Runs:
         return due_s
 
     def _late_and_skipped(self, due_s: list[float], model: Model) -> tuple[list[tuple[float, float]], list[float]]:
-        """Delay and start of the late runs, and when the skipped ones were due.
+        """Return the (delay, start time) of each late run, and the due time of each skipped run.
 
-        A Job is for the last time that the schedule came round before it (mostRecentScheduleTime).
+        A Job belongs to the latest scheduled time before its creation (mostRecentScheduleTime).
         """
         starts_s = {bisect_right(due_s, start_s + TOLERANCE_S) - 1: start_s for start_s in reversed(self.starts_s)}
         delays = [(start_s - due_s[run], start_s) for run, start_s in starts_s.items() if run >= 0]
-        last_s = self.timeline.horizon_s - model.control_plane.cron_start_delay_s - 1.0  # later ones are on their way
+        last_s = self.timeline.horizon_s - model.control_plane.cron_start_delay_s - 1.0  # later runs may still start
         skipped_s = [time_s for run, time_s in enumerate(due_s) if run not in starts_s and time_s < last_s]
         return [delay for delay in delays if delay[0] > LATE_S], skipped_s
 
     def _why_late(self, late: Sequence[tuple[float, float]]) -> str:
+        """Explain the longest delay in *late*; "" if no run was late."""
         if not late:
             return ""
         delay_s, start_s = max(late)
@@ -164,7 +166,7 @@ class _Runs:
         return CONTROLLER_AWAY if column == DEADLINE else why
 
     def _obstacle(self, due_s: float) -> tuple[str, str]:
-        """What kept the run of *due_s* from starting then: the column that counts it, and a clause."""
+        """Explain why the run due at *due_s* did not start on time. Return the column that counts it, and a clause."""
         if self.cron.suspend:
             return SUSPENDED, IS_SUSPENDED
         if self._is_away(due_s + 1.0):
@@ -186,7 +188,7 @@ class _Runs:
         return any(at(times_s, values, time_s, 1.0) < 1 for times_s, values in self.levels)
 
     def _active(self, time_s: float) -> int | None:
-        """The last Job from before *time_s*, if it was not over then."""
+        """Return the owner row of the latest Job created before *time_s* if it was still active then; else None."""
         position = bisect_right(self.by_creation, (time_s, -1))
         if not position:
             return None

@@ -1,4 +1,4 @@
-"""The nodes' disks over a run: how full they were, when an alert stood, and what the kubelets did about it."""
+"""The table of node disks: usage, alerts, disk pressure, evictions and image garbage collection."""
 
 from collections import Counter
 
@@ -33,7 +33,7 @@ TAINT = "node.kubernetes.io/disk-pressure", "NoSchedule"
 
 
 def disk_table(timeline: Timeline) -> Table:
-    """One row per node whose disk is known."""
+    """Build the table ``disks``, with one row per node whose disk was simulated."""
     state = timeline.state
     rows, evicted = [], _evicted(timeline)
     removed = Counter(event.name for event in timeline.events if event.reason == "ImageGarbageCollected")
@@ -48,7 +48,8 @@ def disk_table(timeline: Timeline) -> Table:
             {
                 "node": name,
                 "size_bytes": size,
-                "used_start_bytes": float(levels.used_bytes[0]) if levels.times_s[0] == 0 else 0.0,  # watched later
+                # 0 if simulated only from a later fault on
+                "used_start_bytes": float(levels.used_bytes[0]) if levels.times_s[0] == 0 else 0.0,
                 "used_most_bytes": levels.most_bytes,
                 "used_end_bytes": float(levels.used_bytes[-1]),
                 "alert_s": alert_s if np.isfinite(alert_s) else None,
@@ -62,10 +63,10 @@ def disk_table(timeline: Timeline) -> Table:
 
 
 def _evicted(timeline: Timeline) -> Counter[int]:
-    """By node, the pods that were put out because its disk was short; those refused at the door do not count."""
+    """Count, by node row, the running pods evicted under disk pressure. Pods rejected at admission do not count."""
     state, by_node = timeline.state, Counter[int]()
     by_pod = Counter(e.name for e in timeline.events if e.reason == "Evicted" and e.resource == "ephemeral-storage")
-    places = {(node, state.pod_key(pod)) for pod, node in enumerate(state.pod_node.tolist())} if by_pod else set()
-    for node, name in places:
+    placements = {(node, state.pod_key(pod)) for pod, node in enumerate(state.pod_node.tolist())} if by_pod else set()
+    for node, name in placements:
         by_node[node] += by_pod[name]
     return by_node

@@ -1,7 +1,43 @@
-"""Events as ``kubectl get events`` lists them: equal ones counted, with the first and the last time."""
+"""The table of Events, aggregated as in ``kubectl get events``, and the incidents that only Events reveal."""
 
+from collections import defaultdict
+
+from gxsim.kube.state import Event, workload_of
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.dependencies.graph import GROUP
+from gxsim.simulation.raft.lost_voters import VOTER_LOST
+from gxsim.simulation.results.ranges import LOST_VOTER, OUT_OF_MEMORY, STUCK_ROLLOUT, WORKLOAD, Figures, harm
+from gxsim.simulation.results.rollouts import stalled_rollouts
+
+
+def event_harms(timeline: Timeline) -> Figures:
+    """Return a flag metric for each lost voter, out-of-memory workload and stuck rollout in the run."""
+    flags = [harm(GROUP, event.related, LOST_VOTER) for event in timeline.events if event.reason == VOTER_LOST]
+    flags += [harm(WORKLOAD, workload, OUT_OF_MEMORY) for _, workload in memory_events(timeline, 0.0)]
+    stuck = (stall.workload for stall in stalled_rollouts(timeline))
+    flags += [harm(WORKLOAD, owner.key, STUCK_ROLLOUT) for owner in stuck]
+    return dict.fromkeys(flags, 1.0)
+
+
+def is_for_memory(event: Event) -> bool:
+    """Return True if *event* reports that a pod was OOM-killed or evicted under memory pressure."""
+    return event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory")
+
+
+def memory_events(timeline: Timeline, from_s: float) -> dict[tuple[str, str], list[Event]]:
+    """Group the out-of-memory Events from *from_s* on by (node name, workload)."""
+    state, grouped = timeline.state, defaultdict[tuple[str, str], list[Event]](list)
+    events = [event for event in timeline.events if event.time_s >= from_s and is_for_memory(event)]
+    rows = defaultdict[str, list[int]](list)  # a StatefulSet reuses pod names
+    for pod in range(len(state.pod_names) if events else 0):
+        rows[state.pod_key(pod)].append(pod)
+    for event in events:
+        bound = [pod for pod in rows[event.name] if state.pod_node[pod] >= 0]
+        pod = max((pod for pod in bound if state.pod_created_s[pod] < event.time_s), default=bound[0])
+        grouped[state.nodes[state.pod_node[pod]].name, workload_of(state, pod)].append(event)
+    return grouped
+
 
 EVENTS = TableSchema(
     "events",
@@ -19,15 +55,15 @@ EVENTS = TableSchema(
 
 
 def event_table(timeline: Timeline) -> Table:
-    """One row per object, reason and message, in the order of their first time."""
-    times_of: dict[tuple[str, str, str, str], tuple[float, float, int]] = {}
+    """Build the table ``events``, with one row per object, reason and message, in order of first occurrence."""
+    occurrences: dict[tuple[str, str, str, str], tuple[float, float, int]] = {}
     for event in timeline.events:
         key = (event.kind, event.name, event.reason, event.message)
         last_s = event.time_s if event.last_s is None else event.last_s
-        first_s, until_s, count = times_of.get(key, (event.time_s, last_s, 0))
-        times_of[key] = (min(first_s, event.time_s), max(until_s, last_s), count + event.count)
+        first_s, until_s, count = occurrences.get(key, (event.time_s, last_s, 0))
+        occurrences[key] = (min(first_s, event.time_s), max(until_s, last_s), count + event.count)
     fit_errors = {(event.name, event.message): event.fit_error for event in timeline.events if event.fit_error}
-    rows = sorted((*times, *key) for key, times in times_of.items())
+    rows = sorted((*times, *key) for key, times in occurrences.items())
     return EVENTS.table(
         {
             "first_s": first_s,

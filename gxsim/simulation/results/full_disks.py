@@ -1,4 +1,4 @@
-"""Disks that were full in a run: how long, and what each program on them did until there was room again."""
+"""The table of full disks: how long each was full, and how the applications on it reacted."""
 
 import numpy as np
 
@@ -25,7 +25,7 @@ FULL_DISKS = TableSchema(
 
 
 def full_disks(health: Health) -> Table:
-    """One row per time for which a disk was full and program on it that had to write something."""
+    """Build the table ``full_disks``, with one row per full-disk interval and affected pod."""
     timeline, state, rows = health.timeline, health.timeline.state, []
     for node, name in enumerate(timeline.node_names):
         windows = health.works(Vertex(DISK, "", name))
@@ -34,17 +34,17 @@ def full_disks(health: Health) -> Table:
                 continue
             until = float(to_s) if np.isfinite(to_s) else None
             for pod in _pods_on(timeline, node, float(from_s)):
-                kind = software_of(state.templates[state.pod_template[pod]])
-                if kind.at_full != "runs":
+                software = software_of(state.templates[state.pod_template[pod]])
+                if software.at_full != "runs":
                     rows.append(
                         {
                             "node": name,
                             "from_s": float(from_s),
                             "to_s": until,
                             "pod": state.pod_key(pod),
-                            "software": kind.name,
-                            "at_full": kind.at_full,
-                            "what": kind.what,
+                            "software": software.name,
+                            "at_full": software.at_full,
+                            "what": software.what,
                             "back_s": _back_s(timeline, pod, until),
                         }
                     )
@@ -52,14 +52,14 @@ def full_disks(health: Health) -> Table:
 
 
 def _pods_on(timeline: Timeline, node: int, time_s: float) -> list[int]:
-    """Pods that ran on *node* just before *time_s*."""
+    """Return the rows of the pods that served on *node* just before *time_s*."""
     before = np.nextafter(time_s, 0.0)
     ran = timeline.at("pod_serving", before).astype(bool) & (timeline.at("pod_node", before) == node)
     return np.flatnonzero(ran).tolist()
 
 
 def _back_s(timeline: Timeline, pod: int, until_s: float | None) -> float | None:
-    """The first moment from *until_s* on at which a pod of that name answers."""
+    """Return the first time from *until_s* on at which a pod named like *pod* serves; None if none does."""
     state = timeline.state
     if until_s is None:
         return None

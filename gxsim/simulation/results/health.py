@@ -1,4 +1,4 @@
-"""The tables of the dependency graph in a run: when each object did not work, and which Services and paths failed."""
+"""The tables ``health`` and ``failing``: when each object in the dependency graph was unhealthy, and the root cause."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -13,7 +13,7 @@ from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES, is_sel
 from gxsim.util.kernels.intervals import total_duration_s
 from gxsim.util.units import human_duration, listed
 
-RETRY, WAIT = "retry", "wait"  # what may answer the requests of a path that fails
+RETRY, WAIT = "retry", "wait"  # what may rescue the requests of a failing path
 LEADS_TO = " > "
 CAUSE = (
     Column("why", str, "Explanation of the cause", "Why"),
@@ -61,8 +61,8 @@ _UNEXPLAINED = _NO_CAUSE | {"needs": "", "other_causes": "", "cut": ""}
 
 
 def health_table(health: Health, vertices: Iterable[Vertex] | None = None, *, explains: bool = True) -> Table:
-    """The table ``health`` of *vertices*, or of all, in the order of time; only one that *explains* has causes."""
-    causes = FirstCauses(health)
+    """Build the table ``health`` for *vertices* (default: all) in time order. *explains* adds root causes."""
+    finder = FirstCauses(health)
     rows = [
         {
             "object": vertex.key,
@@ -70,7 +70,7 @@ def health_table(health: Health, vertices: Iterable[Vertex] | None = None, *, ex
             "from_s": interval.from_s,
             "to_s": interval.to_s,
             "state": STATES[interval.state],
-            **(_cause(causes, vertex, interval.from_s)[1] if explains else _NO_CAUSE),
+            **(_cause(finder, vertex, interval.from_s)[1] if explains else _NO_CAUSE),
         }
         for vertex in (health.vertices if vertices is None else vertices)
         for interval in health.intervals(vertex)
@@ -87,7 +87,7 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
 
 def outage_table(health: Health, outages: Iterable[Outage], from_s: float, *, explains: bool = True) -> Table:
     """Build the table ``failing`` from the *outages* of a failure at *from_s*; *explains* adds root causes."""
-    causes, rows = FirstCauses(health), list[dict[str, Any]]()
+    finder, rows = FirstCauses(health), list[dict[str, Any]]()
     for outage in outages:
         vertex = outage.vertex
         if health.status(vertex).since_s(outage.start_s) < from_s:  # the table lists only what worked before
@@ -103,47 +103,54 @@ def outage_table(health: Health, outages: Iterable[Outage], from_s: float, *, ex
                 "from_s": outage.start_s,
                 "to_s": outage.end_s,
                 "by_itself": bool(health.own(vertex).at(outage.start_s) == FAILS),
-                **(_explained(causes, vertex, outage.intervals) if explains else _UNEXPLAINED),
+                **(_explained(finder, vertex, outage.intervals) if explains else _UNEXPLAINED),
             }
         )
     return FAILING.table(sorted(rows, key=_order))
 
 
-def _explained(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval]) -> dict[str, Any]:
-    """The columns of ``failing`` that say why *vertex* fails in *intervals*."""
-    needs, cause = _cause(causes, vertex, intervals[0].from_s)
+def _explained(finder: FirstCauses, vertex: Vertex, intervals: Sequence[Interval]) -> dict[str, Any]:
+    """Return the columns of ``failing`` that explain why *vertex* is down in *intervals*."""
+    failed_dependency, cause = _cause(finder, vertex, intervals[0].from_s)
     if vertex.kind == PATH:
-        needs, cause = _main_cause(causes, vertex, max(intervals, key=lambda own: own.to_s - own.from_s))
-    cut = causes.cut_of(causes.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
-    return {"needs": needs, **cause, "other_causes": _other_causes(causes, vertex, intervals, cause), "cut": cut}
+        failed_dependency, cause = _main_cause(
+            finder, vertex, max(intervals, key=lambda interval: interval.to_s - interval.from_s)
+        )
+    cut = finder.cut_of(finder.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
+    return {
+        "needs": failed_dependency,
+        **cause,
+        "other_causes": _other_causes(finder, vertex, intervals, cause),
+        "cut": cut,
+    }
 
 
 def dependent_counts(failing: Iterable[Mapping[str, Any]]) -> Counter[str]:
-    """How many typed rows of the table *failing* fail for certain for want of an object, by its name in ``chain``."""
+    """Count the typed rows of *failing* that are certainly down because of each object in their ``chain``."""
     chains = (row["chain"].items for row in failing if row["chain"] and row["state"] == STATES[FAILS])
     return Counter(name for chain in chains for name in chain[1:])
 
 
-def is_policy(written: str) -> bool:
-    """Whether *written*, such as ``shop/NetworkPolicy/deny``, is a network policy of any kind."""
-    return written.rpartition("/")[0].endswith("NetworkPolicy")
+def is_policy(qualified_name: str) -> bool:
+    """Return True if a qualified name such as ``shop/NetworkPolicy/deny`` names a network policy of any kind."""
+    return qualified_name.rpartition("/")[0].endswith("NetworkPolicy")
 
 
 def lasting_by_policies(health: Health, failing: Table) -> dict[Vertex, dict[str, Any]]:
-    """Those of *failing* that a network policy keeps so at the end of the run, with the columns that say why."""
+    """Map the objects in *failing* that a network policy keeps down at the end to their cause columns."""
     if not health.refusals:
         return {}
-    causes, lasting = FirstCauses(health), {(r["kind"], r["object"]) for r in failing.rows() if r["to_s"] is None}
-    vertices = (v for v in health.graph.vertices if (v.kind, v.key) in lasting and health.status(v).states[-1])
-    at_end = {vertex: _cause(causes, vertex, health.timeline.horizon_s) for vertex in vertices}
+    finder, permanent = FirstCauses(health), {(r["kind"], r["object"]) for r in failing.rows() if r["to_s"] is None}
+    vertices = (v for v in health.graph.vertices if (v.kind, v.key) in permanent and health.status(v).states[-1])
+    at_end = {vertex: _cause(finder, vertex, health.timeline.horizon_s) for vertex in vertices}
     return {v: {"needs": needs, **cause} for v, (needs, cause) in at_end.items() if is_policy(cause["first_cause"])}
 
 
-def _cause(causes: FirstCauses, vertex: Vertex, time_s: float) -> tuple[str, dict[str, Any]]:
-    """What *vertex* lacks at *time_s*, and the columns ``CAUSE``."""
-    chain = causes.chain(vertex, time_s)
-    first = next(reason.dependency for reason in chain if not (reason.dependency and is_selector(reason.dependency)))
-    names = tuple(reason.vertex.written for reason in chain)
+def _cause(finder: FirstCauses, vertex: Vertex, time_s: float) -> tuple[str, dict[str, Any]]:
+    """Return the name of the dependency that *vertex* lacks at *time_s* ("" if none), and its root cause columns."""
+    chain = finder.chain(vertex, time_s)
+    first = next(step.dependency for step in chain if not (step.dependency and is_selector(step.dependency)))
+    names = tuple(step.vertex.written for step in chain)
     return first.target.written if first else "", {
         "why": why(chain),
         "first_cause": names[-1],
@@ -151,23 +158,23 @@ def _cause(causes: FirstCauses, vertex: Vertex, time_s: float) -> tuple[str, dic
     }
 
 
-def _main_cause(causes: FirstCauses, path: Vertex, interval: Interval) -> tuple[str, dict[str, Any]]:
-    """The cause with which *interval* begins, unless what *path* lacks then is back for most of it."""
+def _main_cause(finder: FirstCauses, path: Vertex, interval: Interval) -> tuple[str, dict[str, Any]]:
+    """Return the root cause of *path* at the start of *interval*, or at its middle if that dependency recovered."""
     middle_s = (interval.from_s + interval.to_s) / 2
-    need = causes.chain(path, interval.from_s)[0].dependency
-    lasts = need is None or causes.states.of_target(need).at(middle_s) >= interval.state
-    return _cause(causes, path, interval.from_s if lasts else middle_s)
+    dependency = finder.chain(path, interval.from_s)[0].dependency
+    persists = dependency is None or finder.states.of_target(dependency).at(middle_s) >= interval.state
+    return _cause(finder, path, interval.from_s if persists else middle_s)
 
 
-def _other_causes(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], named: Mapping[str, Any]) -> str:
-    """``10m by Link/loss-1, 25m by Disk/w1 (it needs …)``: the *intervals* whose first cause is not the one *named*."""
-    lasts_s, whys = defaultdict[str, float](float), dict[str, str]()
+def _other_causes(finder: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], main: Mapping[str, Any]) -> str:
+    """Summarise the *intervals* whose root cause differs from the *main* one, as in ``10m due to Link/loss-1``."""
+    downtime_s, explanations = defaultdict[str, float](float), dict[str, str]()
     for interval in intervals if len(intervals) > 1 else ():
-        cause = _cause(causes, vertex, interval.from_s)[1]
-        lasts_s[cause["first_cause"]] += interval.to_s - interval.from_s
-        whys.setdefault(cause["first_cause"], "" if cause["why"] == named["why"] else f" ({cause['why']})")
-    lasts_s.pop(named["first_cause"], None)
-    others = [f"{human_duration(time_s)} due to {name}{whys[name]}" for name, time_s in lasts_s.items()]
+        cause = _cause(finder, vertex, interval.from_s)[1]
+        downtime_s[cause["first_cause"]] += interval.to_s - interval.from_s
+        explanations.setdefault(cause["first_cause"], "" if cause["why"] == main["why"] else f" ({cause['why']})")
+    downtime_s.pop(main["first_cause"], None)
+    others = [f"{human_duration(time_s)} due to {name}{explanations[name]}" for name, time_s in downtime_s.items()]
     return listed(others, 3) if others else ""
 
 

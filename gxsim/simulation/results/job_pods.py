@@ -1,4 +1,4 @@
-"""The pods of Jobs: which succeed, which are interrupted or wait, and which lead their routine life."""
+"""Classify the pods of Jobs: which succeeded, which were interrupted or delayed, and which ran as planned."""
 
 from collections import defaultdict
 from itertools import pairwise
@@ -12,17 +12,17 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.util.kernels.intervals import at, combine, steps
 from gxsim.util.units import human_duration
 
-LATE_S = 60.0  # a delay of less than the finest step of a schedule is none
-SLOW_START_S = 600.0  # from a binding on; the pull of a large image may take minutes
-SIGNALLED = 128  # an exit code above it is that of a signal
-SAME_SYNC_S = 5.0  # from a CronJob's new Job to the deletion of the pods of the one that it replaces
+LATE_S = 60.0  # a delay below the finest step of a cron schedule does not count
+SLOW_START_S = 600.0  # from binding; pulling a large image can take minutes
+SIGNALLED = 128  # higher exit codes come from signals
+SAME_SYNC_S = 5.0  # between a CronJob's new Job and the deletion of the replaced Job's pods
 
 
 class JobPods:
-    """Arrays are (pods,); a time is inf where it never came.
+    """The history of the Job pods in a run. Arrays are indexed by pod row, and a time is inf if it never came.
 
-    ``interrupted`` pods stopped, failed or were deleted before they had succeeded; ``replaced`` ones were deleted for
-    the next Job of their CronJob (concurrencyPolicy Replace). ``of_job`` has the pods of each Job by its owner's row.
+    ``interrupted`` pods stopped, failed or were deleted before they succeeded. ``replaced`` pods were deleted for the
+    next Job of their CronJob (concurrencyPolicy: Replace). ``pods_by_job`` maps each Job's owner row to its pods.
     """
 
     def __init__(self, timeline: Timeline):
@@ -42,12 +42,12 @@ class JobPods:
         self.failed = ~self.succeeded & np.isfinite(np.minimum(failed_s, self.deleted_s))
         starts_s = (self._first_s("pod_phase", PHASE_RUNNING), self.ended_s, self.deleted_s)
         until_s = np.minimum.reduce(starts_s).clip(max=timeline.horizon_s)
-        self.starting_s = (until_s - self.bound_s).clip(min=0.0)  # how long each has a node and does not run yet
+        self.starting_s = (until_s - self.bound_s).clip(min=0.0)  # the time between binding and running
         self.replaced = self._replaced()
         self.interrupted = self._interrupted() & (np.minimum(self.ended_s, self.deleted_s) > 0)
 
     def _first_s(self, quantity: str, value: int, *, equal: bool = True) -> NDArray:
-        """When *quantity* of each pod first is *value*, or first is another."""
+        """Return when the column *quantity* of each pod first equals *value*, or first differs unless *equal*."""
         changes, first_s = self.timeline.changes(quantity), np.full(len(self.state.pod_names), np.inf)
         matching = (changes.values == value) == equal
         np.minimum.at(first_s, changes.rows[matching], changes.times_s[matching])
@@ -55,11 +55,11 @@ class JobPods:
 
     def _replaced(self) -> NDArray[np.bool_]:
         owners, replaced = self.state.owners, np.zeros(len(self.deleted_s), bool)
-        jobs_of = defaultdict[int, list[int]](list)
+        jobs_by_parent = defaultdict[int, list[int]](list)
         for job in self.of_job:
             if owners[job].parent != NO_OWNER:
-                jobs_of[owners[job].parent].append(job)
-        for parent, jobs in jobs_of.items():
+                jobs_by_parent[owners[job].parent].append(job)
+        for parent, jobs in jobs_by_parent.items():
             cron = owners[parent].workload.cron
             if cron is not None and cron.concurrency_policy == "Replace":
                 for job, following in pairwise(jobs):
@@ -68,7 +68,7 @@ class JobPods:
         return replaced & (self.deleted_s < self.ended_s)
 
     def _overdue(self) -> NDArray[np.bool_]:
-        """Pods that their own Job deletes, as its activeDeadlineSeconds have passed."""
+        """Return a mask of the pods that their Job deleted because activeDeadlineSeconds had passed."""
         overdue = np.zeros(len(self.deleted_s), bool)
         reasons = ("DeadlineExceeded", "FailureTarget")
         ends_s = {e.name: e.time_s for e in reversed(self.timeline.events) if e.kind == "Job" and e.reason in reasons}
@@ -85,7 +85,7 @@ class JobPods:
         times_s, rows, step = steps(times_s, rows, values[:, 0] > 0)
         stops = (step < 0) & (times_s < self.deleted_s[rows])
         times_s, rows = times_s[stops], rows[stops]
-        ends = self.succeeded.astype(int)  # the one stop of a pod that succeeds is its end
+        ends = self.succeeded.astype(int)  # a pod that succeeds stops exactly once
         interrupted = (self.failed & ~self.replaced & ~self._overdue()) | (
             np.bincount(rows, minlength=len(ends)) > ends
         )
@@ -94,7 +94,7 @@ class JobPods:
         return interrupted
 
     def waited_s(self, job: int) -> float:
-        """From the creation of *job*, or the start of the run, until a pod of it had a node, or none waited for one."""
+        """Return the time from the creation of *job* (at least 0) until its first pod was scheduled or deleted."""
         pods, owner = self.of_job[job], self.state.owners[job]
         if not pods and (owner.deleted or owner.workload.suspend or not owner.workload.parallelism):
             return 0.0
@@ -102,7 +102,7 @@ class JobPods:
         return float(min(until_s, self.timeline.horizon_s)) - max(0.0, owner.created_s)
 
     def setback(self, job: int) -> str:
-        """What happened to *job* that does not happen to one that runs as planned; empty: nothing."""
+        """Describe what disrupted or delayed *job*; "" if it ran as planned."""
         if lost := [pod for pod in self.of_job[job] if self.interrupted[pod]]:
             nodes = self.timeline.changes("pod_node").of(lost[0])[1]
             where = f" on {self.state.nodes[nodes[0]].name}" if len(nodes) else ""
@@ -117,7 +117,7 @@ class JobPods:
         return f"its pods are Pending for {human_duration(waited_s)}" if waited_s > LATE_S else ""
 
     def _fail_by_themselves(self, pods: list[int]) -> bool:
-        """Whether the containers of all *pods* ended with an error of their own, on nodes that worked meanwhile."""
+        """Return True if all *pods* exited with their own error while their nodes were healthy."""
         for pod in pods:
             has_ended = self.ended_s[pod] < self.deleted_s[pod] or self.state.pod_restarts[pod] > 0
             if not has_ended or not 0 < self.state.details.pod_exit_code[pod] < SIGNALLED:
@@ -131,23 +131,23 @@ class JobPods:
         return True
 
     def on_lost_node(self, job: int, time_s: float) -> str:
-        """``its pod is Terminating on w2``: the pod that keeps *job* from ending at *time_s*; empty: none does."""
-        held, works = "", False
+        """Describe the pod on a failed node that keeps *job* from finishing at *time_s*; "" if there is none."""
+        description, has_live_pod = "", False
         for pod in self.of_job[job]:
             node = int(self._at("pod_node", pod, time_s, PENDING))
             if node == PENDING or self.ended_s[pod] <= time_s or not self._at("pod_exists", pod, time_s):
                 continue
             name = self.state.nodes[node].name
             if not (self._at("node_down", node, time_s) or self._at("node_kubelet_down", node, time_s)):
-                works |= bool(self.deleted_s[pod] > time_s)
+                has_live_pod |= bool(self.deleted_s[pod] > time_s)
             elif self.deleted_s[pod] <= time_s:
-                held = held or f"its pod is Terminating on {name}"
+                description = description or f"its pod is Terminating on {name}"
             else:
                 return f"its pod is stuck on {name}, which is unreachable"
-        return "" if works else held
+        return "" if has_live_pod else description
 
     def is_unplaced(self, job: int, time_s: float) -> bool:
-        """Whether a pod of *job* has been waiting for a node for some time at *time_s*."""
+        """Return True if a pod of *job* has been Pending for more than a minute at *time_s*."""
         pods = self.of_job[job]
         until_s = np.minimum(self.bound_s[pods], self.deleted_s[pods])
         return bool(((self.state.pod_created_s[pods] + LATE_S < time_s) & (until_s > time_s)).any())
@@ -156,7 +156,7 @@ class JobPods:
         return float(at(*self.timeline.changes(quantity).of(row), time_s, blank))
 
     def routine(self) -> NDArray[np.bool_]:
-        """(pods,) those of the Jobs of CronJobs that have no setback."""
+        """Return a mask of the pods of CronJob runs that went as planned."""
         routine = np.zeros(len(self.deleted_s), bool)
         for job, pods in self.of_job.items():
             if self.state.owners[job].parent != NO_OWNER and not self.setback(job):
@@ -164,6 +164,6 @@ class JobPods:
         return routine
 
     def undisturbed(self) -> NDArray[np.bool_]:
-        """(pods,) those of Jobs that are not interrupted: when they stop, nothing is lost."""
+        """Return a mask of the Job pods that ended without interruption, so that their stop is no failure."""
         ended = self.succeeded | self.replaced | self._overdue()
         return np.isin(self.state.pod_owner, list(self.of_job)) & ~self.interrupted & ended

@@ -1,4 +1,4 @@
-"""What became of each Job: complete, failed, running or unable to end, and why."""
+"""The outcome of each Job: complete, failed, running or unable to finish, and why."""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -17,7 +17,7 @@ COMPLETE, FAILED, CANNOT_END, RUNNING, WAITING = "complete", "failed", "cannot e
 SUSPENDED, REPLACED, DELETED = "suspended", "replaced", "deleted"
 # Reasons of the condition Failed, and the interim conditions (kubernetes staging/src/k8s.io/api/batch/v1/types.go).
 FAILURES = ("BackoffLimitExceeded", "DeadlineExceeded", "PodFailurePolicy", "FailedIndexes", "MaxFailedIndexesExceeded")
-COMPLETED = "Completed"  # reason of the Event
+COMPLETED = "Completed"  # an Event reason
 FAILURE_TARGET, SUCCESS_CRITERIA_MET = INTERIM = ("FailureTarget", "SuccessCriteriaMet")
 ASSUMED_RUN = Column("assumed_run_s", float, "Assumed pod run time; empty if the Model configures it")
 JOBS = TableSchema(
@@ -48,7 +48,7 @@ JOBS = TableSchema(
 
 
 def job_rows(pods: JobPods, model: Model) -> dict[int, dict[str, Any]]:
-    """The rows of the table ``jobs`` by the row of each Job among the owners."""
+    """Build the rows of the table ``jobs``, keyed by each Job's owner row."""
     state, events = pods.state, _events_of_jobs(pods.timeline)
     jobs = [job for job in pods.of_job if not state.owners[job].workload.finished]
     tops = {job: top_owner(state, job) for job in jobs}
@@ -57,7 +57,7 @@ def job_rows(pods: JobPods, model: Model) -> dict[int, dict[str, Any]]:
 
 
 def job_ends(timeline: Timeline) -> dict[int, tuple[float, bool]]:
-    """When each Job, by its row, ended, and whether its work is done: by itself, or by a later Job of its CronJob."""
+    """Map each finished Job's owner row to its end time and whether it, or a later Job of its CronJob, completed."""
     owners = timeline.state.owners
     ends = {job: end for job, events in _events_of_jobs(timeline).items() if (end := _end(events))}
     last_done = {owners[job].parent: job for job in sorted(ends) if ends[job].reason == COMPLETED}
@@ -73,14 +73,14 @@ def _end(events: Sequence[Event]) -> Event | None:
 
 
 def assumed_run_s(state: ClusterState, owner: int, model: Model) -> float | None:
-    """How long the pods of a CronJob, or of a Job without one, are taken to run; None where *model* says it."""
+    """Return the assumed pod run time of the top-level Job or CronJob *owner*; None if *model* configures it."""
     if Timings(model.kubelet, model.pod_timings).gives_run(state.owners[owner].template):
         return None
     return state.records.take(RunTimes).run_s.get(owner, model.kubelet.run_s)
 
 
 def run_time_assumption(run_s: Mapping[str, float | None]) -> str:
-    """A clause on the assumed run times among *run_s*, which are by Job or CronJob; empty where none is assumed."""
+    """Describe the assumed run times in *run_s*, which is keyed by Job or CronJob name; "" if all are None."""
     names = defaultdict[float, list[str]](list)
     for name, time_s in run_s.items():
         if time_s is not None:
@@ -90,12 +90,12 @@ def run_time_assumption(run_s: Mapping[str, float | None]) -> str:
 
 
 def has_failed(job: dict[str, Any]) -> bool:
-    """Whether a row of ``jobs`` is of one that has failed, or only waits for its pods to be marked so."""
+    """Return True if the ``jobs`` row *job* has failed, or has the FailureTarget condition."""
     return bool(job["outcome"] == FAILED or job["reason"] == FAILURE_TARGET)
 
 
 def _events_of_jobs(timeline: Timeline) -> dict[int, list[Event]]:
-    """The Events of each Job; of several Jobs with one name the last that was created by then has them."""
+    """Group Job Events by owner row. If Jobs share a name, an Event belongs to the latest one created by then."""
     owners, named = timeline.state.owners, defaultdict[str, list[int]](list)
     for row, owner in enumerate(owners):
         if owner.kind == "Job":
@@ -108,7 +108,7 @@ def _events_of_jobs(timeline: Timeline) -> dict[int, list[Event]]:
 
 
 def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
-    owners, own = pods.state.owners, pods.of_job[job]
+    owners, pod_rows = pods.state.owners, pods.of_job[job]
     owner, created_s = owners[job], max(0.0, owners[job].created_s)
     end = _end(events)
     interim = next((event.reason for event in events if event.reason in INTERIM), "")
@@ -125,15 +125,15 @@ def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
         "took_s": None if outcome in (REPLACED, DELETED) else until_s - created_s,
         "outcome": outcome,
         "reason": interim if end is None else end.reason,
-        "pods": len(own),
-        "failed_pods": int(pods.failed[own].sum()),
-        "succeeded_pods": int(pods.succeeded[own].sum()),
+        "pods": len(pod_rows),
+        "failed_pods": int(pods.failed[pod_rows].sum()),
+        "succeeded_pods": int(pods.succeeded[pod_rows].sum()),
         "why": why or pods.setback(job),
     }
 
 
 def _unfinished(pods: JobPods, job: int) -> tuple[str, str]:
-    """The outcome of a Job that is neither Complete nor Failed at the end, and what holds it."""
+    """Return the outcome of a Job that is neither Complete nor Failed at the end, and what blocks it."""
     owner, horizon_s = pods.state.owners[job], pods.timeline.horizon_s
     if owner.deleted:
         cron = None if owner.parent == NO_OWNER else pods.state.owners[owner.parent].workload.cron

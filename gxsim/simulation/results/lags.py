@@ -1,4 +1,4 @@
-"""What grew old in a run: the projection of each channel, and what probes with a limit of age ask for."""
+"""The tables of data staleness: the age of each channel's projection, and lags that ``olderThan`` probes check."""
 
 import math
 from collections import defaultdict
@@ -56,60 +56,66 @@ LAGS = TableSchema(
 
 
 def projection_table(health: Health) -> Table:
-    """The table ``projections``, of the channels that the input has."""
-    causes, horizon_s, rows = FirstCauses(health), health.timeline.horizon_s, []
-    for ledger in (one for one in health.model.ledgers if Vertex(CHANNEL, "", one.name) in health.graph.vertices):
-        needs = list(projection_dependencies(ledger, health.model, health.graph.workloads))
-        longest = max(_pauses(ledger, needs, health), key=lambda one: min(one[1], horizon_s) - one[0], default=None)
+    """Build the table ``projections``, with one row per channel in the input."""
+    finder, horizon_s, rows = FirstCauses(health), health.timeline.horizon_s, []
+    for ledger in (
+        candidate for candidate in health.model.ledgers if Vertex(CHANNEL, "", candidate.name) in health.graph.vertices
+    ):
+        dependencies = list(projection_dependencies(ledger, health.model, health.graph.workloads))
+        longest = max(
+            _pauses(ledger, dependencies, health), key=lambda pause: min(pause[1], horizon_s) - pause[0], default=None
+        )
         row: dict[str, Any] = {"channel": ledger.name, "oldest_s": 0.0, "from_s": None, "to_s": None, **_NO_CAUSE}
         if longest:
             from_s, to_s = longest
             row |= {"oldest_s": min(to_s, horizon_s) - from_s, **_span(from_s, to_s)}
-            row |= _of_projection(causes, needs, from_s)
+            row |= _of_projection(finder, dependencies, from_s)
         rows.append(row)
     return PROJECTIONS.table(rows)
 
 
 def lag_table(health: Health) -> Table:
-    """The table ``lags``, in the order of their limits, then of the requests at stake.
+    """Build the table ``lags``, ordered by when each probe fails and then by the share of requests affected.
 
-    A lag of all pods stands for those of single ones.
+    A lag of all pods hides the lags of single pods that start at the same time.
     """
-    record, causes = health.timeline.state.records.take(Lags), FirstCauses(health)
-    lags, alike = [*record.ended, *record.lasting.values()], defaultdict[Lag, list[int]](list)
-    of_all = {(lag.need, lag.since_s) for lag in lags if lag.pod == EVERY_POD}
-    for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.need, lag.since_s) not in of_all):
-        alike[lag._replace(pod=EVERY_POD)].append(lag.pod)
-    rows = [_row(lag, pods, causes) for lag, pods in alike.items()]
+    record, finder = health.timeline.state.records.take(Lags), FirstCauses(health)
+    lags, pods_by_lag = [*record.ended, *record.lasting.values()], defaultdict[Lag, list[int]](list)
+    workload_wide = {(lag.need, lag.since_s) for lag in lags if lag.pod == EVERY_POD}
+    for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.need, lag.since_s) not in workload_wide):
+        pods_by_lag[lag._replace(pod=EVERY_POD)].append(lag.pod)
+    rows = [_row(lag, pods, finder) for lag, pods in pods_by_lag.items()]
     shares = _shares_of_requests(health)
-    firsts = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits of one probe the shortest decides
+    distinct = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits on one probe, the shortest decides
     for row in sorted(rows, key=lambda row: (row["limit_s"], -shares[row["workload"]], row["workload"], row["target"])):
-        firsts.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
-    return LAGS.table(firsts.values())
+        distinct.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
+    return LAGS.table(distinct.values())
 
 
 def _shares_of_requests(health: Health) -> defaultdict[str, float]:
-    """The share of all requests that passes each workload, by its key."""
+    """Return the share of all requests that passes through each workload, by workload key."""
     shares = defaultdict[str, float](float)
     for path in health.model.paths:
-        for workload in {one for step in path.steps for one in health.graph.backends.get(service_vertex(step), ())}:
+        for workload in {
+            backend for step in path.steps for backend in health.graph.backends.get(service_vertex(step), ())
+        }:
             shares[workload.key] += path.share or 0.0
     return shares
 
 
-def _row(lag: Lag, pods: Sequence[int], causes: FirstCauses) -> dict[str, Any]:
-    health, need = causes.health, lag.need
+def _row(lag: Lag, pods: Sequence[int], finder: FirstCauses) -> dict[str, Any]:
+    health, dependency = finder.health, lag.need
     last_s = float(np.nextafter(min(lag.until_s, health.timeline.horizon_s), 0.0))
-    there = (health.timeline.at("pod_exists", last_s) > 0) & (health.timeline.at("pod_terminating", last_s) == 0)
-    replicas = int(there[health.own.pods(need.source)].sum())
-    if need.target.kind == PROJECTION:
-        cause = _of_projection(causes, health.graph.needs(need.target), lag.since_s)
+    is_live = (health.timeline.at("pod_exists", last_s) > 0) & (health.timeline.at("pod_terminating", last_s) == 0)
+    replicas = int(is_live[health.own.pods(dependency.source)].sum())
+    if dependency.target.kind == PROJECTION:
+        cause = _of_projection(finder, health.graph.needs(dependency.target), lag.since_s)
     else:
-        cause = _cause(causes, causes.of_need(need, max(lag.since_s, SOONEST_S)))
+        cause = _cause(finder, finder.of_need(dependency, max(lag.since_s, SOONEST_S)))
     return {
-        "workload": need.source.key,
-        "probe": need.kind,
-        "target": need.target.written,
+        "workload": dependency.source.key,
+        "probe": dependency.kind,
+        "target": dependency.target.written,
         **_span(lag.since_s, lag.until_s),
         "limit_s": lag.limit_s,
         "pods": replicas if EVERY_POD in pods else len(pods),
@@ -122,28 +128,30 @@ def _span(from_s: float, to_s: float) -> dict[str, float | None]:
     return {"from_s": 0.0 if abs(from_s) <= SOONEST_S else from_s, "to_s": to_s if math.isfinite(to_s) else None}
 
 
-def _pauses(ledger: Ledger, needs: Sequence[Dependency], health: Health) -> Iterator[tuple[float, float]]:
-    """From each event that the projection saved to the next, where events did not come steadily."""
+def _pauses(ledger: Ledger, dependencies: Sequence[Dependency], health: Health) -> Iterator[tuple[float, float]]:
+    """Yield the (start, end) of each period in which the projection of *ledger* saved no event. The end may be inf."""
     states, projection = health.states, Projection(-ledger.projection_age_s)
-    times_s, _ = on_one_grid([states.of(need.target) for need in needs])
+    times_s, _ = on_one_grid([states.of(dependency.target) for dependency in dependencies])
     for time_s in np.unique(np.maximum(times_s, SOONEST_S)).tolist():
-        before, projection = projection, projection.under(stages_of(needs, states, time_s), time_s)
+        before, projection = projection, projection.under(stages_of(dependencies, states, time_s), time_s)
         if before.saved_s is not None and before.saved_s != projection.saved_s and time_s > SOONEST_S:
             yield before.saved_s, time_s
     if projection.saved_s is not None:
         yield projection.saved_s, math.inf
 
 
-def _of_projection(causes: FirstCauses, needs: Sequence[Dependency], from_s: float) -> dict[str, str]:
-    """The columns ``CAUSE`` of a projection with these *needs* that gets no event from *from_s* on."""
+def _of_projection(finder: FirstCauses, dependencies: Sequence[Dependency], from_s: float) -> dict[str, str]:
+    """Return the cause columns for a projection with these *dependencies* that stalls at *from_s*."""
     time_s = max(from_s, SOONEST_S)
-    failing = [need.target for need in needs if causes.states.of(need.target).at(time_s) == FAILS]
+    failing = [
+        dependency.target for dependency in dependencies if finder.states.of(dependency.target).at(time_s) == FAILS
+    ]
     if not failing:
         return _NO_CAUSE | {"stage": WRITES}
     first = min(failing, key=lambda vertex: (vertex.kind != CHANNEL, vertex.kind == PATH))
     stage = {CHANNEL: COMMITS, PATH: WRITES}.get(first.kind, PROJECTS)
-    return _cause(causes, causes.chain(first, time_s)) | {"stage": stage}
+    return _cause(finder, finder.chain(first, time_s)) | {"stage": stage}
 
 
-def _cause(causes: FirstCauses, chain: Sequence[CausalStep]) -> dict[str, str]:
-    return _NO_CAUSE | ({"first_cause": chain[-1].vertex.written, "cut": causes.cut_of(chain)} if chain else {})
+def _cause(finder: FirstCauses, chain: Sequence[CausalStep]) -> dict[str, str]:
+    return _NO_CAUSE | ({"first_cause": chain[-1].vertex.written, "cut": finder.cut_of(chain)} if chain else {})

@@ -1,4 +1,4 @@
-"""Nodes over time: what is requested, limited and really used, against what there is."""
+"""Node load over time: requests, limits and actual usage, compared with allocatable resources."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -65,29 +65,29 @@ DOCUMENTED_LOAD = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLoad:
-    """Sums over the pods of each node at some moments; each array is (moments, nodes, 3): cpu, memory, volumes.
+    """The load of each node at several times.
 
-    ``usage`` counts pods that truly run, and what the host itself uses while its node is up; requests and limits count
-    pods that are bound, as the scheduler does.
-    Volumes count the sizes of claims bound to volumes of the node, in every kind of load.
+    ``loads`` maps ``requests``, ``limits`` and ``usage`` to (moments, nodes, 3) arrays of CPU, memory and local volume
+    size. Requests and limits count bound pods, as the scheduler does. Usage counts serving pods, plus the host's own
+    usage while it is up. The volume size is the same in all three.
     """
 
     times_s: NDArray
     loads: Mapping[str, NDArray]
-    most_requests: Callable[[], NDArray]  # (moments, nodes, 2) cpu and memory, each at its highest until the moment
-    pods: NDArray  # (moments, nodes) pods bound
-    running: NDArray  # (moments, nodes) pods that run
-    with_usage: NDArray  # (moments, nodes) those of them whose usage is known
-    has_usage: NDArray  # (moments, nodes) whether ``usage`` says anything
+    most_requests: Callable[[], NDArray]  # (moments, nodes, 2) peak CPU and memory requests so far
+    pods: NDArray  # (moments, nodes) bound pods
+    running: NDArray  # (moments, nodes) serving pods
+    with_usage: NDArray  # (moments, nodes) serving pods with known usage
+    has_usage: NDArray  # (moments, nodes) whether any usage is known
 
     def usage(self, moment: int, node: int) -> tuple[int | None, int | None]:
-        """CPU and memory in use on *node*; None where that is unknown."""
+        """Return the CPU (millicores) and memory (bytes) in use on *node* at the index *moment*; None if unknown."""
         cpu, memory, _ = self.loads["usage"][moment, node].tolist()
         return (cpu, memory) if self.has_usage[moment, node] else (None, None)
 
 
 def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
-    """The load of every node at each of *times_s*."""
+    """Compute the load of every node at each of *times_s*."""
     state = timeline.state
     limits = np.array([[t.limits.get("cpu", 0), t.limits.get("memory", 0)] for t in state.templates], np.int64)
     limits = limits.reshape(-1, 2)[state.pod_template]
@@ -112,7 +112,7 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
         np.add.at(with_usage[moment], node[bound & serving & is_known], 1)
         for kind in KINDS_OF_LOAD:
             loads[kind][moment, :, 2] = volumes
-    is_idle = (running == 0) & with_usage.any(axis=0)  # a node that has lost the pods of which the usage is known
+    is_idle = (running == 0) & with_usage.any(axis=0)  # the node has lost the pods with known usage
     return NodeLoad(
         times_s=np.asarray(times_s, float),
         loads=loads,
@@ -125,25 +125,27 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
 
 
 def _most_requests(timeline: Timeline, requests: NDArray, until_s: NDArray) -> NDArray:
-    """(moments, nodes, 2) the highest sums of the pods' *requests* (pods, 2) up to each of *until_s*."""
+    """Return the (moments, nodes, 2) peak sums of the (pods, 2) *requests* up to each time in *until_s*."""
     changes = [timeline.changes(quantity) for quantity in ("pod_node", "pod_exists", "pod_phase")]
-    times_s, pods, values = combine([(one.times_s, one.rows, one.values) for one in changes], [PENDING, 0, 0])
+    times_s, pods, values = combine(
+        [(change.times_s, change.rows, change.values) for change in changes], [PENDING, 0, 0]
+    )
     node = np.where((values[:, 1] > 0) & (values[:, 2] <= PHASE_RUNNING), values[:, 0], PENDING).astype(np.int64)
     before = np.where(np.diff(pods, prepend=-1) == 0, np.roll(node, 1), PENDING)
     moves = np.flatnonzero(node != before)
     nodes, steps_s = np.append(node[moves], before[moves]), np.tile(times_s[moves], 2)
     steps = np.concatenate([requests[pods[moves]], -requests[pods[moves]]])
     order = np.argsort(nodes, kind="stable")
-    most = np.zeros((len(until_s), len(timeline.state.nodes), 2), np.int64)
-    for index, (first, past) in enumerate(pairwise(np.searchsorted(nodes[order], np.arange(most.shape[1] + 1)))):
+    peaks = np.zeros((len(until_s), len(timeline.state.nodes), 2), np.int64)
+    for index, (first, past) in enumerate(pairwise(np.searchsorted(nodes[order], np.arange(peaks.shape[1] + 1)))):
         for resource in range(2):
             changes_s, sums = count(steps_s[order[first:past]], steps[order[first:past], resource])
-            most[:, index, resource] = at(changes_s, np.maximum.accumulate(sums), until_s)
-    return most
+            peaks[:, index, resource] = at(changes_s, np.maximum.accumulate(sums), until_s)
+    return peaks
 
 
 def _volume_bytes(state: ClusterState) -> NDArray:
-    """(nodes,) sizes of the volumes on the disks of this node alone, as they lie at the end of the run."""
+    """Return, for each node, the total size of the volumes that are only on its disks at the end of the run."""
     total = np.zeros(len(state.nodes), np.int64)
     for volume in state.storage.volumes.values():
         nodes = disk_nodes(state, volume)
@@ -153,46 +155,46 @@ def _volume_bytes(state: ClusterState) -> NDArray:
 
 
 def capacity(state: ClusterState) -> NDArray:
-    """(nodes, 3) allocatable cpu, memory and disk."""
+    """Return the (nodes, 3) allocatable CPU, memory and ephemeral storage."""
     return state.allocatable[:, [CPU, MEMORY, STORAGE]]
 
 
 def has_disk_size(state: ClusterState) -> NDArray[np.bool_]:
-    """(nodes,) whether the input says how large the disk is; the scheduler takes the others to offer none."""
+    """Return a mask of the nodes that report ephemeral storage. The scheduler assumes that others have none."""
     return state.allocatable[:, STORAGE] > 0
 
 
 def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table:
-    """One row per node and moment: amounts, and shares of what the node can give."""
-    offered, has_size, most_requests = capacity(state), has_disk_size(state), load.most_requests()
+    """Build the table ``nodes``, with one row per node and time in *load*. *moments* labels those times."""
+    allocatable, has_size, peak_requests = capacity(state), has_disk_size(state), load.most_requests()
     rows = []
-    for node, noun in enumerate(state.nodes):
+    for node, node_object in enumerate(state.nodes):
         for moment, label in enumerate(moments):
-            row: dict[str, Any] = {"node": noun.name, "moment": label, "time_s": float(load.times_s[moment])}
+            row: dict[str, Any] = {"node": node_object.name, "moment": label, "time_s": float(load.times_s[moment])}
             row["pods"] = int(load.pods[moment, node])
             row["pods_running"] = int(load.running[moment, node])
             row["pods_with_usage"] = int(load.with_usage[moment, node])
             row["usage_cpu_milli"], row["usage_memory_bytes"] = load.usage(moment, node)
             for kind in ("requests", "limits"):
                 row[f"{kind}_cpu_milli"], row[f"{kind}_memory_bytes"], _ = load.loads[kind][moment, node].tolist()
-            row["most_requests_cpu_milli"], row["most_requests_memory_bytes"] = most_requests[moment, node].tolist()
+            row["most_requests_cpu_milli"], row["most_requests_memory_bytes"] = peak_requests[moment, node].tolist()
             row["volumes_bytes"] = int(load.loads["requests"][moment, node, 2])
-            row["allocatable_cpu_milli"], row["allocatable_memory_bytes"], disk_bytes = offered[node].tolist()
+            row["allocatable_cpu_milli"], row["allocatable_memory_bytes"], disk_bytes = allocatable[node].tolist()
             row["allocatable_disk_bytes"] = disk_bytes if has_size[node] else None
             rows.append(row)
     return NODES.table(rows)
 
 
 def coverage_at_start(nodes: Table) -> UsageCoverage:
-    """Of how many running pods the table *nodes* has the usage at its first moment."""
+    """Return how many running pods have known usage at the first moment in the table *nodes*."""
     rows = [row for row in nodes.rows() if row["moment"] == nodes.columns["moment"][0]]
     known, pods = (sum(row[name] for row in rows) for name in ("pods_with_usage", "pods_running"))
     return UsageCoverage(known, pods, any(used is not None for used in nodes.columns["usage_cpu_milli"]))
 
 
 def documented_table(state: ClusterState, load: NodeLoad, model: Model) -> Table:
-    """One row per node whose load the model documents: that figure, and what its pods add up to at the first moment."""
-    offered = capacity(state)
+    """Build the table ``documented_load``, which compares the Model's ``nodeUsage`` with the initial load."""
+    allocatable = capacity(state)
     rows = []
     for entry in model.node_usage:
         node = state.node_index.get(entry.node)
@@ -206,11 +208,11 @@ def documented_table(state: ClusterState, load: NodeLoad, model: Model) -> Table
                 "documented_cpu_milli": entry.cpu_milli,
                 "modelled_cpu_milli": cpu,
                 "requests_cpu_milli": requests[0],
-                "allocatable_cpu_milli": int(offered[node, 0]),
+                "allocatable_cpu_milli": int(allocatable[node, 0]),
                 "documented_memory_bytes": entry.memory_bytes,
                 "modelled_memory_bytes": memory,
                 "requests_memory_bytes": requests[1],
-                "allocatable_memory_bytes": int(offered[node, 1]),
+                "allocatable_memory_bytes": int(allocatable[node, 1]),
                 "source": entry.source,
             }
         )

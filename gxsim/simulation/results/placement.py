@@ -1,4 +1,4 @@
-"""The given starting placement against what the scheduler decides from the manifests alone."""
+"""Compare a configured Placement with what the scheduler would decide from the manifests alone."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
@@ -31,24 +31,21 @@ PLACEMENT = TableSchema(
 
 
 def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
-    """One row per workload (DaemonSets left out): its nodes in both states, and what would force the given ones.
+    """Build the table ``placement`` from the *given* and the *scheduled* state, skipping DaemonSets.
 
-    Nothing in the manifests forces a placement that merely happens to agree, so the last column is filled for every
-    workload; it names the strictest rule needed for exactly the given nodes.
+    The manifests do not enforce a placement that merely happens to match, so every row names the rule that would.
     """
     before, after = _nodes_of(given), _nodes_of(scheduled)
     rows = []
     for key, nodes in before.items():
         kind = nodes.pop("kind")
         other = after.get(key, {})
-        same = all(other.get(pod) == node for pod, node in nodes.items())
-        if kind != "StatefulSet":  # pods of a Deployment are interchangeable
-            same = Counter(nodes.values()) == Counter(v for k, v in other.items() if k != "kind")
-        chosen = (
-            [other.get(pod, "") for pod in nodes]
-            if kind == "StatefulSet"
-            else [v for k, v in other.items() if k != "kind"]
-        )
+        if kind == "StatefulSet":
+            same = all(other.get(pod) == node for pod, node in nodes.items())
+            chosen = [other.get(pod, "") for pod in nodes]
+        else:  # the pods of a Deployment are interchangeable
+            chosen = [node for pod, node in other.items() if pod != "kind"]
+            same = Counter(nodes.values()) == Counter(chosen)
         rows.append(
             {
                 "workload": key,
@@ -63,7 +60,7 @@ def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
 
 
 def _nodes_of(state: ClusterState) -> Mapping[str, dict[str, str]]:
-    """By workload: its kind, and the node of each of its pods ("" when Pending)."""
+    """Map each workload to the node name of each of its pods ("" if Pending), plus its kind under ``kind``."""
     workloads: dict[str, dict[str, str]] = defaultdict(dict)
     for pod in np.flatnonzero(state.pod_active):
         kind = kind_of(state, int(pod))
@@ -81,14 +78,14 @@ def _listed(nodes: Iterable[str]) -> str:
 
 
 def _rule(kind: str, nodes: list[str]) -> str:
-    """The rule that leaves the scheduler no other choice than *nodes*, and the failover that it costs."""
+    """Describe the scheduling rule that forces pods onto exactly *nodes*, and the failover that it gives up."""
     distinct = sorted(set(nodes) - {""})
     if not distinct:
         return ""
-    among = f"required node affinity {HOSTNAME} In [{', '.join(distinct)}]"
+    affinity = f"required node affinity {HOSTNAME} In [{', '.join(distinct)}]"
     if len(distinct) == 1:
-        return f"{among}; no failover while {distinct[0]} is down"
+        return f"{affinity}; no failover while {distinct[0]} is down"
     if len(distinct) == len(nodes):
-        still_open = " (ordinals are not pinned)" if kind == "StatefulSet" else ""
-        return f"{among} and required pod anti-affinity on {HOSTNAME}{still_open}; no failover for any pod"
-    return f"{among}, with one workload per node to fix the counts; no failover to other nodes"
+        caveat = " (ordinals are not pinned)" if kind == "StatefulSet" else ""
+        return f"{affinity} and required pod anti-affinity on {HOSTNAME}{caveat}; no failover for any pod"
+    return f"{affinity}, with one workload per node to fix the counts; no failover to other nodes"

@@ -1,4 +1,4 @@
-"""What happens to pods, read from their columns: deaths, withdrawn endpoints, deletions, bindings and so on."""
+"""Derive pod lifecycle events (failure, endpoint removal, deletion, binding and so on) from a Timeline's columns."""
 
 from dataclasses import dataclass
 
@@ -23,9 +23,9 @@ QUANTITIES = (
 
 @dataclass(frozen=True, slots=True)
 class PodEvents:
-    """The same thing at several pods; arrays are (times,), sorted by time.
+    """Events of one type, as parallel arrays sorted by time.
 
-    ``since_s`` is when each pod died, NaN while it answers.
+    ``since_s`` is when each event's pod last failed; NaN if the pod is serving.
     """
 
     times_s: NDArray
@@ -41,7 +41,7 @@ class PodEvents:
 
 
 def pod_events(timeline: Timeline) -> dict[str, PodEvents]:
-    """Everything that happened to pods after the start, by what it was; what is a deletion's doing is the deletion."""
+    """Return all pod events after time 0, by type. The side effects of a deletion count only as the deletion."""
     changes = [timeline.changes(quantity) for quantity in QUANTITIES]
     blanks: list[float] = [BLANKS.get(quantity, 0) for quantity in QUANTITIES]
     times, rows, now = combine([(c.times_s, c.rows, c.values) for c in changes], blanks)
@@ -64,11 +64,17 @@ def pod_events(timeline: Timeline) -> dict[str, PodEvents]:
         "ready": lives & (ready > 0) & (was["pod_ready"] == 0),
     }
     died_s = np.where(serving > 0, np.nan, _latest(times, first, dies))
-    return {what: _of(mask & (times > 0.0), times, rows, node.astype(np.int64), died_s) for what, mask in masks.items()}
+    return {
+        event_type: _of(mask & (times > 0.0), times, rows, node.astype(np.int64), died_s)
+        for event_type, mask in masks.items()
+    }
 
 
 def _latest(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_]) -> NDArray:
-    """(points,) the time of the latest marked point of the same row; NaN before any."""
+    """Return, for each point, the time of the latest *marked* point of the same pod; NaN before the first.
+
+    *first* marks each pod's first point.
+    """
     if not len(times):
         return times
     index = np.arange(len(times))

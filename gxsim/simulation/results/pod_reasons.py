@@ -94,8 +94,8 @@ def volume_blocker(state: ClusterState, pod: int, nodes: Collection[int] | None 
     """
     template, zonal = state.templates[state.pod_template[pod]], None
     for name in template.lasting_claims:
-        claim = state.storage.claims.get(f"{template.namespace}/{name}")
-        volume = state.storage.volumes.get(claim.volume) if claim else None
+        pvc = state.storage.claims.get(f"{template.namespace}/{name}")
+        volume = state.storage.volumes.get(pvc.volume) if pvc else None
         if volume is None:
             continue
         reaching = volume_nodes(state, volume)
@@ -122,7 +122,7 @@ class PodReasons:
         self.lost_volumes = state.records.take(LostDisks).volumes
 
     def of_pod(self, pod: int) -> Reason | None:
-        """Why *pod* does not answer, or, where it is gone, why no other took its place."""
+        """Explain why *pod* does not serve or, if it is gone, why it has no replacement. None if it serves."""
         state, node = self.state, int(self.state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             return self.of_missing(int(state.pod_owner[pod]))
@@ -138,7 +138,7 @@ class PodReasons:
         return reason
 
     def _is_late(self, pod: int) -> bool:
-        """Whether *pod* is of the present revision of a Deployment that has exceeded its deadline since it was made."""
+        """Return True if *pod* belongs to a Deployment rollout that has exceeded its progress deadline."""
         state, root = self.state, root_of(self.state, pod)
         if root == NO_OWNER:
             return False
@@ -149,15 +149,15 @@ class PodReasons:
         return has_earlier and revision_of(state, pod) == present_revision(state, root)
 
     def of_missing(self, owner: int) -> Reason:
-        """Why a controller has not made a pod that it should."""
+        """Explain why the controller in row *owner* has not created a pod that it should have."""
         if owner == NO_OWNER:
             return Reason(ReasonCode.BARE_POD)
         if self.state.owners[owner].kind == "Job" and self.state.records.take(Jobs).is_decided(owner):
             return Reason(ReasonCode.JOB_FAILED)
         if halted := self._halted():
             return halted
-        if refused := self.refused(owner):
-            return refused
+        if rejection := self.refused(owner):
+            return rejection
         controller = self.state.owners[owner]
         if controller.kind == "StatefulSet" and controller.workload.pod_management_policy != "Parallel":
             unready = np.flatnonzero(self.state.pod_exists & (self.state.pod_owner == owner) & ~self.state.pod_ready)
@@ -169,7 +169,7 @@ class PodReasons:
     # ---- the control plane ----------------------------------------------------------------------------------------
 
     def _halted(self) -> Reason | None:
-        """What keeps the whole control plane from acting."""
+        """Return why the control plane cannot act at the end of the run, or None if it can."""
         if not self._level("etcd_quorum", 1.0) or self._level("etcd_too_slow", 0.0):
             return etcd_reason(self.timeline)
         if not self._level("control_plane", 1.0):
@@ -181,7 +181,7 @@ class PodReasons:
         return float(values[-1]) if len(values) else blank
 
     def refused(self, owner: int) -> Reason | None:
-        """What admission said last to the controller, or to a ReplicaSet of it."""
+        """Return the last admission rejection for *owner* or one of its children, or None."""
         owners = self.state.owners
         rows = [row for row, other in enumerate(owners) if row == owner or other.parent == owner]
         keys = [(owners[row].kind, owners[row].key, reason) for row in rows for reason in NOT_CREATED]
@@ -202,16 +202,16 @@ class PodReasons:
         return bool(state.node_down[node] or state.node_kubelet_down[node] or not state.node_exists[node])
 
     def _volume(self, pod: int) -> Reason | None:
-        """A volume of *pod* that is lost, or that only nodes reach which are away, or that one of them was to make."""
+        """Return a reason if a volume of *pod* is lost, or is on or being provisioned by a failed node."""
         state = self.state
         template = state.templates[state.pod_template[pod]]
         for name in template.claims:
-            claim = state.storage.claims.get(f"{template.namespace}/{name}")
-            if claim is not None and not claim.bound and claim.selected_node in state.node_index:
-                node_name = claim.selected_node
+            pvc = state.storage.claims.get(f"{template.namespace}/{name}")
+            if pvc is not None and not pvc.bound and pvc.selected_node in state.node_index:
+                node_name = pvc.selected_node
                 if state.node_down[state.node_index[node_name]]:
                     return Reason(ReasonCode.PROVISIONING_NODE_DOWN, name, {"node": node_name})
-            volume = state.storage.volumes.get(claim.volume) if claim else None
+            volume = state.storage.volumes.get(pvc.volume) if pvc else None
             if volume is None:
                 continue
             lost = self.lost_volumes.get(volume.name)
@@ -230,6 +230,7 @@ class PodReasons:
         return None
 
     def _unbound(self, pod: int) -> Reason | None:
+        """Explain why *pod* has not been scheduled."""
         if self.state.templates[self.state.pod_template[pod]].scheduling_gates:
             return Reason(ReasonCode.SCHEDULING_GATED)
         if halted := self._halted():
@@ -247,6 +248,7 @@ class PodReasons:
         return Reason(ReasonCode.UNSCHEDULABLE_IN_VOLUME_ZONE, volume.object, details)
 
     def _on_lost_node(self, pod: int, node: int) -> Reason | None:
+        """Explain why *pod* has not been rescheduled from the failed *node*."""
         state, name = self.state, self.state.nodes[node].name
         if kind_of(state, pod) == "DaemonSet":
             return Reason(ReasonCode.DAEMON_SET_POD)
@@ -265,12 +267,12 @@ class PodReasons:
         return Reason(ReasonCode.TOLERATES_FAILURE, details={"toleration_s": wait_s})
 
     def _lacking(self, pod: int) -> Reason | None:
-        """What *pod* needs to start, or for its probes, and does not get."""
+        """Return a reason if a failed dependency blocks the start-up or the probes of *pod*."""
         if self.health is None:
             return None
         runs, states = self.state.pod_running[pod], self.health.states
-        needs = self.health.graph.needs(self.health.own.pod_workloads[pod])
-        for dependency in sorted(needs, key=lambda need: need.older_than_s or 0.0):
+        dependencies = self.health.graph.needs(self.health.own.pod_workloads[pod])
+        for dependency in sorted(dependencies, key=lambda edge: edge.older_than_s or 0.0):
             target = dependency.target.title
             if PROBES.get(dependency.kind) == "readiness_probe" and runs and states.of(DNS).states[-1] == FAILS:
                 return Reason(ReasonCode.PROBE_DNS_DOWN, target)
@@ -279,18 +281,18 @@ class PodReasons:
                 return partitioned
             if states.of_target(dependency).states[-1] != FAILS:
                 continue
-            refused = self.health.refused(dependency, self.health.timeline.horizon_s)
-            details = {"probe": probe, "policy": refused.why if refused else ""}
+            denial = self.health.refused(dependency, self.health.timeline.horizon_s)
+            details = {"probe": probe, "policy": denial.why if denial else ""}
             if probe:
-                code = ReasonCode.PROBE_TARGET_DENIED if refused else ReasonCode.PROBE_TARGET_DOWN
+                code = ReasonCode.PROBE_TARGET_DENIED if denial else ReasonCode.PROBE_TARGET_DOWN
                 return Reason(code, target, details)
             if dependency.holds_start and not runs:
-                code = ReasonCode.STARTUP_DEPENDENCY_DENIED if refused else ReasonCode.STARTUP_DEPENDENCY_DOWN
+                code = ReasonCode.STARTUP_DEPENDENCY_DENIED if denial else ReasonCode.STARTUP_DEPENDENCY_DOWN
                 return Reason(code, target, details)
         return None
 
     def _killing(self, pod: int) -> Reason | None:
-        """The probe that has the containers of *pod* restarted, or the want of memory."""
+        """Return a reason if a probe or the OOM killer last restarted the containers of *pod*."""
         key, restarts = self.state.pod_key(pod), int(self.state.pod_restarts[pod])
         events = [self.last_events.get(("Pod", key, reason)) for reason in ("Killing", "OOMKilling")]
         last = max(filter(None, events), key=_last_s, default=None)
@@ -303,7 +305,7 @@ class PodReasons:
         return Reason(ReasonCode.KILLED_BY_PROBE, details={"probe": last.probe, "restarts": restarts})
 
     def _starting(self, pod: int) -> Reason | None:
-        """On a node that lives: what its kubelet said last."""
+        """Explain why *pod*, which is on a healthy node, does not serve. None if it does."""
         state = self.state
         if state.pod_terminating[pod]:
             return Reason(ReasonCode.TERMINATING)
@@ -352,9 +354,9 @@ def _partition_reason(health: Health, pod: int, dependency: Dependency, probe: s
 
 
 def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* of a StatefulSet has neither the template from before the rollout nor the present one.
+    """Return True if a StatefulSet's *pod* has neither the pre-rollout template nor the current one.
 
-    An undo does not replace it while it is not Ready: "Forced rollback" in
+    A rollback does not replace it while it is not Ready. See "Forced rollback" in
     kubernetes.io/docs/concepts/workloads/controllers/statefulset, and kubernetes/kubernetes issue 67250.
     """
     if kind_of(state, pod) != "StatefulSet":

@@ -1,4 +1,4 @@
-"""What became of each pod that a fault touched: moved, back in place, stuck or no longer wanted, and why."""
+"""The outcome for each pod that stopped serving: rescheduled, recovered in place, stuck or no longer wanted."""
 
 import math
 from collections import Counter, defaultdict
@@ -20,8 +20,8 @@ from gxsim.simulation.results.pod_reasons import PodReasons, owner_blocker, volu
 from gxsim.simulation.results.scalings import resized_pods, scaled_pods
 from gxsim.util.kernels.intervals import at, combine, count, steps
 
-FOLLOWS_WITHIN_S = 600.0  # of the deletion of a pod: the default progressDeadlineSeconds of a Deployment
-REPLACED_WITHIN_S = 1.0  # of its deletion, by a controller that still wants the pod
+FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
+REPLACED_WITHIN_S = 1.0  # after a pod's deletion, if its controller still wants it
 PODS = TableSchema(
     "pods",
     "Pods that stopped serving, and their replacements",
@@ -69,40 +69,40 @@ POD_COUNTS = TableSchema(
 )
 
 
-def pod_fates(timeline: Timeline, causes: PodReasons) -> Table:
-    """One row per pod that stopped answering during the run, with the pod that took its place.
+def pod_fates(timeline: Timeline, reasons: PodReasons) -> Table:
+    """Build the table ``pods``, with one row for each time a pod stopped serving, and its replacement.
 
-    Durations count up to the horizon. A pod that an autoscaler takes away is not lost; one that an operator scales
-    away is missed only until then.
+    Durations end at the horizon. A pod that an HPA removes is not listed. One that an operator scales away counts as
+    down only until then.
     """
     changes = [timeline.changes(q) for q in ("pod_serving", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
-    # A pod is lost when its deletion begins, not when its containers end: its successor may be older than that.
+    # A pod is down when its deletion starts, not when its containers exit, because its replacement may start earlier.
     times, rows, step = steps(times, rows, (values[:, 0] > 0) & (values[:, 1] == 0))
     losses = list(zip(times[step < 0].tolist(), rows[step < 0].tolist(), strict=True))
     undisturbed = JobPods(timeline).undisturbed()
     losses = [(lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_ended(timeline, pod, lost_s)]
-    successors, ends = Successors(timeline.state), job_ends(timeline)
+    matcher, ends = Successors(timeline.state), job_ends(timeline)
     added, removed = scaled_pods(timeline.state)
     deleted_s = timeline.state.pod_deleted_s
-    successors.taken[list(added)] = True
+    matcher.taken[list(added)] = True
     losses = [(lost_s, pod) for lost_s, pod in losses if pod not in removed or lost_s < deleted_s[pod]]
-    fates = [_fate(timeline, causes, pod, lost_s, successors, ends) for lost_s, pod in sorted(losses)]
+    fates = [_fate(timeline, reasons, pod, lost_s, matcher, ends) for lost_s, pod in sorted(losses)]
     return PODS.table(fate for fate in fates if not _was_relieved(fate))
 
 
 def _was_relieved(fate: Mapping[str, Any]) -> bool:
-    """Whether a rollout deleted the pod only once its successor answered: nothing is lost."""
+    """Return True if a rollout deleted the pod only after its replacement was serving, so nothing was lost."""
     return bool(fate["created_s"] is not None and fate["created_s"] < fate["lost_s"] == fate["serving_s"])
 
 
 def key_of_pod(row: Mapping[str, Any], column: str = "pod") -> str:
-    """``namespace/name`` of the pod that *column* names in a row that has its workload, too."""
+    """Return the ``namespace/name`` of the pod in *column* of a table *row* that has a ``workload`` column."""
     return f"{namespace_in(row['workload'])}/{row[column]}"
 
 
 def _has_ended(timeline: Timeline, pod: int, time_s: float) -> bool:
-    """Whether the containers ended well by themselves at *time_s*, as a Job's do: nothing is lost."""
+    """Return True if *pod* succeeded at *time_s*, as a Job's pod does, rather than being interrupted."""
     finished_s = _first(timeline.changes("pod_phase"), pod, PHASE_SUCCEEDED, 0.0)
     deleted_s = _first(timeline.changes("pod_terminating"), pod, 1, 0.0)
     return finished_s == time_s and (deleted_s is None or deleted_s >= time_s)
@@ -110,32 +110,33 @@ def _has_ended(timeline: Timeline, pod: int, time_s: float) -> bool:
 
 def _fate(
     timeline: Timeline,
-    causes: PodReasons,
+    reasons: PodReasons,
     pod: int,
     lost_s: float,
-    successors: "Successors",
+    matcher: "Successors",
     ends: Mapping[int, tuple[float, bool]],
 ) -> dict[str, Any]:
+    """Build the ``pods`` row for *pod*, which stopped serving at *lost_s*. *ends* comes from ``job_ends``."""
     state = timeline.state
     noticed_s = _first(timeline.changes("pod_ready"), pod, 0, lost_s)
     evicted_s = _first(timeline.changes("pod_terminating"), pod, 1, lost_s)
     back_s = _answers(timeline, pod, lost_s)
     node = int(timeline.changes("pod_node").of(pod)[1][0])
-    successor = pod if back_s is not None else successors.take(pod, lost_s)
-    new = successor not in (pod, PENDING)
-    serving_s = _serves(timeline, successor, lost_s) if new else back_s
-    while new and serving_s is None and (following := successors.take_next(successor, lost_s)) != PENDING:
-        successor, serving_s = following, _serves(timeline, following, lost_s)
-    new_node = int(state.pod_node[successor]) if successor != PENDING else PENDING
+    replacement = pod if back_s is not None else matcher.take(pod, lost_s)
+    is_replaced = replacement not in (pod, PENDING)
+    serving_s = _serves(timeline, replacement, lost_s) if is_replaced else back_s
+    while is_replaced and serving_s is None and (following := matcher.take_next(replacement, lost_s)) != PENDING:
+        replacement, serving_s = following, _serves(timeline, following, lost_s)
+    new_node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
     job_end_s, is_done = ends.get(int(state.pod_owner[pod]), (None, False))
     if serving_s is None and job_end_s is not None:
-        reason = None if is_done else causes.of_missing(int(state.pod_owner[pod]))
+        reason = None if is_done else reasons.of_missing(int(state.pod_owner[pod]))
         outcome, until_s = "no longer wanted" if is_done else "stuck", max(lost_s, job_end_s)
-    elif serving_s is None and not successors.is_needed(pod if successor == PENDING else successor):
-        wanted_s = _first(timeline.changes("pod_terminating"), successor, 1, lost_s) if new else evicted_s
+    elif serving_s is None and not matcher.is_needed(pod if replacement == PENDING else replacement):
+        wanted_s = _first(timeline.changes("pod_terminating"), replacement, 1, lost_s) if is_replaced else evicted_s
         outcome, reason, until_s = "no longer wanted", None, wanted_s or lost_s
     else:
-        outcome, reason = _outcome(state, causes, pod, successor, serving_s, node, new_node)
+        outcome, reason = _outcome(state, reasons, pod, replacement, serving_s, node, new_node)
         until_s = serving_s if serving_s is not None else timeline.horizon_s
     known_s = min(s for s in (noticed_s, evicted_s, back_s, timeline.horizon_s) if s is not None)
     return {
@@ -147,10 +148,10 @@ def _fate(
         "noticed_s": noticed_s,
         "undetected_s": known_s - lost_s,
         "evicted_s": evicted_s,
-        "successor": state.pod_names[successor] if successor != PENDING else "",
+        "successor": state.pod_names[replacement] if replacement != PENDING else "",
         "successor_node": _node_name(state, new_node),
-        "created_s": float(state.pod_created_s[successor]) if new else None,
-        "bound_s": _bound_s(timeline, successor) if new else None,
+        "created_s": float(state.pod_created_s[replacement]) if is_replaced else None,
+        "bound_s": _bound_s(timeline, replacement) if is_replaced else None,
         "serving_s": serving_s,
         "without_s": until_s - lost_s,
         "outcome": outcome,
@@ -161,27 +162,33 @@ def _fate(
 
 def _outcome(
     state: ClusterState,
-    causes: PodReasons,
+    reasons: PodReasons,
     pod: int,
-    successor: int,
+    replacement: int,
     serving_s: float | None,
     node: int,
     new_node: int,
 ) -> tuple[str, Reason | None]:
-    """How it ended, and what held it where it was."""
+    """Return the ``outcome`` of *pod*, and the reason that kept it down or on its node, if any."""
     if serving_s is None:
-        outcome = "stuck" if successor == PENDING else "Pending" if new_node == PENDING else "not ready yet"
-        return outcome, causes.of_pod(pod if successor == PENDING else successor)
+        if replacement == PENDING:
+            outcome = "stuck"
+        else:
+            outcome = "Pending" if new_node == PENDING else "not ready yet"
+        return outcome, reasons.of_pod(pod if replacement == PENDING else replacement)
     if new_node != node:
         return "moved", None
     reason = volume_blocker(state, pod)
-    if successor == pod:
+    if replacement == pod:
         return "back in place", reason or owner_blocker(state, pod)
     return "recreated in place", reason
 
 
 class Successors:
-    """Pods in the order of their creation, by the place they are made for."""
+    """Matches each failed pod to its replacement pod. A pod replaces at most one other.
+
+    A slot is what a replacement has in common with the pod that it replaces: a Deployment, or an owner and ordinal.
+    """
 
     def __init__(self, state: ClusterState):
         self.state, self.root = state, roots(state)
@@ -189,82 +196,82 @@ class Successors:
         added, self._scaled_away = resized_pods(state)
         self.taken[list(added)] = True
         self._active = state.pod_active
-        self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # over or deleted without having started
+        self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # finished or deleted without ever starting
         self._active_of_root = Counter(self.root[self._active].tolist())
         self._of_root = pods_by_root(state)
         self._places: dict[tuple[int, int], NDArray[np.intp]] = {}
 
     def _rows(self, pod: int) -> NDArray[np.intp]:
-        """All pods of the place of *pod*; those of a workload are sorted into their places when it is first asked."""
-        places = defaultdict[tuple[int, int], list[int]](list)
+        """Return the rows of all pods in the slot of *pod*. A workload's pods are indexed on first use."""
+        slots = defaultdict[tuple[int, int], list[int]](list)
         for row in self._of_root.pop(int(self.root[pod]), ()):
-            places[self._place(row)].append(row)
-        self._places |= {place: np.array(rows, np.intp) for place, rows in places.items()}
+            slots[self._place(row)].append(row)
+        self._places |= {slot: np.array(rows, np.intp) for slot, rows in slots.items()}
         return self._places[self._place(pod)]
 
     def _free_after(self, pod: int) -> NDArray[np.intp]:
-        """The later pods of the place of *pod* that no loss has claimed."""
+        """Return the later pods in the slot of *pod* that are not matched yet."""
         rows = self._rows(pod)
         later = rows[rows.searchsorted(pod, "right") :]
         return later[~self.taken[later]]
 
-    def _claim(self, rows: NDArray[np.intp], better: NDArray[np.bool_]) -> int:
-        """Take the first of *rows* that is *better*, else the first; PENDING if there is none."""
+    def _claim(self, rows: NDArray[np.intp], preferred: NDArray[np.bool_]) -> int:
+        """Match and return the first of *rows* that is *preferred*, or else the first. PENDING if *rows* is empty."""
         if not len(rows):
             return PENDING
-        row = int(rows[better.argmax()])
+        row = int(rows[preferred.argmax()])
         self.taken[row] = True
         return row
 
     def _place(self, pod: int) -> tuple[int, int]:
-        """Pods of any ReplicaSet of a Deployment follow each other, else those of one owner and ordinal."""
+        """Return the slot of *pod*: its Deployment across all ReplicaSets, or else its owner and ordinal."""
         root, owner = int(self.root[pod]), int(self.state.pod_owner[pod])
         if root != owner and self.state.owners[owner].kind == "ReplicaSet":
             return root, NO_OWNER
         return owner, int(self.state.pod_ordinal[pod])
 
     def take(self, pod: int, lost_s: float) -> int:
-        """The first pod made in the place of *pod* after its loss that no other loss has claimed; PENDING if none.
+        """Match and return the replacement of *pod*, which stopped serving at *lost_s*; PENDING if there is none.
 
-        A rollout may have made it before. One that ended before it ran took no place, unless no other came.
+        A rollout may have created it earlier. A pod that ended without ever running counts only if there is no other.
         """
         if self.root[pod] == NO_OWNER or pod in self._scaled_away:
             return PENDING
         state, free = self.state, self._free_after(pod)
         created_s = state.pod_created_s[free]
-        # Its own controller still wanted it, so the surge pod of a rollout is not meant for its place.
+        # If its own controller replaced it at once, a rollout's surge pod is not its replacement.
         is_own = (state.pod_owner[free] == state.pod_owner[pod]) & ~self._never_ran[free]
         is_own &= (created_s >= lost_s) & (created_s <= lost_s + REPLACED_WITHIN_S)
         if is_own.any():
             return self._claim(free, is_own)
-        # Pods of another template that a rollout made before it deleted the pod.
+        # Pods of another template that a rollout created before it deleted this pod.
         is_surge = (state.pod_template[free] != state.pod_template[pod]) & (state.pod_deleted_s[pod] == lost_s)
         is_ahead = is_surge & (created_s >= 0) & (created_s < lost_s) & (state.pod_owner[free] != state.pod_owner[pod])
         rows = np.concatenate([free[is_ahead], free[created_s >= lost_s]])
         rows = rows if len(rows) else free[is_surge]
         return self._claim(rows, ~self._never_ran[rows])
 
-    def take_next(self, successor: int, lost_s: float) -> int:
-        """The pod in the place of a *successor* that is over without having answered, as after an undo; else PENDING.
+    def take_next(self, replacement: int, lost_s: float) -> int:
+        """Match the pod that follows a *replacement* which ended without serving, as after a rollback.
 
-        A ReplicaSet's pod that comes much later takes another place: that one was scaled away.
+        Return PENDING if there is none. A ReplicaSet pod that comes much later does not count, as the slot was scaled
+        away.
         """
         state = self.state
-        if self._active[successor] or successor in self._scaled_away:
+        if self._active[replacement] or replacement in self._scaled_away:
             return PENDING
-        free, latest_s = self._free_after(successor), math.inf
-        if state.pod_ordinal[successor] < 0 and kind_of(state, successor) not in ("Job", "CronJob"):
-            latest_s = float(np.nan_to_num(state.pod_deleted_s[successor], nan=math.inf)) + FOLLOWS_WITHIN_S
+        free, latest_s = self._free_after(replacement), math.inf
+        if state.pod_ordinal[replacement] < 0 and kind_of(state, replacement) not in ("Job", "CronJob"):
+            latest_s = float(np.nan_to_num(state.pod_deleted_s[replacement], nan=math.inf)) + FOLLOWS_WITHIN_S
         created_s = state.pod_created_s[free]
         rows = free[(created_s >= lost_s) & (created_s <= latest_s)]
-        # A surge pod of the same release is no better.
-        return self._claim(rows, state.pod_template[rows] != state.pod_template[successor])
+        # Prefer a pod of another template, as a surge pod of the same release fails too.
+        return self._claim(rows, state.pod_template[rows] != state.pod_template[replacement])
 
     def is_needed(self, pod: int) -> bool:
-        """Whether the place of a pod without a successor is still one at the end.
+        """Return True if the controller of *pod*, which has no replacement, still wants a pod in its slot.
 
-        It is none where the pod was deleted and its controller has all that it wants by now: it was scaled down, its
-        Job is deleted, or the node of a DaemonSet's pod is.
+        It does not after a scale-down, or once the pod's Job or the node of a DaemonSet pod has been deleted.
         """
         state, root = self.state, int(self.root[pod])
         if self._active[pod] or root == NO_OWNER:
@@ -291,14 +298,14 @@ def _bound_s(timeline: Timeline, pod: int) -> float | None:
 
 
 def _first(changes: Changes, row: int, value: int, after_s: float) -> float | None:
-    """The first time from *after_s* on at which a row becomes *value*."""
+    """Return the first time from *after_s* on at which *row* changes to *value* in *changes*; None if it never does."""
     times, values = changes.of(row)
     matching_s = times[(times >= after_s) & (values == value)]
     return float(matching_s[0]) if len(matching_s) else None
 
 
 def _answers(timeline: Timeline, row: int, after_s: float) -> float | None:
-    """The first time after *after_s* at which a pod runs and is believed ready, so that it gets traffic and answers."""
+    """Return the first time after *after_s* at which the pod in *row* is both serving and Ready, or None."""
     series = [timeline.changes(quantity).of(row) for quantity in ("pod_serving", "pod_ready")]
     grid = np.unique(np.concatenate([times for times, _ in series]))
     both = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))
@@ -307,7 +314,7 @@ def _answers(timeline: Timeline, row: int, after_s: float) -> float | None:
 
 
 def _serves(timeline: Timeline, row: int, after_s: float) -> float | None:
-    """The same, or *after_s* itself where it did already."""
+    """Return the first time from *after_s* on, inclusive, at which the pod in *row* is serving and Ready, or None."""
     already = all(at(*timeline.changes(q).of(row), np.array([after_s]), 0)[0] > 0 for q in ("pod_serving", "pod_ready"))
     return after_s if already else _answers(timeline, row, after_s)
 
@@ -317,7 +324,7 @@ def _node_name(state: ClusterState, node: int) -> str:
 
 
 def pod_counts(timeline: Timeline) -> Table:
-    """How many pods exist, are believed ready, and truly answer, over time."""
+    """Build the table ``pod_counts``: how many pods exist, are Ready and really serve, over time."""
     changes = {
         "existing": timeline.changes("pod_exists"),
         "believed_ready": timeline.changes("pod_ready"),

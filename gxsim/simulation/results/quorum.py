@@ -1,4 +1,4 @@
-"""Consensus groups over time: members up, quorum, and how many further losses each group survives."""
+"""The quorum of each consensus group over time, and how many further failures it tolerates."""
 
 from dataclasses import dataclass
 
@@ -35,11 +35,10 @@ QUORUM = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumSeries:
-    """One group's voters over time; ``up`` is (changes,) and ``up_by_node`` is (changes, nodes).
+    """The number of a group's voters that are up, in total (changes,) and by node (changes, nodes).
 
-    Voters are a fixed set: the pods (by name) that matching StatefulSets want and that match besides, or the nodes. A
-    voter whose pod admission refused counts as down. Each member counts as up while its process runs and its node is
-    reachable, and network policies let it connect with the others; an election's own gap is not in here.
+    The voters are a fixed set of pods or nodes. A voter whose pod admission rejected is down. A member is up while its
+    process runs, its node is reachable and NetworkPolicies let it connect. Election gaps are not included.
     """
 
     name: str
@@ -54,21 +53,21 @@ class QuorumSeries:
 
     @property
     def tolerates_members(self) -> NDArray:
-        """Further members, whichever they are, that may be lost; -1 without quorum."""
+        """The number of further member failures tolerated at each change; -1 without quorum."""
         voters = np.arange(self.voters) < self.up[:, None]
         return tolerated_members(voters)
 
     @property
     def tolerates_nodes(self) -> NDArray:
-        """Further nodes, whichever they are, that may be lost; -1 without quorum."""
+        """The number of further node failures tolerated in the worst case; -1 without quorum."""
         return tolerated_nodes(self.up_by_node, self.voters, self.up - self.up_by_node.sum(axis=1))
 
 
 def quorum_series(timeline: Timeline, groups: tuple[ConsensusGroup, ...]) -> list[QuorumSeries]:
-    """The members of each of *groups* over the run; a group that matches nothing has no voters and is left out."""
+    """Return the series of each of *groups* over the run, skipping groups without members."""
     state = timeline.state
-    each = (linked_members(timeline, group) for group in groups)
-    return [_series(group_members, len(state.nodes)) for group_members in each if group_members.names]
+    histories = (linked_members(timeline, group) for group in groups)
+    return [_series(group_members, len(state.nodes)) for group_members in histories if group_members.names]
 
 
 def _series(group_members: Members, nodes: int) -> QuorumSeries:
@@ -85,14 +84,14 @@ def _series(group_members: Members, nodes: int) -> QuorumSeries:
 
 
 def quorum_intervals(series: list[QuorumSeries], horizon_s: float) -> Table:
-    """One row per group and interval of equal membership."""
+    """Build the table ``quorum``, with one row per group and interval of constant fault tolerance."""
     rows = []
     for group in series:
         columns = np.column_stack([group.up, group.tolerates_members, group.tolerates_nodes])
         changed = np.ones(len(columns), bool)
         changed[1:] = (columns[1:] != columns[:-1]).any(axis=1)
         starts = group.times_s[changed]
-        for start, end, (up, of_members, of_nodes) in zip(
+        for start, end, (up, member_tolerance, node_tolerance) in zip(
             starts, [*starts[1:], horizon_s], columns[changed], strict=True
         ):
             needed = int(majority(group.voters))
@@ -105,8 +104,8 @@ def quorum_intervals(series: list[QuorumSeries], horizon_s: float) -> Table:
                     "voters": group.voters,
                     "needed": needed,
                     "quorum": bool(up >= needed),
-                    "tolerates_members": int(of_members),
-                    "tolerates_nodes": int(of_nodes),
+                    "tolerates_members": int(member_tolerance),
+                    "tolerates_nodes": int(node_tolerance),
                 }
             )
     return QUORUM.table(rows)

@@ -1,4 +1,4 @@
-"""The figures of one run that hang on chance, and their ranges over several runs."""
+"""The metrics that vary with the random seed, and their ranges across several runs."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from statistics import fmean, median_low
@@ -19,7 +19,7 @@ FAILED_REQUESTS, LASTS, NOT_ANSWERED, P99 = "failed_requests", "lasts", "not_ans
 STALL, OUTBOX, PROJECTOR_LAG, COMMIT_P99, LOST = "stall", "outbox", "projector_lag", "commit_p99", "lost"
 POD, DRAIN, ALL = "Pod", "Drain", "all"
 MAY_FAIL_FOR, NO_MAJORITY, REFUSED_FOR, LAST_BACK = "may_fail", "no_majority", "refused_for", "last_back"
-# Harm that a run has (1) or has not.
+# Flags: 1 if the problem occurred in a run.
 NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY = "not_back", "pods_away", "lost_voter", "out_of_memory"
 FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT = "fails_for_good", "refused", "hangs", "degraded", "data_left"
 DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT = "down", "blocked", "obstacle", "stuck_rollout"
@@ -27,8 +27,8 @@ HARMS = (
     *(NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY, FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT),
     *(DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT),
 )
-NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # outcomes of pods in whose place none answers at the end
-# A run without such a row had no such outage.
+NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # the outcomes of pods without a serving replacement at the end
+# A run without a row for one of these metrics had no such outage.
 ZERO_IF_ABSENT = (
     WITHOUT,
     NO_ENDPOINT,
@@ -75,7 +75,7 @@ RANGES = TableSchema(
 
 
 class Figure(NamedTuple):
-    """What is measured of an object, and in which unit."""
+    """Identifies a metric: the object, what is measured, and the unit."""
 
     kind: str
     object: str
@@ -87,19 +87,21 @@ Figures = dict[Figure, float]
 
 
 def harm(kind: str, name: str, measure: str) -> Figure:
-    """The figure that is 1 in a run that has this one of the ``HARMS``."""
+    """Return the key of the flag *measure*, one of ``FLAGS``, for the object *name* of this *kind*."""
     return Figure(kind, name, measure, "count")
 
 
 def figures_of(tables: Mapping[str, Table]) -> Figures:
-    """The figures that *tables* of a run or of a loss have; of several values for one, the largest."""
-    figures: Figures = {}
-    for figure, value in _values(tables):
-        figures[figure] = max(float(value), figures.get(figure, float(value)))
-    return figures
+    """Extract the metrics of one run from its result *tables*, keeping the largest of several values."""
+    metrics: Figures = {}
+    for metric, value in _values(tables):
+        metrics[metric] = max(float(value), metrics.get(metric, float(value)))
+    return metrics
 
 
 def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
+    """Yield every (metric, value) pair in *tables*. A metric may occur more than once."""
+
     def rows(name: str) -> Iterable[dict[str, Any]]:
         return tables[name].rows() if name in tables else ()
 
@@ -120,8 +122,8 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
         ("workloads_without_service", WORKLOAD, "workload"),
         ("lost_majorities", GROUP, "group"),
     ):
-        lasting = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
-        yield from ((harm(kind, row[name], NOT_BACK), 1) for row in lasting)
+        permanent = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
+        yield from ((harm(kind, row[name], NOT_BACK), 1) for row in permanent)
     yield from (
         (harm(WORKLOAD, row["workload"], PODS_AWAY), 1) for row in rows("pods") if row["outcome"] in NOT_RECOVERED
     )
@@ -148,17 +150,21 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
 
 
 def range_table(by_seed: Mapping[int, Figures]) -> Table:
-    """The table ``ranges`` of runs by their seeds, the first run first; outages that no run has are left out."""
+    """Build the table ``ranges`` from the metrics of each seed, first run first. Omit outages that no run has."""
     rows, first = [], next(iter(by_seed.values()))
-    for figure in sorted({figure for figures in by_seed.values() for figure in figures}):
-        absent = 0.0 if figure.measure in ZERO_IF_ABSENT and figure.kind != EXPECTATION else None
-        values = {seed: value for seed, own in by_seed.items() if (value := own.get(figure, absent)) is not None}
+    for metric in sorted({metric for metrics in by_seed.values() for metric in metrics}):
+        absent = 0.0 if metric.measure in ZERO_IF_ABSENT and metric.kind != EXPECTATION else None
+        values = {
+            seed: value
+            for seed, run_metrics in by_seed.items()
+            if (value := run_metrics.get(metric, absent)) is not None
+        }
         if any(values.values()) or absent is None:
             high_seed = max(values, key=values.__getitem__)
             rows.append(
                 {
-                    **figure._asdict(),
-                    "first": first.get(figure, absent),
+                    **metric._asdict(),
+                    "first": first.get(metric, absent),
                     "low": min(values.values()),
                     "median": median_low(values.values()),
                     "mean": fmean(values.values()),
@@ -172,16 +178,16 @@ def range_table(by_seed: Mapping[int, Figures]) -> Table:
 
 
 def by_figure(ranges: Table | None) -> dict[Sequence[str], dict[str, Any]]:
-    """The rows of *ranges* by kind, object and measure; none of a single run."""
+    """Index the rows of *ranges* by (kind, object, measure); empty for a single run, which has no ranges."""
     return {(row["kind"], row["object"], row["measure"]): row for row in ranges.rows()} if ranges else {}
 
 
 def with_ranges(uptime: Table, ranges: Table, horizon_s: float) -> Table:
-    """*uptime* of the first run with the shares of all."""
+    """Return the first run's table *uptime* with the minimum, maximum and mean availability of all runs."""
     known, rows = by_figure(ranges), []
     for row in uptime.rows():
         failing_s = known.get((row["kind"], row["object"], UNAVAILABLE), {})
-        for name, of_failing in (("low", "high"), ("high", "low"), ("mean", "mean")):
-            row[f"available_{name}_percent"] = 100 * (1 - failing_s.get(of_failing, 0.0) / horizon_s)
+        for name, downtime_column in (("low", "high"), ("high", "low"), ("mean", "mean")):
+            row[f"available_{name}_percent"] = 100 * (1 - failing_s.get(downtime_column, 0.0) / horizon_s)
         rows.append(row)
     return UPTIME.table(rows)

@@ -1,4 +1,4 @@
-"""The order in which things work again after most nodes were down together, and what each of them waited for."""
+"""The order in which objects recover after most nodes were down at once, and what each of them waited for."""
 
 import math
 from collections.abc import Iterator
@@ -30,28 +30,35 @@ RETURNS = TableSchema(
     ),
     given_by=("gxsim run", "gxsim lose"),
 )
-KINDS = (NODE, GROUP, CONTROL_PLANE.kind, DNS.kind, SERVICE, CHANNEL, PATH)  # the order within one moment
+KINDS = (NODE, GROUP, CONTROL_PLANE.kind, DNS.kind, SERVICE, CHANNEL, PATH)  # the order at equal times
 
 
 class Outage(NamedTuple):
-    """Most nodes are down: the first since *begin_s*, the last that returns until *end_s*; *next_s* other nodes are."""
+    """A period in which most nodes are down.
+
+    The first fails at *begin_s*, and the last to recover does so at *end_s*. *next_s* is the next node failure, or the
+    horizon.
+    """
 
     begin_s: float
     end_s: float
     next_s: float
 
 
-def returns_table(health: Health, causes: PodReasons) -> Table:
-    """The table ``returns``; empty unless most nodes were down together and one of them came back."""
+def returns_table(health: Health, reasons: PodReasons) -> Table:
+    """Build the table ``returns``. It is empty unless most nodes were down at once and one of them recovered."""
     outage = widest_outage(health)
     if outage is None:
         return RETURNS.table(())
-    rows = _Returns(health, causes, outage).rows()
+    rows = _Returns(health, reasons, outage).rows()
     return RETURNS.table(sorted(rows, key=_order))
 
 
 def widest_outage(health: Health) -> Outage | None:
-    """The last of the times at which the most nodes were stopped or cut off, if these are more than half."""
+    """Return the last outage with the most nodes stopped or partitioned; None unless that is more than half.
+
+    The result is also None if none of those nodes recovers.
+    """
     if not any(event.effect in (Effect.STOPS_NODES, Effect.CUTS_OFF) for event in health.timeline.fault_events):
         return None
     times_s, states = on_one_grid([health.own(node) for node in health.graph.of_kind(NODE)])
@@ -71,27 +78,33 @@ def widest_outage(health: Health) -> Outage | None:
 
 
 class _Returns:
-    def __init__(self, health: Health, causes: PodReasons, outage: Outage):
-        self.health, self.causes, self.outage = health, causes, outage
+    """Builds the rows of the table ``returns`` for one mass outage."""
+
+    def __init__(self, health: Health, reasons: PodReasons, outage: Outage):
+        self.health, self.causes, self.outage = health, reasons, outage
         self.own, self.timeline, self.state = health.own, health.timeline, health.timeline.state
         self.first_causes = FirstCauses(health)
 
     def rows(self) -> Iterator[dict[str, Any]]:
         graph = self.health.graph
         selected = {workload for workloads in graph.backends.values() for workload in workloads}
-        alone = {
+        unselected = {
             workload for workload in graph.workloads if workload not in selected and workload.kind not in TO_AN_END
         }
         for vertex in graph.vertices:
-            if (vertex.kind in KINDS or vertex in alone) and (failure := self._failure(vertex)):
+            if (vertex.kind in KINDS or vertex in unselected) and (failure := self._failure(vertex)):
                 yield self._row(vertex, failure)
 
     def _failure(self, vertex: Vertex) -> Interval | None:
-        """The last time that *vertex* fails in the outage or after it, before another fault begins."""
+        """Return the last downtime of *vertex* during or after the outage and before the next fault, or None."""
         outage = self.outage
         later = (e.time_s for e in self.timeline.fault_events if e.begins and e.time_s > outage.end_s)
         until_s = min(later, default=outage.next_s)
-        failures = [one for one in self.health.intervals(vertex) if one.state == FAILS and one.from_s < until_s]
+        failures = [
+            interval
+            for interval in self.health.intervals(vertex)
+            if interval.state == FAILS and interval.from_s < until_s
+        ]
         if not failures or failures[-1].to_s <= outage.begin_s:
             return None
         failed_before = failures[-1].from_s < outage.begin_s
@@ -100,51 +113,54 @@ class _Returns:
     def _row(self, vertex: Vertex, failure: Interval) -> dict[str, Any]:
         back_s = failure.to_s if failure.to_s < self.outage.next_s else None
         waited_for, text = self._lasting(vertex) if back_s is None else self._awaited(vertex, back_s)
-        unsure = (one for one in self.health.intervals(vertex, failure.to_s) if one.state == MAY_FAIL)
+        unsure = (interval for interval in self.health.intervals(vertex, failure.to_s) if interval.state == MAY_FAIL)
         return {
             "object": vertex.key,
             "kind": vertex.kind,
             "back_s": back_s,
             "after_s": None if back_s is None else back_s - self.outage.end_s,
-            "may_fail_until_s": next((one.to_s for one in unsure if one.from_s == back_s), None),
+            "may_fail_until_s": next((interval.to_s for interval in unsure if interval.from_s == back_s), None),
             "waited_for": waited_for.written if waited_for else "",
             "why": text,
         }
 
     def _lacking(self, vertex: Vertex, time_s: float) -> Vertex | None:
-        """The need for want of which *vertex* fails at *time_s*, though it would work by itself."""
+        """Return the dependency that keeps *vertex* down at *time_s*; None if it is down by itself."""
         if self.own(vertex).at(time_s) == FAILS:
             return None
         graph, states = self.health.graph, self.health.states
         backends = graph.backends.get(vertex, ())
         chain = [reason.dependency for reason in self.first_causes.chain(vertex, time_s) if reason.dependency]
-        # Pods that answer before they are Ready end the chain, although they lack something too.
-        others = (need for workload in backends for need in graph.needs(workload) if need.is_certain)
-        needs = [*chain, *(need for need in others if states.of_target(need).at(time_s) == FAILS)]
-        return next((need.target for need in needs if need.target not in backends), None)
+        # The chain ends at pods that serve before they are Ready, although they lack a dependency too.
+        others = (dependency for workload in backends for dependency in graph.needs(workload) if dependency.is_certain)
+        dependencies = [
+            *chain,
+            *(dependency for dependency in others if states.of_target(dependency).at(time_s) == FAILS),
+        ]
+        return next((dependency.target for dependency in dependencies if dependency.target not in backends), None)
 
     def _lasting(self, vertex: Vertex) -> tuple[Vertex | None, Reason]:
-        """Why *vertex* does not come back."""
+        """Explain why *vertex* does not recover. Return the dependency that it lacks, if any, and the reason."""
         last_s = _just_before(self.outage.next_s)
-        if need := self._lacking(vertex, last_s):
-            return need, Reason(ReasonCode.DEPENDS_ON, need.title)
+        if dependency := self._lacking(vertex, last_s):
+            return dependency, Reason(ReasonCode.DEPENDS_ON, dependency.title)
         state, pods = self.state, self.own.pods(vertex)
         unready = [
             pod for pod in pods if state.pod_exists[pod] and not (state.pod_serving[pod] and state.pod_ready[pod])
         ]
-        is_at_end = self.outage.next_s == self.timeline.horizon_s  # only then does the state tell
+        is_at_end = self.outage.next_s == self.timeline.horizon_s  # the final state applies only then
         for pod in (unready or pods[-1:]) if is_at_end else ():
             if reason := self.causes.of_pod(pod):
                 return None, reason.wrap(ReasonCode.ABOUT_OBJECT, state.pod_names[pod])
         return None, why(self.first_causes.chain(vertex, last_s))
 
     def _awaited(self, vertex: Vertex, back_s: float) -> tuple[Vertex | None, Reason]:
-        """What *vertex* lacked last before it worked at *back_s*."""
+        """Return the object, if any, that *vertex* waited for last before recovering at *back_s*, and a reason."""
         before_s = _just_before(back_s)
         if vertex.kind == NODE:
             return None, Reason(ReasonCode.AWAITS_REPAIR)
-        if need := self._lacking(vertex, before_s):
-            return need, _awaited_dependency(need)
+        if dependency := self._lacking(vertex, before_s):
+            return dependency, _awaited_dependency(dependency)
         if vertex == CONTROL_PLANE:
             if self._api_back_s(back_s) < back_s:
                 return None, Reason(ReasonCode.AWAITS_LEADER_ELECTION)
@@ -154,7 +170,7 @@ class _Returns:
         return self._awaited_by_pods(vertex, back_s)
 
     def _awaited_by_pods(self, vertex: Vertex, back_s: float) -> tuple[Vertex | None, Reason]:
-        """The same of what works with its pods: what the one waited for that began to answer last."""
+        """Return what the last pod of *vertex* to serve by *back_s* waited for, and a reason."""
         pods = [pod for pod in self.own.pods(vertex) if self._rose_s("pod_serving", pod, back_s) > -math.inf]
         if not pods:
             return None, Reason(ReasonCode.AWAITS_PODS)
@@ -164,24 +180,30 @@ class _Returns:
         if answers_s[pod] < back_s and vertex.kind == SERVICE and self._back_s(CONTROL_PLANE, back_s) == back_s:
             return CONTROL_PLANE, Reason(ReasonCode.AWAITS_ENDPOINTS)
         is_new = self.state.pod_created_s[pod] > self.outage.begin_s
-        could_s = max(self._back_s(node, back_s), float(self.state.pod_created_s[pod]), self.outage.begin_s)
-        needs = [need for need in self.health.graph.needs(self.own.pod_workloads[pod]) if need.acts_on_pods]
-        need = max(needs, key=lambda need: self._back_s(need.target, back_s), default=None)
-        starts = self._starts(pod, could_s, back_s)
+        earliest_s = max(self._back_s(node, back_s), float(self.state.pod_created_s[pod]), self.outage.begin_s)
+        dependencies = [
+            dependency for dependency in self.health.graph.needs(self.own.pod_workloads[pod]) if dependency.acts_on_pods
+        ]
+        dependency = max(dependencies, key=lambda dependency: self._back_s(dependency.target, back_s), default=None)
+        starts = self._starts(pod, earliest_s, back_s)
         back_off = [Reason(ReasonCode.AWAITS_BACK_OFF, details={"count": starts - 1})] if starts > 1 else []
         startup = Reason(ReasonCode.AWAITS_STARTUP)
-        if need and self._back_s(need.target, back_s) > max(could_s, self._api_back_s(back_s)):
-            then = back_off or ([startup] if need.holds_start else [])
-            return need.target, _awaited_dependency(need.target, *then)
+        if dependency and self._back_s(dependency.target, back_s) > max(earliest_s, self._api_back_s(back_s)):
+            then = back_off or ([startup] if dependency.holds_start else [])
+            return dependency.target, _awaited_dependency(dependency.target, *then)
         if is_new:
             return CONTROL_PLANE, _in_order(Reason(ReasonCode.AWAITS_REPLACEMENT), *back_off)
-        if self._api_back_s(back_s) > could_s:
+        if self._api_back_s(back_s) > earliest_s:
             return CONTROL_PLANE, _in_order(Reason(ReasonCode.AWAITS_API_SERVER), startup, *back_off)
         return node, _in_order(startup, *back_off) if starts else Reason(ReasonCode.AWAITS_NODE)
 
     def _back_s(self, vertex: Vertex, until_s: float) -> float:
-        """When *vertex* last ceased to fail by *until_s*; -inf if it never did."""
-        ends_s = (one.to_s for one in self.health.intervals(vertex) if one.state == FAILS and one.to_s <= until_s)
+        """Return the last time up to *until_s* at which *vertex* recovered; -inf if it never did."""
+        ends_s = (
+            interval.to_s
+            for interval in self.health.intervals(vertex)
+            if interval.state == FAILS and interval.to_s <= until_s
+        )
         return max(ends_s, default=-math.inf)
 
     def _api_back_s(self, until_s: float) -> float:
@@ -189,7 +211,7 @@ class _Returns:
         return float(max(times_s[(up > 0) & (times_s <= until_s)], default=-math.inf))
 
     def _rose_s(self, quantity: str, pod: int, until_s: float) -> float:
-        """Since when *quantity* of *pod* holds at *until_s*; -inf if it does not."""
+        """Return since when the column *quantity* of *pod* has been true at *until_s*; -inf if it is false."""
         times_s, values = self.timeline.changes(quantity).of(pod)
         last = int(np.searchsorted(times_s, until_s, side="right")) - 1
         return float(times_s[last]) if last >= 0 and values[last] else -math.inf
@@ -214,7 +236,7 @@ def _just_before(time_s: float) -> float:
 
 
 def _order(row: dict[str, Any]) -> tuple[float, bool, int, str]:
-    """Within one moment, what waited for another object that returns then stands behind it."""
+    """Return a sort key by recovery time. At equal times, an object follows the one that it waited for."""
     kind = KINDS.index(row["kind"]) if row["kind"] in KINDS else len(KINDS)
-    is_led = bool(row["waited_for"]) and not row["waited_for"].startswith(f"{NODE}/")
-    return math.inf if row["back_s"] is None else row["back_s"], is_led, kind, row["object"]
+    has_waited = bool(row["waited_for"]) and not row["waited_for"].startswith(f"{NODE}/")
+    return math.inf if row["back_s"] is None else row["back_s"], has_waited, kind, row["object"]

@@ -1,4 +1,4 @@
-"""The connections that network policies refuse in a run, by workloads."""
+"""The table of connections between workloads that NetworkPolicies deny during a run."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
@@ -41,41 +41,56 @@ REFUSED_CONNECTIONS = TableSchema(
 
 
 def refusal_table(by_kind: Mapping[str, Iterable[Refused]], horizon_s: float, file_names: Mapping[str, str]) -> Table:
-    """One row for each kind, pair of workloads, port and time; a need that is of another kind, too, only as that."""
-    rows, of_other_kinds = list[dict[str, Any]](), set[tuple[str, str, Port]]()
+    """Build the table ``refused_connections``, with one row per kind, workload pair, port and interval.
+
+    A dependency that also appears under another kind is listed only under that kind.
+    """
+    rows, listed_already = list[dict[str, Any]](), set[tuple[str, str, Port]]()
     for kind in (*(kind for kind in KINDS if kind != NEED), NEED):
-        own = [one for one in by_kind.get(kind, ()) if kind != NEED or one[:3] not in of_other_kinds]
-        of_other_kinds.update(one[:3] for one in own)
-        rows += (_row(kind, one, horizon_s, file_names) for one in _joined(own) if one.refusal.from_s < horizon_s)
+        connections = [
+            connection for connection in by_kind.get(kind, ()) if kind != NEED or connection[:3] not in listed_already
+        ]
+        listed_already.update(connection[:3] for connection in connections)
+        rows += (
+            _row(kind, connection, horizon_s, file_names)
+            for connection in _joined(connections)
+            if connection.refusal.from_s < horizon_s
+        )
     rows.sort(key=lambda row: (not row["is_certain"], KINDS.index(row["kind"]), row["from_s"]))
     return REFUSED_CONNECTIONS.table(rows)
 
 
-def _joined(several: Iterable[Refused]) -> Iterator[Refused]:
-    """*several* with those as one that differ only in their times, where these touch."""
-    alike = dict[tuple[str, str, Port, Verdict], list[Refusal]]()
-    for source, target, port, refusal in sorted(several, key=lambda one: (one.source, one.target, one.refusal.from_s)):
-        own = alike.setdefault((source, target, port, refusal.verdict), [])
-        if own and refusal.from_s <= own[-1].to_s:
-            own[-1] = own[-1]._replace(to_s=max(own[-1].to_s, refusal.to_s))
+def _joined(connections: Iterable[Refused]) -> Iterator[Refused]:
+    """Merge the *connections* that differ only in their times, if those overlap or touch."""
+    by_connection = dict[tuple[str, str, Port, Verdict], list[Refusal]]()
+    for source, target, port, denial in sorted(
+        connections, key=lambda connection: (connection.source, connection.target, connection.refusal.from_s)
+    ):
+        denials = by_connection.setdefault((source, target, port, denial.verdict), [])
+        if denials and denial.from_s <= denials[-1].to_s:
+            denials[-1] = denials[-1]._replace(to_s=max(denials[-1].to_s, denial.to_s))
         else:
-            own.append(refusal)
-    return (Refused(source, target, port, one) for (source, target, port, _), own in alike.items() for one in own)
+            denials.append(denial)
+    return (
+        Refused(source, target, port, interval)
+        for (source, target, port, _), denials in by_connection.items()
+        for interval in denials
+    )
 
 
 def _by_nearness(verdict: Verdict) -> list[NetworkPolicy]:
-    """Its policies: first those with a rule for the other side, then those whose name says that they deny."""
+    """Sort the policies of *verdict*: first those with a rule for the peer, then those with "deny" in the name."""
     ruling = [policy for policy, _ in (*verdict.rules, *filter(None, [verdict.near_miss]))]
     return sorted(verdict.policies, key=lambda policy: (policy not in ruling, "deny" not in policy.name))
 
 
-def _row(kind: str, refused: Refused, horizon_s: float, file_names: Mapping[str, str]) -> dict[str, Any]:
-    (number, protocol), (from_s, to_s, verdict) = refused.port, refused.refusal
+def _row(kind: str, connection: Refused, horizon_s: float, file_names: Mapping[str, str]) -> dict[str, Any]:
+    (number, protocol), (from_s, to_s, verdict) = connection.port, connection.refusal
     first, *others = _by_nearness(verdict)
     return {
         "kind": kind,
-        "caller": refused.source,
-        "target": refused.target,
+        "caller": connection.source,
+        "target": connection.target,
         "port": f"{protocol} {number or ''}".strip(),
         "from_s": max(from_s, 0.0),
         "to_s": to_s if to_s < horizon_s else None,

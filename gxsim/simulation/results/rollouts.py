@@ -1,8 +1,7 @@
-"""Pods that rollouts replace; rollouts that do not go on, at the end of a run or until an undo or another template."""
+"""Analyse the rollouts of a run: their duration, the pods that they replaced, and why they got stuck."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from functools import cache, partial
 from typing import NamedTuple
 
 import numpy as np
@@ -24,10 +23,9 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.scalings import resized_pods, scaled_pods
 from gxsim.util.kernels.intervals import at
 
-STUCK = {  # by the cause of the new pods
+STUCK = {  # by the cause that blocks the new pods
     Cause.UNSCHEDULABLE: "its new pods are unschedulable",
     Cause.MISSING_PVC: "its new pods reference a missing PVC",
     Cause.NOT_READY: "its new pods do not become Ready",
@@ -37,13 +35,14 @@ STUCK = {  # by the cause of the new pods
     Cause.LOCAL_IMAGE: "its new image is not in any registry",
     Cause.IMAGE_NEVER_PULLED: "its new image is not on the node",
 }
-BAD = {CRASH: "its new pods crash", NEVER_READY: STUCK[Cause.NOT_READY]}  # by what the pods of a release do
+BAD = {CRASH: "its new pods crash", NEVER_READY: STUCK[Cause.NOT_READY]}  # by the configured behaviour of a bad release
 
 
 class Stall(NamedTuple):
-    """The rollout of *workload* does not go on, and *why*; that is empty where only its deadline shows it.
+    """A stalled rollout of *workload*. *why* is empty if only the exceeded progress deadline shows the stall.
 
-    *span_s* is from when to when, if it is over; *deadline_s* when it exceeded its progress deadline, if it did.
+    *span_s* is the start and end of a stall that is over. *deadline_s* is when it exceeded its progress deadline, if it
+    did.
     """
 
     workload: Owner
@@ -53,7 +52,7 @@ class Stall(NamedTuple):
 
 
 class Course(NamedTuple):
-    """The last rollout of *workload*; without *from_s* no operation began it, without *to_s* it is not done."""
+    """The last rollout of *workload*. *from_s* is None if no operation started it, and *to_s* if it is unfinished."""
 
     workload: Owner
     from_s: float | None
@@ -61,8 +60,8 @@ class Course(NamedTuple):
 
 
 def last_rollouts(timeline: Timeline) -> list[Course]:
-    """The last rollout of each workload that has pods of two revisions in the run."""
-    state, courses = timeline.state, []
+    """Return the last rollout of each workload that has pods of more than one revision during the run."""
+    state, rollouts = timeline.state, []
     for row, pods in pods_by_root(state).items():
         if row == NO_OWNER or state.owners[row].deleted or state.owners[row].kind not in ("Deployment", *LABELLED):
             continue
@@ -82,14 +81,14 @@ def last_rollouts(timeline: Timeline) -> list[Course]:
         from_s = max(begins_s, default=None)
         gone_s = max([from_s or 0.0, *np.nan_to_num(state.pod_deleted_s[old]).tolist()])
         if state.pod_active[old].any():
-            courses.append(Course(owner, from_s, None))
+            rollouts.append(Course(owner, from_s, None))
         elif gone_s > 0:
-            courses.append(Course(owner, from_s, _all_ready_s(timeline, row, new, gone_s)))
-    return courses
+            rollouts.append(Course(owner, from_s, _all_ready_s(timeline, row, new, gone_s)))
+    return rollouts
 
 
 def _all_ready_s(timeline: Timeline, row: int, pods: list[int], from_s: float) -> float | None:
-    """The first time from *from_s* on at which as many of *pods* are Ready as the workload *row* wants then."""
+    """Return the first time from *from_s* on at which enough *pods* are Ready for the workload in *row*, or None."""
     state = timeline.state
     series = [timeline.changes("pod_ready").of(pod) for pod in pods]
     changes = [change for change in replica_changes(state) if change.owner == row]
@@ -103,33 +102,14 @@ def _all_ready_s(timeline: Timeline, row: int, pods: list[int], from_s: float) -
     return float(done_s[0]) if len(done_s) else None
 
 
-def replaced_pods(state: ClusterState) -> list[int]:
-    """Pods that a rollout deleted during the run: a pod of another revision was there by then, or was the next one.
-
-    What was scaled away is not among them.
-    """
-    scaled_away = resized_pods(state)[1] | scaled_pods(state)[1]
-    root, replaced = roots(state), []
-    is_deleted = (state.pod_deleted_s >= 0) & (state.pod_grace_s > 0) & ~state.details.pod_disrupted[: len(root)]
-    revision = cache(partial(revision_of, state))
-    for pod in np.flatnonzero(is_deleted & (root != NO_OWNER)).tolist():
-        if pod in scaled_away or state.owners[root[pod]].kind not in ("Deployment", *LABELLED):
-            continue
-        later = pod + 1 + np.flatnonzero(root[pod + 1 :] == root[pod])
-        by_then = np.count_nonzero(state.pod_created_s[later] < state.pod_deleted_s[pod])
-        if any(revision(other) != revision(pod) for other in later[by_then::-1].tolist()):
-            replaced.append(pod)
-    return replaced
-
-
 def stuck_rollouts(timeline: Timeline) -> dict[int, str]:
-    """The rows of the workloads whose rollout is stuck at the end, each with the reason."""
-    causes = PodReasons(timeline)
-    return dict([*_stuck_deployments(timeline.state, causes), *_stuck_in_place(timeline, causes)])
+    """Map the owner row of each workload whose rollout is stuck at the end of the run to the reason."""
+    reasons = PodReasons(timeline)
+    return dict([*_stuck_deployments(timeline.state, reasons), *_stuck_in_place(timeline, reasons)])
 
 
 def stalled_rollouts(timeline: Timeline) -> list[Stall]:
-    """Rollouts that are stuck at the end, then bad releases that were ended, then others that were late."""
+    """Return the rollouts that are stuck at the end, then the reverted bad releases, then other late ones."""
     state, stuck = timeline.state, stuck_rollouts(timeline)
     late = defaultdict[str, list[float]](list)
     for event in timeline.events:
@@ -145,7 +125,7 @@ def stalled_rollouts(timeline: Timeline) -> list[Stall]:
         deadline_s = next((time_s for time_s in deadlines_s(row) if from_s <= time_s <= to_s), None)
         deadlines_s(row)[:] = [time_s for time_s in deadlines_s(row) if not from_s <= time_s <= to_s]
         ended.append(Stall(state.owners[row], why, (from_s, to_s), deadline_s))
-    # A Deployment whose first pods never get ready exceeds its deadline, too; it has no rollout to tell of.
+    # A Deployment whose first pods never become Ready also exceeds its deadline, but has no rollout to report.
     others = [row for row, owner in enumerate(state.owners) if _is_rolled(owner) and row not in stuck]
     return [
         *(Stall(state.owners[row], why, deadline_s=max(deadlines_s(row), default=None)) for row, why in stuck.items()),
@@ -155,12 +135,12 @@ def stalled_rollouts(timeline: Timeline) -> list[Stall]:
 
 
 def _is_rolled(owner: Owner) -> bool:
-    """Whether *owner* got another template; a StatefulSet only until all its pods have it."""
+    """Return True if the template of *owner* has changed. For a StatefulSet, only until the update completes."""
     return owner.current_template is not None and not owner.deleted
 
 
-def _stuck_deployments(state: ClusterState, causes: PodReasons) -> Iterator[tuple[int, str]]:
-    """Each Deployment that ends the run in a rollout without some ready new pods, and why."""
+def _stuck_deployments(state: ClusterState, reasons: PodReasons) -> Iterator[tuple[int, str]]:
+    """Yield the owner row and reason of each Deployment whose rollout lacks Ready new pods at the end."""
     is_ready = state.pod_active & state.pod_ready
     ready, all_ready = (Counter(rows[is_ready].tolist()) for rows in (state.pod_owner, roots(state)))
     complete = state.records.take(Rollouts).complete
@@ -168,19 +148,19 @@ def _stuck_deployments(state: ClusterState, causes: PodReasons) -> Iterator[tupl
         if owner.kind != "ReplicaSet" or owner.parent == NO_OWNER or owner.deleted:
             continue
         deployment = state.owners[owner.parent]
-        is_under_way = _is_rolled(deployment) and complete.get(owner.parent) != row  # also without ready old pods
+        is_under_way = _is_rolled(deployment) and complete.get(owner.parent) != row  # even without Ready old pods
         desired = owner.replicas if is_under_way else min(owner.replicas, all_ready[owner.parent])
         if ready[row] >= desired or template_hash(owner.template) != template_hash(deployment.template):
             continue
         unready = _unready(state, row)
-        if unready and (reason := causes.of_pod(unready[0])) and (why := STUCK.get(reason.cause)):
+        if unready and (reason := reasons.of_pod(unready[0])) and (why := STUCK.get(reason.cause)):
             yield owner.parent, why
-        elif not unready and (denial := causes.denial(row)):
+        elif not unready and (denial := reasons.denial(row)):
             yield owner.parent, f"its new pods are rejected ({denial.problem.rstrip('.')})"
 
 
-def _stuck_in_place(timeline: Timeline, causes: PodReasons) -> Iterator[tuple[int, str]]:
-    """The same for StatefulSets and DaemonSets, whose pods of all revisions have one owner."""
+def _stuck_in_place(timeline: Timeline, reasons: PodReasons) -> Iterator[tuple[int, str]]:
+    """Yield the owner row and reason of each StatefulSet and DaemonSet whose rollout is stuck at the end."""
     state = timeline.state
     for row, owner in enumerate(state.owners):
         if owner.kind not in LABELLED or not _is_rolled(owner):
@@ -190,7 +170,7 @@ def _stuck_in_place(timeline: Timeline, causes: PodReasons) -> Iterator[tuple[in
         has_old = any(state.pod_active[pod] for pod in set(pods) - set(new))
         is_under_way = has_old or not any(timeline.changes("pod_ready").of(pod)[1].any() for pod in new)
         for pod in _unready(state, row):
-            cause = reason.cause if (reason := causes.of_pod(pod)) else Cause.NONE
+            cause = reason.cause if (reason := reasons.of_pod(pod)) else Cause.NONE
             if cause is Cause.OLD_REVISION:
                 yield row, f"{state.pod_names[pod]} is stuck on a revision that never becomes Ready; delete that pod"
                 break
@@ -204,14 +184,18 @@ def _unready(state: ClusterState, owner: int) -> list[int]:
 
 
 def _ended_releases(state: ClusterState) -> Iterator[tuple[int, str, tuple[float, float]]]:
-    """Each bad release that has no pods any more: its workload, what they did, the first creation and last deletion."""
+    """Yield (owner row, symptom, (first creation, last deletion)) for each bad release whose pods are gone."""
     releases = state.records.take(BadRevisions).releases
-    bad = {one: BAD[how] for one, how in releases.items() if how in BAD and one != present_revision(state, one[0])}
+    bad = {
+        release: BAD[behaviour]
+        for release, behaviour in releases.items()
+        if behaviour in BAD and release != present_revision(state, release[0])
+    }
     pods = defaultdict[Revision, list[int]](list)
     for pod in np.flatnonzero(np.isin(roots(state), [row for row, _ in bad])).tolist():
         if (revision := revision_of(state, pod)) in bad:
             pods[revision].append(pod)
-    for revision, own in pods.items():
-        deleted_s = state.pod_deleted_s[own]
-        if not state.pod_active[own].any() and not np.isnan(deleted_s).all():
-            yield revision[0], bad[revision], (float(state.pod_created_s[own].min()), float(np.nanmax(deleted_s)))
+    for revision, rows in pods.items():
+        deleted_s = state.pod_deleted_s[rows]
+        if not state.pod_active[rows].any() and not np.isnan(deleted_s).all():
+            yield revision[0], bad[revision], (float(state.pod_created_s[rows].min()), float(np.nanmax(deleted_s)))

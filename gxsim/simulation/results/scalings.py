@@ -1,4 +1,4 @@
-"""What HorizontalPodAutoscalers did in a run and why, and whether their new pods found a node."""
+"""The scaling decisions of HPAs during a run, and whether the new pods could be scheduled."""
 
 import math
 from collections.abc import Sequence
@@ -13,7 +13,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.hpa import UTILIZATION
 from gxsim.simulation.reasons import Reason
 
-ACTS_WITHIN_S = 10.0  # chosen: what a ReplicaSet creates or deletes later is not for a scaling
+ACTS_WITHIN_S = 10.0  # pods that a ReplicaSet creates or deletes later are not attributed to the scaling
 SCALINGS = TableSchema(
     "scalings",
     "HPA scaling events, including each time that maxReplicas starts to limit scaling",
@@ -49,7 +49,7 @@ SCALINGS = TableSchema(
 
 
 def scaling_table(timeline: Timeline) -> Table:
-    """The table ``scalings``, in the order of time."""
+    """Build the table ``scalings``, in time order."""
     state = timeline.state
     scalings = state.records.take(Autoscaled).scalings
     if not scalings:
@@ -83,12 +83,12 @@ def scaling_table(timeline: Timeline) -> Table:
 
 
 def scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
-    """The pods that autoscalers added, and those that they took away: neither takes the place of another one."""
+    """Return the rows of the pods that HPAs added, and of those that they removed. Neither are replacements."""
     return _added_and_removed(state, state.records.take(Autoscaled).scalings)
 
 
 def resized_pods(state: ClusterState) -> tuple[set[int], set[int]]:
-    """The same for the replicas that operators changed."""
+    """Return the rows of the pods that operators added by scaling up, and of those removed by scaling down."""
     return _added_and_removed(state, state.records.take(Resized).resizes)
 
 
@@ -100,18 +100,19 @@ def _added_and_removed(state: ClusterState, scalings: Sequence[Scaling | Resize]
 
 
 def _pods_by_scaling(state: ClusterState, scalings: Sequence[Scaling | Resize]) -> list[list[int]]:
-    """The pods that were created or deleted for each scaling; of a StatefulSet the first of each ordinal."""
+    """Return the rows of the pods created or deleted for each scaling. A StatefulSet ordinal counts once."""
     root = roots(state) if scalings else np.empty(0)
-    pods_of = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
+    pods_by_owner = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
     by_scaling = []
     for scaling in scalings:
-        owner, pods = state.owners[scaling.owner], pods_of[scaling.owner]
+        owner, pods = state.owners[scaling.owner], pods_by_owner[scaling.owner]
         fewer, more = sorted((scaling.before, scaling.after))
         times_s = (state.pod_created_s if scaling.after == more else state.pod_deleted_s)[pods]
         until_s = math.inf if owner.kind == "StatefulSet" else scaling.time_s + ACTS_WITHIN_S
-        if isinstance(scaling, Resize) and scaling.after == fewer:  # what is wanted again is no longer deleted for it
-            again = (one for one in scalings if one.owner == scaling.owner and one.after >= more)
-            until_s = min([until_s, *(one.time_s for one in again if one.time_s > scaling.time_s)])
+        # deletions after a later scale-up have another cause
+        if isinstance(scaling, Resize) and scaling.after == fewer:
+            scale_ups = (later for later in scalings if later.owner == scaling.owner and later.after >= more)
+            until_s = min([until_s, *(later.time_s for later in scale_ups if later.time_s > scaling.time_s)])
         pods = pods[(times_s >= scaling.time_s) & (times_s <= until_s)]
         if owner.kind == "StatefulSet":
             numbers, first = np.unique(state.pod_ordinal[pods] - owner.workload.first_ordinal, return_index=True)
@@ -124,6 +125,9 @@ def _metric_columns(scaling: Scaling) -> dict[str, object]:
     metric = scaling.metric
     if metric is None:
         return {"metric": "", "value": None, "target": None, "unit": ""}
-    unit, parts = ("%", 1) if metric.target_type == UTILIZATION else ("m", 1) if metric.is_cpu else ("/s", 1000)
+    if metric.target_type == UTILIZATION:
+        unit, parts = "%", 1
+    else:
+        unit, parts = ("m", 1) if metric.is_cpu else ("/s", 1000)
     value = None if scaling.value is None else scaling.value / parts
     return {"metric": metric.name, "value": value, "target": metric.target / parts, "unit": unit}

@@ -1,4 +1,4 @@
-"""What an answer for one namespace is about: its objects, and what belongs to the cluster as a whole."""
+"""Restrict results to one namespace. Cluster-scoped objects belong to every namespace."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -14,7 +14,7 @@ from gxsim.util.units import listed
 
 MOST_NAMES = 4
 NOUNS = {GROUP: "consensus group has members", PATH: "request path has a step", CHANNEL: "channel has a part"}
-# The first of these columns that a table has says what its rows are about; each with the kind of its objects.
+# The first of these columns in a table names the subject of its rows. Each maps to the kind of that subject.
 SUBJECTS = {"path": PATH, "channel": CHANNEL, "group": GROUP} | dict.fromkeys(
     ("object", "step", "service", "claim", "job", "cron_job", "workload"), ""
 )
@@ -22,10 +22,11 @@ SUBJECTS = {"path": PATH, "channel": CHANNEL, "group": GROUP} | dict.fromkeys(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scope:
-    """The objects of ``namespace`` and those in none; without a namespace, all.
+    """The objects in ``namespace`` and the cluster-scoped ones; all objects if ``namespace`` is empty.
 
-    Consensus groups, request paths and channels count for each namespace in which they have a part: ``parts`` has
-    these by kind and name. Objects of other namespaces count if they are ``visited`` by its requests.
+    A consensus group, request path or channel belongs to each namespace in which it has a part. ``parts`` holds those
+    namespaces by kind and name. Objects in other namespaces are included if the namespace's requests have ``visited``
+    them.
     """
 
     namespace: str = ""
@@ -33,8 +34,8 @@ class Scope:
     visited: Collection[str] = ()
 
     def has(self, name: str, kind: str = "") -> bool:
-        """Whether the object *name* counts; it is written ``namespace/name`` unless *kind* is one of a Model."""
-        if kind == ORGANISATION:  # written channel/name
+        """Return True if the object *name* is in scope. It is ``namespace/name`` unless *kind* is a Model object's."""
+        if kind == ORGANISATION:  # named channel/name
             return self.has(name.partition("/")[0], CHANNEL)
         namespaces = self.parts[kind, name] if (kind, name) in self.parts else _namespaces([name])
         is_visited = kind not in NOUNS and name in self.visited
@@ -42,12 +43,12 @@ class Scope:
 
     @property
     def others(self) -> set[str]:
-        """The names of the groups, paths and channels that do not count."""
-        own = {name for kind, name in self.parts if self.has(name, kind)}
-        return {name for _, name in self.parts} - own
+        """The names of the groups, paths and channels that are out of scope."""
+        included = {name for kind, name in self.parts if self.has(name, kind)}
+        return {name for _, name in self.parts} - included
 
     def table(self, table: Table) -> Table:
-        """*table* with the rows that count."""
+        """Return the rows of *table* that are in scope."""
         column = next((name for name in SUBJECTS if name in table.columns), None)
         if not self.namespace or column is None:
             return table
@@ -58,11 +59,11 @@ class Scope:
         return table.where(counts)
 
     def tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
-        """*tables* with the rows that count."""
+        """Return *tables* with only the rows that are in scope."""
         return {name: self.table(table) for name, table in tables.items()}
 
     def check_has_any(self, kind: str, names: Collection[str]) -> None:
-        """Raise ScenarioError if there are *names* of groups, paths or channels, and none counts."""
+        """Raise ScenarioError if *names* (of groups, paths or channels) is not empty but none is in scope."""
         if names and not any(self.has(name, kind) for name in names):
             others = sorted(
                 {namespace for name in names for namespace in self.parts.get((kind, name), _namespaces([name]))}
@@ -72,7 +73,7 @@ class Scope:
 
 
 def scope_of(case: Case, namespace: str) -> Scope:
-    """What an answer about *case* for *namespace* is about; raises ScenarioError if the input has no such one."""
+    """Return the scope of *namespace* in *case*. Raise ScenarioError if the input has no such namespace."""
     if not namespace:
         return Scope()
     if problem := unknown_namespace(namespace, case.cluster.namespaces):
@@ -81,12 +82,12 @@ def scope_of(case: Case, namespace: str) -> Scope:
 
 
 def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
-    """Whether an answer about *namespace* counts this object: those of no namespace, such as etcd, concern all."""
+    """Return True if the object is in the scope of *namespace*. Cluster-scoped objects such as etcd always are."""
     return not namespace or Scope(namespace=namespace, parts=_parts(model)).has(name, kind)
 
 
 def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
-    """That *namespace* is none of the *namespaces* of the input, and what to write instead; empty if it is one."""
+    """Return an error message with a suggestion if *namespace* is not in *namespaces*; otherwise ""."""
     if namespace in namespaces:
         return ""
     near = nearest_name(namespace, namespaces)
@@ -95,13 +96,14 @@ def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
 
 
 def _parts(model: Model) -> dict[tuple[str, str], set[str]]:
+    """Map the (kind, name) of each consensus group, path and channel of *model* to the namespaces that it touches."""
     parts = {
         (GROUP, group.name): {group.namespace} if group.namespace and not group.control_plane else set()
         for group in model.consensus_groups
     }
     parts |= {(PATH, path.name): _namespaces(path.steps) for path in model.paths}
     for channel in model.ledgers:
-        peers = [peer for own in channel.endorsers.values() for peer in own]
+        peers = [peer for organisation_peers in channel.endorsers.values() for peer in organisation_peers]
         names = [channel.outbox, channel.submitter, channel.projector, channel.chaincode, channel.event_peer, *peers]
         names += channel.state_databases.values()
         parts[CHANNEL, channel.name] = _namespaces(names) | parts.get((GROUP, channel.orderers), set())

@@ -1,4 +1,4 @@
-"""The tables of Services: for how long each had fewer endpoints or none, and for how long it failed."""
+"""The Service tables: how long each Service was degraded or down, and when."""
 
 from operator import itemgetter
 from typing import Any
@@ -61,37 +61,40 @@ SERVICE_INTERVALS = TableSchema(
 
 
 def service_table(series: list[ServiceSeries], horizon_s: float, health: Health | None = None) -> Table:
-    """The table ``services`` of a run that ends at *horizon_s*; without its *health* only endpoints count."""
+    """Build the table ``services`` for a run that ends at *horizon_s*. Without *health*, ignore dependencies."""
     return SERVICES.table(_service_row(service, horizon_s, health) for service in series)
 
 
 def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None) -> dict[str, Any]:
-    by_needs_s = health.failing_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
-    hold = durations(service.times_s, horizon_s)
+    dependency_downtime_s = health.failing_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
+    durations_s = durations(service.times_s, horizon_s)
     actual = levels(service, service.answering)
-    none = actual == NONE
-    none_s, none_from_s, none_to_s = spent(service, none, horizon_s)
-    believed_none = levels(service, service.believed) == NONE
-    believed_none_s, believed_none_from_s, believed_none_to_s = spent(service, believed_none, horizon_s)
-    misdirected = np.divide(service.undetected, service.believed, out=np.zeros(len(hold)), where=service.believed > 0)
+    is_down = actual == NONE
+    none_s, none_from_s, none_to_s = spent(service, is_down, horizon_s)
+    is_reported_down = levels(service, service.believed) == NONE
+    believed_none_s, believed_none_from_s, believed_none_to_s = spent(service, is_reported_down, horizon_s)
+    misdirected = np.divide(
+        service.undetected, service.believed, out=np.zeros(len(durations_s)), where=service.believed > 0
+    )
+    availability_percent = float("nan")
+    if service.answering_at_start or (service.added and service.answering.any()):
+        availability_percent = float(100 * (1 - (durations_s[is_down].sum() + dependency_downtime_s) / horizon_s))
     return {
         "service": service.name,
         "answering_at_start": service.answering_at_start,
         "wanted": service.answering_at_start,
         "fewest_answering": int(service.answering.min()),
-        "degraded_s": float(hold[actual == DEGRADED].sum()),
+        "degraded_s": float(durations_s[actual == DEGRADED].sum()),
         "none_s": none_s,
         "none_from_s": none_from_s,
         "none_to_s": none_to_s,
         "believed_none_s": believed_none_s,
         "believed_none_from_s": believed_none_from_s,
         "believed_none_to_s": believed_none_to_s,
-        "undetected_s": float(hold[service.undetected > 0].sum()),
+        "undetected_s": float(durations_s[service.undetected > 0].sum()),
         "misdirected_percent": float(100 * misdirected.max()),
-        "failing_s": none_s + by_needs_s,
-        "availability_percent": float(100 * (1 - (hold[none].sum() + by_needs_s) / horizon_s))
-        if service.answering_at_start or (service.added and service.answering.any())
-        else float("nan"),
+        "failing_s": none_s + dependency_downtime_s,
+        "availability_percent": availability_percent,
         "scaled_to_zero_s": service.scaled_to_zero_s,
     }
 
@@ -99,28 +102,31 @@ def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None
 def spent(
     service: ServiceSeries, holds: NDArray[np.bool_], horizon_s: float
 ) -> tuple[float, float | None, float | None]:
-    """For how long a condition held in all, from when and, unless it lasts, until when."""
+    """Return the total time, first start and last end of the condition *holds*, a mask over the changes of *service*.
+
+    The end is None if the condition holds at the horizon. Both times are None if it never holds.
+    """
     if not holds.any():
         return 0.0, None, None
-    hold = durations(service.times_s, horizon_s)
-    first, past = runs(holds & (hold > 0))
+    durations_s = durations(service.times_s, horizon_s)
+    first, past = runs(holds & (durations_s > 0))
     if not len(first):
         return 0.0, None, None
     until_s = float(np.append(service.times_s, horizon_s)[past[-1]])
-    return float(hold[holds].sum()), float(service.times_s[first[0]]), until_s if until_s < horizon_s else None
+    return float(durations_s[holds].sum()), float(service.times_s[first[0]]), until_s if until_s < horizon_s else None
 
 
 def service_intervals(series: list[ServiceSeries], horizon_s: float) -> Table:
-    """One row per unbroken interval in which a Service had fewer endpoints than at the start, and what was known."""
+    """Build the table ``service_intervals``: when each Service lacked endpoints, and whether that was known."""
     rows: list[dict[str, Any]] = []
     for service in series:
         actual = levels(service, service.answering)
         if (actual == WHOLE).all():
             continue
-        believed, unseen = levels(service, service.believed), service.undetected > 0
+        believed, is_undetected = levels(service, service.believed), service.undetected > 0
         ends = np.append(service.times_s[1:], horizon_s)
-        lasting = ends > service.times_s
-        code = np.where(lasting & (actual != WHOLE), 1 + 2 * (3 * actual + believed) + unseen, 0)
+        has_duration = ends > service.times_s
+        code = np.where(has_duration & (actual != WHOLE), 1 + 2 * (3 * actual + believed) + is_undetected, 0)
         edges = np.flatnonzero(np.diff(code, prepend=-1))
         for first, past in zip(edges.tolist(), [*edges[1:].tolist(), len(code)], strict=True):
             if code[first]:
@@ -131,7 +137,7 @@ def service_intervals(series: list[ServiceSeries], horizon_s: float) -> Table:
                         "to_s": float(ends[past - 1]),
                         "state": STATES[actual[first]],
                         "believed": STATES[believed[first]],
-                        "knowledge": "not yet detected" if unseen[first] else "known",
+                        "knowledge": "not yet detected" if is_undetected[first] else "known",
                         "answering": int(service.answering[first:past].min()),
                         "answering_at_start": service.answering_at_start,
                         "wanted": service.answering_at_start,

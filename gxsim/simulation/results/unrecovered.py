@@ -1,4 +1,4 @@
-"""What is missing when a run ends: every place in which no pod answers, since when, and why."""
+"""The replicas that are still down at the end of a run: since when, why, and the fix."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -48,7 +48,7 @@ TO_AN_END = ("Job", "CronJob")
 
 
 class Place(NamedTuple):
-    """A pod that does not answer, or without a name so many *pods* that do not exist."""
+    """A pod that does not serve or, if *pod* is empty, a number of *pods* that were never created."""
 
     workload: str
     kind: str
@@ -61,29 +61,29 @@ class Place(NamedTuple):
     has_answered: bool = False
 
 
-def unrecovered(timeline: Timeline, fates: Table, causes: PodReasons) -> Table:
-    """One row per pod that should answer at the end and does not; one per workload for pods that do not exist.
+def unrecovered(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
+    """Build the table ``unrecovered``: one row per pod that is down, and one per workload with missing pods.
 
-    *since* is when its place was left, or its workload was created or scaled up if no pod ever was in it, 0 at the
-    earliest; *fates* is the table ``pods``.
+    *fates* is the table ``pods``. ``since_s`` is when the replica went down or, if it never served, when its workload
+    was created or scaled up. It is at least 0.
     """
-    left_s = {
+    down_since_s = {
         (row["workload"], row["successor"] or row["pod"]): row["lost_s"]
         for row in fates.rows()
         if row["serving_s"] is None
     }
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
         if row["serving_s"] is None and not row["successor"] and row["outcome"] != "no longer wanted":
-            left_s.setdefault((row["workload"], ""), row["lost_s"])  # the place of pods that were not made
-    order, rows, places = list(REMEDIES), list[dict[str, Any]](), list(_places(timeline, causes))
-    named = {(place.workload, place.pod) for place in places if place.pod}
-    left_empty = Counter(
+            down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
+    order, rows, replicas = list(REMEDIES), list[dict[str, Any]](), list(_places(timeline, reasons))
+    named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}
+    unreplaced = Counter(
         row["workload"]
         for row in fates.rows()
         if row["outcome"] in NOT_RECOVERED and (row["workload"], row["successor"] or row["pod"]) not in named
     )
-    for workload, kind, pod, pods, node, since_s, reason, remedy, has_answered in places:
-        were_up = int(has_answered or (workload, pod) in left_s) if pod else min(pods, left_empty[workload])
+    for workload, kind, pod, pods, node, since_s, reason, remedy, has_answered in replicas:
+        were_up = int(has_answered or (workload, pod) in down_since_s) if pod else min(pods, unreplaced[workload])
         rows.append(
             {
                 "workload": workload,
@@ -91,7 +91,7 @@ def unrecovered(timeline: Timeline, fates: Table, causes: PodReasons) -> Table:
                 "pod": pod,
                 "pods": pods,
                 "node": node,
-                "since_s": left_s.get((workload, pod), since_s),
+                "since_s": down_since_s.get((workload, pod), since_s),
                 "cause": reason.cause if reason else Cause.NONE,
                 "why": reason or "",
                 "remedy": remedy,
@@ -108,65 +108,66 @@ def unrecovered(timeline: Timeline, fates: Table, causes: PodReasons) -> Table:
     return UNRECOVERED.table(rows)
 
 
-def _places(timeline: Timeline, causes: PodReasons) -> Iterator[Place]:
+def _places(timeline: Timeline, reasons: PodReasons) -> Iterator[Place]:
+    """Yield every replica that should serve at the end of the run but does not. Job pods are excluded."""
     state = timeline.state
-    root, ends = roots(state), one_off_pods(state)
+    root, is_one_off = roots(state), one_off_pods(state)
     answering = state.pod_active & state.pod_ready & state.pod_serving
-    for pod in np.flatnonzero(state.pod_active & ~answering & ~ends).tolist():
+    for pod in np.flatnonzero(state.pod_active & ~answering & ~is_one_off).tolist():
         if kind_of(state, pod) not in TO_AN_END:
-            yield _place(timeline, pod, causes)
-    of_root, is_active = pods_by_root(state), state.pod_active.tolist()
+            yield _place(timeline, pod, reasons)
+    pods_by_owner, is_active = pods_by_root(state), state.pod_active.tolist()
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted or owner.kind in (*TO_AN_END, "DaemonSet"):
             continue
-        active = [pod for pod in of_root[index] if is_active[pod]]
+        active = [pod for pod in pods_by_owner[index] if is_active[pod]]
         if owner.kind == "StatefulSet":
-            yield from _absent(timeline, index, set(state.pod_ordinal[active].tolist()), causes)
+            yield from _absent(timeline, index, set(state.pod_ordinal[active].tolist()), reasons)
         elif owner.replicas > len(active):
-            yield _unmade(state, index, owner.replicas - len(active), causes)
+            yield _unmade(state, index, owner.replicas - len(active), reasons)
     at_start = timeline.at("pod_serving", 0.0) > 0
-    for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~ends & ~state.pod_active).tolist():
+    for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~is_one_off & ~state.pod_active).tolist():
         if state.pod_phase[pod] != PHASE_SUCCEEDED:
-            yield _place(timeline, pod, causes)
+            yield _place(timeline, pod, reasons)
 
 
-def _absent(timeline: Timeline, owner: int, present: set[int], causes: PodReasons) -> Iterator[Place]:
-    """Ordinals without an active pod: one that terminates stands for its place, the others are counted."""
+def _absent(timeline: Timeline, owner: int, present: set[int], reasons: PodReasons) -> Iterator[Place]:
+    """Yield the StatefulSet ordinals that are not *present*: each Terminating pod, and one count for the rest."""
     state = timeline.state
     absent = [ordinal for ordinal in state.owners[owner].ordinals if ordinal not in present]
     if not absent:
         return
     is_own = state.pod_exists & (state.pod_owner == owner)
-    ending = {
+    terminating = {
         int(state.pod_ordinal[pod]): int(pod) for pod in np.flatnonzero(is_own & (state.pod_phase <= PHASE_RUNNING))
     }
     for ordinal in absent:
-        if ordinal in ending:
-            yield _place(timeline, ending[ordinal], causes)
-    unmade = sum(ordinal not in ending for ordinal in absent)
-    if unmade:
-        yield _unmade(state, owner, unmade, causes)
+        if ordinal in terminating:
+            yield _place(timeline, terminating[ordinal], reasons)
+    uncreated = sum(ordinal not in terminating for ordinal in absent)
+    if uncreated:
+        yield _unmade(state, owner, uncreated, reasons)
 
 
-def _unmade(state: ClusterState, owner: int, pods: int, causes: PodReasons) -> Place:
-    """The places of so many *pods* that a controller has not made."""
+def _unmade(state: ClusterState, owner: int, pods: int, reasons: PodReasons) -> Place:
+    """Describe the number of *pods* that the controller in row *owner* has not created."""
     controller = state.owners[owner]
     name, since_s = controller.key, max(0.0, controller.created_s)
     for resize in state.records.take(Resized).resizes:
         if resize.owner == owner and resize.before <= controller.replicas - pods < resize.after:
             since_s = resize.time_s
-    reason = causes.of_missing(owner)
+    reason = reasons.of_missing(owner)
     return Place(name, controller.kind, "", pods, "", since_s, reason, _remedy(state, owner, reason))
 
 
-def _place(timeline: Timeline, pod: int, causes: PodReasons) -> Place:
+def _place(timeline: Timeline, pod: int, reasons: PodReasons) -> Place:
     state = timeline.state
     node = int(state.pod_node[pod])
     node_name = state.nodes[node].name if node != PENDING else ""
     answered_s = _last_answer_s(timeline, pod)
     since_s = max(0.0, float(state.pod_created_s[pod])) if answered_s is None else answered_s
     workload, kind, name = workload_of(state, pod), kind_of(state, pod), state.pod_names[pod]
-    reason = causes.of_pod(pod)
+    reason = reasons.of_pod(pod)
     is_running = node != PENDING and state.pod_running[pod] and not state.node_down[node]
     is_writing = bool(is_running and state.templates[state.pod_template[pod]].lasting_claims)
     remedy = _remedy(state, root_of(state, pod), reason, is_writing=is_writing)
@@ -183,7 +184,7 @@ def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing
 
 
 def _last_answer_s(timeline: Timeline, pod: int) -> float | None:
-    """When a pod that does not answer now last did; None where it never did."""
+    """Return when *pod* last stopped being serving and Ready; None if it never was, or still is."""
     series = [timeline.changes(quantity).of(pod) for quantity in ("pod_serving", "pod_ready")]
     grid = np.unique(np.concatenate([times for times, _ in series]))
     answers = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))

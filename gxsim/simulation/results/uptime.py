@@ -1,4 +1,4 @@
-"""Shares of time: for how much of a run each request path, channel, consensus group and Service worked."""
+"""The availability of each request path, channel, consensus group and Service as a share of the run."""
 
 from collections.abc import Mapping
 
@@ -10,7 +10,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL
 from gxsim.util.kernels.intervals import durations, runs
 
-KINDS = (PATH, CHANNEL, CONTROL_PLANE.kind, GROUP, SERVICE)  # in the order of the rows
+KINDS = (PATH, CHANNEL, CONTROL_PLANE.kind, GROUP, SERVICE)  # in row order
 UPTIME = TableSchema(
     "uptime",
     "Availability of request paths, channels, the control plane, consensus groups and Services",
@@ -30,12 +30,12 @@ UPTIME = TableSchema(
 
 
 def uptime_table(health: Health) -> Table:
-    """The table ``uptime`` of one run."""
+    """Build the table ``uptime`` for one run."""
     horizon_s, rows = health.timeline.horizon_s, []
     for vertex in (vertex for kind in KINDS for vertex in health.graph.of_kind(kind)):
         times_s, states = health.status(vertex)
-        lasts_s = durations(times_s, horizon_s)
-        outages_s = [float(lasts_s[first:past].sum()) for first, past in zip(*runs(states == FAILS), strict=True)]
+        durations_s = durations(times_s, horizon_s)
+        outages_s = [float(durations_s[first:past].sum()) for first, past in zip(*runs(states == FAILS), strict=True)]
         rows.append(
             {
                 "object": vertex.key,
@@ -44,7 +44,7 @@ def uptime_table(health: Health) -> Table:
                 "failing_s": float(sum(outages_s)),
                 "outages": int(np.count_nonzero(outages_s)),
                 "longest_s": max(outages_s, default=0.0),
-                "may_fail_s": float(lasts_s[states == MAY_FAIL].sum()),
+                "may_fail_s": float(durations_s[states == MAY_FAIL].sum()),
                 **dict.fromkeys(("available_low_percent", "available_high_percent", "available_mean_percent")),
             }
         )
@@ -52,7 +52,7 @@ def uptime_table(health: Health) -> Table:
 
 
 def without_pods(tables: Mapping[str, Table]) -> list[str]:
-    """The Services that fail throughout a run as they select no pod; the table ``services`` lacks them."""
-    having = set(tables["services"].columns["service"])
+    """Return the Services that are down for the whole run because they select no pod. ``services`` omits them."""
+    with_pods = set(tables["services"].columns["service"])
     down = (row for row in tables["uptime"].rows() if row["kind"] == SERVICE and not row["available_percent"])
-    return [row["object"] for row in down if row["object"] not in having]
+    return [row["object"] for row in down if row["object"] not in with_pods]

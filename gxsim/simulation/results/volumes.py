@@ -1,4 +1,4 @@
-"""Volumes at risk: what a lost node or disk takes with it, for a while or for good."""
+"""The table of node-local volumes: how long each was unreachable, whether it was lost, and its RPO and RTO."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -42,37 +42,39 @@ VOLUMES = TableSchema(
 
 
 def volume_table(timeline: Timeline, model: Model) -> Table:
-    """One row per bound volume that a single node holds.
+    """Build the table ``volumes``, with one row per bound volume that is on a single node.
 
-    What the loss of a process, a node or a disk costs is known of those with a Store entry in the model; it is None
-    for the others, and where it depends on backups or a restore rate that the model does not give.
+    RPO and RTO need a Store entry in *model*. They are None without one, or if they depend on backups or a restore rate
+    that the Model does not give.
     """
     state = timeline.state
     unreachable = _unreachable_s(timeline)
-    lost = {one.claim: one for one in state.records.take(LostDisks).volumes.values()}
-    today = in_force(exposures(state, model, Ends()))
+    lost = {volume.claim: volume for volume in state.records.take(LostDisks).volumes.values()}
+    current = in_force(exposures(state, model, Ends()))
     rows = []
-    for place in places(state):
-        backup = next(iter(place.backups(model.backups)), None)
-        crash = today.get((place.namespace, place.workload, "pod crash"))
-        node = today.get((place.namespace, place.workload, "node lost, disk kept"))
-        disk = today.get((place.namespace, place.workload, "disk lost"))
+    for location in places(state):
+        backup = next(iter(location.backups(model.backups)), None)
+        crash = current.get((location.namespace, location.workload, "pod crash"))
+        node = current.get((location.namespace, location.workload, "node lost, disk kept"))
+        disk = current.get((location.namespace, location.workload, "disk lost"))
         store = disk.store if disk else None
         replicated = bool(store and store.replicas) or bool(backup and backup.replicated)
-        row = lost[place.claim].node if place.claim in lost else place.node  # not that of a new, empty volume
+        row = (
+            lost[location.claim].node if location.claim in lost else location.node
+        )  # not the node of a new, empty volume
         rows.append(
             {
-                "claim": place.claim,
-                "workload": place.workload,
+                "claim": location.claim,
+                "workload": location.workload,
                 "node": state.nodes[row].name,
-                "size_bytes": place.size_bytes,
-                "reclaim_policy": place.reclaim_policy,
+                "size_bytes": location.size_bytes,
+                "reclaim_policy": location.reclaim_policy,
                 "unreachable_s": float(unreachable[row]),
-                "lost": place.claim in lost,
+                "lost": location.claim in lost,
                 "replicated": replicated if store or backup else None,
                 "backup": backup.name if backup else "" if knows_backups(model, store) else None,
                 "backup_off_node": backup.off_node if backup else None,
-                "stop_loss_s": _stop_loss_s(place, store),
+                "stop_loss_s": _stop_loss_s(location, store),
                 "backup_age_s": backup.every_s + max(backup.copy_s) if backup else None,
                 "restore_s": max(backup.restore_s) if backup else None,
                 "crash_loss_s": _worst(crash.lost_s) if crash else None,
@@ -88,7 +90,7 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
 
 
 def _unreachable_s(timeline: Timeline) -> NDArray:
-    """(nodes,) seconds for which each node was down."""
+    """Return the total downtime of each node in seconds."""
     state = timeline.state
     down = timeline.changes("node_down")
     spent = np.zeros(len(state.nodes))
@@ -98,9 +100,9 @@ def _unreachable_s(timeline: Timeline) -> NDArray:
     return spent
 
 
-def _stop_loss_s(place: Place, store: Store | None) -> float | None:
-    """Nothing where a log is flushed or a last snapshot is written on SIGTERM; else unknown."""
-    return 0.0 if store is not None and (store.persistence == "log" or place.saves_on_sigterm) else None
+def _stop_loss_s(location: Place, store: Store | None) -> float | None:
+    """Return 0 if a graceful shutdown loses no data, as a log is flushed or a snapshot written; else None."""
+    return 0.0 if store is not None and (store.persistence == "log" or location.saves_on_sigterm) else None
 
 
 def _worst(seconds: NDArray) -> float | None:

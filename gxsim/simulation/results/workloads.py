@@ -1,16 +1,69 @@
-"""Workloads at the start and at the end of a run, and the losses of nodes."""
+"""The Ready pods of each workload during a run, and the tables ``workloads`` and ``node_losses``."""
 
 from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots, workload_of
 from gxsim.kube.state.timeline import Timeline
+from gxsim.kube.state.workloads import Resize, Resized
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series
 from gxsim.simulation.results.rollouts import stuck_rollouts
+from gxsim.simulation.results.services import spent
+from gxsim.util.kernels.intervals import at
 
-COUNTED = ("DaemonSet", "Job", "CronJob")  # without a number of replicas: what they have is what they want
+
+class ReadyPods(NamedTuple):
+    """How many pods of a workload served during a run.
+
+    ``none_s`` is the time without a serving pod after the first one served, excluding time scaled to 0.
+    ``is_permanent`` is True if the run ends in that state.
+    """
+
+    workload: str
+    at_start: int
+    fewest: int
+    first_s: float | None  # None if no pod ever served
+    none_s: float
+    lasts: bool
+
+
+def ready_pods(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ReadyPods]:
+    """Summarise the serving pods of each workload in *members*, which maps workload keys to pod rows."""
+    summaries, state = [], timeline.state
+    resizes = defaultdict[str, list[Resize]](list)
+    for resize in state.records.take(Resized).resizes:
+        resizes[state.owners[resize.owner].key].append(resize)
+    for series in ready_series(timeline, members) if members else ():
+        series, is_wanted = _while_wanted(series, resizes[series.name])
+        has_served = np.maximum.accumulate(series.answering) > 0
+        none_s, _, until_s = spent(series, has_served & is_wanted & (series.answering == 0), timeline.horizon_s)
+        first_s = float(series.times_s[has_served][0]) if has_served.any() else None
+        fewest, is_permanent = int(series.answering.min()), bool(none_s) and until_s is None
+        summaries.append(ReadyPods(series.name, series.answering_at_start, fewest, first_s, none_s, is_permanent))
+    return summaries
+
+
+def _while_wanted(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[ServiceSeries, NDArray[np.bool_]]:
+    """Add the times of *resizes* to *series*. Also return a mask of when the workload wants any replicas."""
+    if not resizes:
+        return series, np.ones(len(series.times_s), bool)
+    resized_s, replicas = (
+        np.array([resize.time_s for resize in resizes]),
+        np.array([resize.after for resize in resizes]),
+    )
+    times_s = np.union1d(series.times_s, resized_s)
+    believed, answering = (at(series.times_s, levels, times_s) for levels in (series.believed, series.answering))
+    series = replace(series, times_s=times_s, believed=believed, answering=answering, autoscaled=None)
+    return series, at(resized_s, replicas, times_s, blank=resizes[0].before) > 0
+
+
+COUNTED = ("DaemonSet", "Job", "CronJob")  # these have no replica count, so their active pods count as desired
 
 WORKLOADS = TableSchema(
     "workloads",
@@ -47,17 +100,17 @@ NODE_LOSSES = TableSchema(
 
 
 def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
-    """One row per workload: desired pods, answering at start and end, Pending or refused at the end, and why.
+    """Build the table ``workloads``: each workload's desired, serving, Pending and missing pods.
 
-    The cause is that of most of its rows in *unrecovered*. A bare Pod has a row if it is Pending.
+    The cause is the most common one among its pods in *unrecovered*. A bare pod has a row only if it is Pending.
     """
     state = timeline.state
     causes: dict[tuple[str, str], list[tuple[str, str]]] = defaultdict(list)
-    unmade: Counter[tuple[str, str]] = Counter()
+    uncreated: Counter[tuple[str, str]] = Counter()
     for row in unrecovered.rows():
         key = row["workload"], row["kind"]
         causes[key] += [(row["cause"], row["why"])] * row["pods"]
-        unmade[key] += 0 if row["pod"] else row["pods"]
+        uncreated[key] += 0 if row["pod"] else row["pods"]
     at_start, at_end = answering_by_owner(timeline)
     active, pending = _by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
     restarts, stuck = _most_restarts(timeline), stuck_rollouts(timeline)
@@ -78,7 +131,7 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
                 "answering_start": at_start[index],
                 "answering_end": at_end[index],
                 "pending": pending[index],
-                "missing": unmade[key],
+                "missing": uncreated[key],
                 "cause": cause,
                 "why": why,
                 "restarts": restarts[index],
@@ -95,13 +148,13 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
 
 
 def answering_by_owner(timeline: Timeline) -> list[list[int]]:
-    """(2, owners) how many pods of each topmost owner answer at the start, and at the end."""
+    """Count the serving, Ready pods by top-level owner row. Return one list for the start and one for the end."""
     moments_s = (0.0, timeline.horizon_s)
     return _by_owner(timeline.state, *(timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for t in moments_s))
 
 
 def _most_restarts(timeline: Timeline) -> list[int]:
-    """(owners,) the most restarts of one pod of each topmost owner, without those that it had at the start."""
+    """Return, by top-level owner row, the highest number of restarts of one pod during the run."""
     state, root = timeline.state, roots(timeline.state)
     restarts = timeline.at("pod_restarts", timeline.horizon_s) - timeline.at("pod_restarts", 0.0)
     most = np.zeros(len(state.owners), np.int64)
@@ -110,19 +163,19 @@ def _most_restarts(timeline: Timeline) -> list[int]:
 
 
 def _by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list[int]]:
-    """(masks, owners) how many pods of each mask each topmost owner has."""
+    """Count the pods in each of *masks* by top-level owner row."""
     root = roots(state)
     return [np.bincount(root[mask & (root != NO_OWNER)], minlength=len(state.owners)).tolist() for mask in masks]
 
 
 def _most(causes: list[tuple[str, str]]) -> tuple[str, str]:
-    """The most common cause with one of its sentences; empty without any."""
-    words = Counter(word for word, _ in causes)
-    return max(causes, key=lambda cause: words[cause[0]], default=("", ""))
+    """Return the first (cause, explanation) pair with the most common cause; empty strings if there are none."""
+    counts = Counter(category for category, _ in causes)
+    return max(causes, key=lambda cause: counts[cause[0]], default=("", ""))
 
 
 def node_losses(timeline: Timeline) -> Table:
-    """One row per time a node was lost: when, when the control plane noticed, when it was back in both senses."""
+    """Build the table ``node_losses``, with the actual and detected failure and recovery times of each node failure."""
     state = timeline.state
     rows = []
     for index in sorted(set(timeline.changes("node_down").rows.tolist())):

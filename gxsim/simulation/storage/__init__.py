@@ -1,1 +1,4 @@
-"""Stored data: how it grows, when disks are full, what copies are worth, and what a kubelet does about a full disk."""
+"""Stored data: how it grows, when disks fill up, and what a failure costs in data and time.
+
+Start with ``plan`` and ``forecast`` for disk growth, and with ``rpo_rto`` for backups and recovery.
+"""

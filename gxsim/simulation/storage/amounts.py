@@ -1,4 +1,4 @@
-"""Amounts as disks are sold and rates are written: decimal units, and ranges with one unit."""
+"""Format byte counts and ranges in the decimal units in which disks are sold."""
 
 import math
 
@@ -6,7 +6,7 @@ _UNITS = (("PB", 1e15), ("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3), ("B
 
 
 def decimal(amount: float) -> str:
-    """Bytes in decimal units: ``1.31 TB``, ``63.7 GB``, ``150 MB``, ``0 B``; ``unknown`` for NaN."""
+    """Format a number of bytes in decimal units, such as ``1.31 TB`` or ``150 MB``. NaN gives ``unknown``."""
     if math.isnan(amount):
         return "unknown"
     amount = round(amount)
@@ -15,7 +15,7 @@ def decimal(amount: float) -> str:
 
 
 def span(low: float, high: float) -> str:
-    """A range of bytes with one unit: ``63.7–109 GB``; one amount where the ends are equal."""
+    """Format a range of bytes with one unit, such as ``63.7–109 GB``, or as one amount if both ends are equal."""
     if math.isnan(low + high):
         return "unknown"
     low, high = round(low), round(high)

@@ -1,4 +1,8 @@
-"""What is on the disks of a run when its clock starts: the growth model's level of that day, and its rates."""
+"""The disk contents and growth rates at the start of a run, derived from the Model's growth entries.
+
+A run uses the middle of each range rather than a random draw, so that a scenario's expectations do not depend on how
+full a disk happens to be.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -18,22 +22,22 @@ from gxsim.simulation.storage.volume_locations import container_counts, empty_di
 
 
 def contents(state: ClusterState, model: Model) -> Contents | None:
-    """The disks of *state* by the middle of every range of *model*; None where it says nothing of growth.
+    """Return the initial contents and growth rates of the disks; None if *model* configures no growth.
 
-    Rates are those of the first day; what is kept for a day at most, such as a WAL, has come to rest. What containers
-    and emptyDirs hold goes with their pods, what a claim's pod writes ends while it does not run; everything else on a
-    node grows whatever runs.
+    Rates are those of the first day. Data retained for at most a day, such as WAL, is in its steady state. Container
+    and emptyDir data goes with its pod, and a PVC grows only while its pod runs. Everything else on a node always
+    grows.
     """
     if not (model.growth or model.host_growth):
         return None
     planned = plan(state, model, Middles())
     amounts, rates = _first_day(planned)
-    claims = {row.name: float(rates[i]) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.node}
+    pvc_rates = {row.name: float(rates[i]) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.node}
     container, container_rate = _of_each(model.host_growth, "container")
     empty_dir, empty_dir_rate = _of_each(model.host_growth, "emptyDir")
     counts = np.column_stack([container_counts(state), empty_dir_counts(state)])
     on_nodes = [i for i, row in enumerate(planned.rows) if row.kind == "node"]
-    of_pods = _claims_of_nodes(state, planned.rows, rates) + counts @ np.array([container_rate, empty_dir_rate])
+    pod_rates = _claims_of_nodes(state, planned.rows, rates) + counts @ np.array([container_rate, empty_dir_rate])
     replications = tuple(slotted.replication() for slotted in slotted_stores(state, model) if slotted.wal)
     members = {member.claim for replication in replications for member in replication.members}
     network_volumes = tuple(
@@ -45,10 +49,10 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
     return Contents(
         disk_bytes=sized(disk_bytes(state)),
         used_bytes=amounts[on_nodes, 0],
-        host_rate_bytes=np.maximum(rates[on_nodes] - of_pods, 0.0),
+        host_rate_bytes=np.maximum(rates[on_nodes] - pod_rates, 0.0),
         unused_image_bytes=images.unused,
         unused_image_rate_bytes=images.per_day / DAY_S,
-        claim_rates_bytes=claims,
+        claim_rates_bytes=pvc_rates,
         container_bytes=container,
         container_rate_bytes=container_rate,
         empty_dir_bytes=empty_dir,
@@ -59,8 +63,8 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
 
 
 def saved_data(state: ClusterState, model: Model) -> dict[str, tuple[float, float]]:
-    """By claim the bytes at the start and per second, as in ``contents``, without logs and copies."""
-    growth = tuple(one for one in model.growth if one.saved and not one.is_wal)
+    """Map each PVC key to its initial bytes and its growth in bytes per second, excluding WAL and backups."""
+    growth = tuple(entry for entry in model.growth if entry.saved and not entry.is_wal)
     if not growth:
         return {}
     planned = plan(state, replace(model, growth=growth, backups=()), Middles())
@@ -70,7 +74,7 @@ def saved_data(state: ClusterState, model: Model) -> dict[str, tuple[float, floa
 
 
 def _first_day(planned: Plan) -> tuple[NDArray, NDArray]:
-    """(rows, 2) the bytes on day 0 and on day 1, and (rows,) their rates."""
+    """Return the (rows, 2) bytes on day 0 and day 1, and each row's growth in bytes per second."""
     lead = planned.lead_days
     drivers = levels(planned.drivers, np.arange(-lead, 2.0), slice(0, 1))[:, 0, lead:]
     for number, driver in enumerate(planned.drivers):
@@ -81,14 +85,14 @@ def _first_day(planned: Plan) -> tuple[NDArray, NDArray]:
 
 
 def _of_each(entries: Sequence[HostGrowth], each: str) -> tuple[float, float]:
-    """Middle amount and middle rate per second of every container, or emptyDir."""
+    """Return the mid-range bytes and bytes per second for *each* container or emptyDir."""
     matching = [entry for entry in entries if entry.each == each]
     amount = sum(sum(entry.level_bytes) / 2 for entry in matching)
     return amount, sum(sum(entry.per_day_bytes) / 2 for entry in matching) / DAY_S
 
 
 def _claims_of_nodes(state: ClusterState, rows: Sequence[Row], rates: NDArray) -> NDArray[np.float64]:
-    """(nodes,) what is written to the claims of each."""
+    """Sum, for each node, the *rates* of the PVCs among *rows* that are on its disk."""
     total = np.zeros(len(state.nodes))
     for row, rate in zip(rows, rates, strict=True):
         if row.kind == "volume" and row.node:

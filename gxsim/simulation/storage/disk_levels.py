@@ -1,4 +1,4 @@
-"""How full a node's disk was during a run: straight lines between the change-points of a Timeline."""
+"""The usage of a node's disk during a run, which is linear between the change-points of the Timeline."""
 
 from dataclasses import dataclass
 
@@ -10,9 +10,9 @@ from gxsim.kube.state.timeline import Timeline
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskLevels:
-    """One disk: from ``times_s[i]`` on ``used_bytes[i]`` are on it, and grow by ``rate_bytes[i]`` a second until full.
+    """The usage of one disk. From ``times_s[i]`` on, ``used_bytes[i]`` grows by ``rate_bytes[i]`` per second.
 
-    All are (change-points,); the last time is the horizon.
+    Growth stops when the disk is full. The last time is the horizon.
     """
 
     times_s: NDArray
@@ -22,37 +22,37 @@ class DiskLevels:
 
     @property
     def until_bytes(self) -> NDArray:
-        """(change-points,) what lies there at the end of each stretch; at the horizon itself for the last."""
+        """The usage at the end of each linear segment. The last value is the usage at the horizon."""
         grown = self.used_bytes + self.rate_bytes * np.diff(self.times_s, append=self.times_s[-1])
         return np.minimum(grown, self.disk_bytes)
 
-    def reaches_s(self, bytes_: float) -> float:
-        """When so much was there for the first time; inf if never."""
+    def reaches_s(self, threshold_bytes: float) -> float:
+        """Return the first time at which usage reaches *threshold_bytes*; inf if it never does."""
         for time_s, used, rate, until in zip(
             self.times_s, self.used_bytes, self.rate_bytes, self.until_bytes, strict=True
         ):
-            if used >= bytes_:
+            if used >= threshold_bytes:
                 return float(time_s)
-            if until >= bytes_:
-                return float(time_s + (bytes_ - used) / rate)
+            if until >= threshold_bytes:
+                return float(time_s + (threshold_bytes - used) / rate)
         return np.inf
 
     @property
     def most_bytes(self) -> float:
-        """The most that was there."""
+        """The peak usage."""
         return float(max(self.used_bytes.max(), self.until_bytes.max()))
 
 
 def disk_levels(timeline: Timeline, node: str, disk_bytes: float) -> DiskLevels | None:
-    """The disk of *node* over the run; None where nothing is known of it."""
+    """Return the usage of the disk of *node* during the run; None if that disk was not simulated."""
     known_s, amounts = timeline.levels("disk_used", node)
-    turned_s, rates = timeline.levels("disk_rate", node)
+    rate_changes_s, rates = timeline.levels("disk_rate", node)
     if len(known_s) == 0:
         return None
-    both_s = np.union1d(known_s, turned_s)  # a Timeline leaves out an amount that equals the one recorded before
+    both_s = np.union1d(known_s, rate_changes_s)  # the Timeline omits a value that equals the previous one
     known_s, amounts = both_s, _at(both_s, known_s, amounts)
     times_s = np.union1d(known_s, [timeline.horizon_s])
-    rate = _at(times_s, turned_s, rates)
+    rate = _at(times_s, rate_changes_s, rates)
     written = np.concatenate([[0.0], np.cumsum(rate[:-1] * np.diff(times_s))])
     last = np.searchsorted(known_s, times_s, side="right") - 1
     used = amounts[last] + written - written[np.searchsorted(times_s, known_s)][last]
@@ -60,5 +60,5 @@ def disk_levels(timeline: Timeline, node: str, disk_bytes: float) -> DiskLevels 
 
 
 def _at(times_s: NDArray, changed_s: NDArray, values: NDArray) -> NDArray:
-    """Values of a level at *times_s*, 0 before its first."""
+    """Return the values of a Timeline level at *times_s*; 0 before its first change."""
     return np.append(values, 0.0)[np.searchsorted(changed_s, times_s, side="right") - 1]

@@ -1,4 +1,7 @@
-"""What grows, by the day or with the writes of the request paths: draws of the ranges, and levels over days."""
+"""The drivers of storage growth: data sources and backups, with their daily levels for each random draw.
+
+In this module, a "path" is one Monte Carlo draw of all the Model's ranges.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -20,35 +23,35 @@ MONTH_DAYS = 365.25 / 12
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
-    """Data that is written: draws over all paths of its amount per day, of its trend and of what is there besides."""
+    """A source of data. ``per_day`` (bytes), ``trend`` and ``level`` (constant bytes) have one draw per path."""
 
     name: str
     per_day: NDArray  # (paths,)
-    trend: NDArray  # (paths,) the share by which a day's amount exceeds that of the day before
+    trend: NDArray  # (paths,) the relative increase of each day's amount over the previous day's
     level: NDArray  # (paths,)
     age_days: float = 0.0
     retention_days: float | None = None
     purge_days: float = 1.0
     saved: bool = True
-    unused_share: float = 0.0  # of it that a kubelet may remove
+    unused_share: float = 0.0  # the share that the kubelet's image garbage collection can remove
 
     def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
-        """(paths, days) what is there on *days*, in *out* if that is given."""
-        per_day, trend, besides = self.per_day[paths], self.trend[paths], self.level[paths, None]
+        """Return the (paths, days) bytes stored on *days*, writing into *out* if it is given."""
+        per_day, trend, constant = self.per_day[paths], self.trend[paths], self.level[paths, None]
         level = np.empty((len(per_day), len(days))) if out is None else out
         if not per_day.any():
-            level[:] = besides
+            level[:] = constant
             return level
         accumulated(per_day, trend, days, self.age_days, out=level)
         if self.retention_days is not None:
             cut = oldest_kept(days, self.retention_days, self.purge_days)
             level -= accumulated(per_day, trend, cut, self.age_days)
-        if besides.any():
-            level += besides
+        if constant.any():
+            level += constant
         return level
 
     def is_like(self, other: "Source") -> bool:
-        """Whether both grow alike in every path, so that one driver stands for both."""
+        """Return True if both sources grow identically in every path, so that one driver can represent both."""
         drawn = ("per_day", "trend", "level")
         plain = ("name", "age_days", "retention_days", "purge_days", "saved")
         return all(getattr(self, name) == getattr(other, name) for name in plain) and all(
@@ -58,23 +61,29 @@ class Source:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Copies:
-    """The copies of a schedule that exist: of other drivers, which stand before it, each so many times."""
+    """The retained copies of a backup schedule.
+
+    ``of`` lists the backed-up drivers as (index, multiplicity); they precede this one. ``away`` is True for off-node
+    copies.
+    """
 
     name: str
     of: tuple[tuple[int, float], ...]
     every_days: float
     keep: int
-    ratio: NDArray  # (paths,) size of a copy over that of the data
+    ratio: NDArray  # (paths,) the size of one copy relative to the data
     away: bool
 
     def levels(self, days: NDArray, paths: slice, drivers: NDArray, out: NDArray | None = None) -> NDArray:
-        """(paths, days) what the copies take on consecutive whole *days*; *drivers* are (drivers, paths, days)."""
-        data = weighted_sum((drivers[of] for of, _ in self.of), (times for _, times in self.of), drivers.shape[1:])
+        """Return the (paths, days) bytes of the copies on consecutive *days*, given the levels of all *drivers*."""
+        data = weighted_sum(
+            (drivers[source] for source, _ in self.of), (times for _, times in self.of), drivers.shape[1:]
+        )
         return np.multiply(copied(data, days, every=self.every_days, keep=self.keep), self.ratio[paths, None], out=out)
 
 
 def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
-    """(drivers, paths, days) the level of every driver on consecutive whole *days*, in *out* if that is given."""
+    """Return the (drivers, paths, days) bytes of every driver on consecutive whole *days*, in *out* if it is given."""
     result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
     for number, driver in enumerate(drivers):
         if isinstance(driver, Source):
@@ -85,7 +94,7 @@ def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice, out:
 
 
 class Draws:
-    """Uniform numbers by name, one per path: entries of one name get the same ones, and of one range the same array."""
+    """Random draws from named ranges, one per path. Ranges with the same name share their random numbers."""
 
     def __init__(self, streams: Streams, paths: int):
         self._streams = streams
@@ -94,7 +103,7 @@ class Draws:
         self._spread: dict[tuple[str, tuple[float, float], str], NDArray] = {}
 
     def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
-        """(paths,) draws of a range, distributed as ``kernels.growth.spread`` says; they must not be changed."""
+        """Return one draw per path from the range *ends* (see ``kernels.growth.spread``). Do not modify the result."""
         low, high = ends
         if low == high:
             return np.broadcast_to(float(low), self.paths)
@@ -106,42 +115,42 @@ class Draws:
 
 
 class Ends:
-    """The low and the high end of every range, in place of draws: two paths, the best and the worst."""
+    """A stand-in for ``RandomDraws`` with two paths: the low and the high end of every range."""
 
     paths = 2
 
     def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
-        """(2,) the two ends, whatever lies between or beyond."""
+        """Return the two ends of the range, ignoring its distribution."""
         return np.array(ends, float)
 
 
 class Middles:
-    """The median of every range, in place of draws: one path."""
+    """A stand-in for ``RandomDraws`` with one path: the median of every range."""
 
     paths = 1
 
     def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
-        """(1,) the median of a range."""
+        """Return the median of the range as an array of length 1."""
         return spread(np.array([0.5]), ends, distribution) if ends[0] != ends[1] else np.array([float(ends[0])])
 
 
 def writes_per_day(model: Model) -> float:
-    """Writes a day of the request paths under the stated populations."""
+    """Return the number of write requests per day that the Model's populations send."""
     rate = sum(population.rate for population in model.populations)
     return rate * sum(path.share for path in model.paths if path.writes) * DAY_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Coupling:
-    """What the traffic makes of a growth that is given per write, beside what is stated per day (bytes, both ends)."""
+    """A growth entry given per write, with the range of bytes per day that the configured traffic implies."""
 
     growth: Growth
     writes_per_day: float
-    by_traffic_bytes: tuple[int, int]  # a day
+    by_traffic_bytes: tuple[int, int]  # per day
 
 
 def couplings(model: Model) -> list[Coupling]:
-    """Every growth that is given per write, once per name and rate; none where no path writes."""
+    """Return the distinct growth entries given per write, with their implied daily growth; none without writes."""
     writes = writes_per_day(model)
     by_rate: dict[tuple[object, ...], Coupling] = {}
     for growth in model.growth:
@@ -155,9 +164,10 @@ def couplings(model: Model) -> list[Coupling]:
 
 
 def coupled(model: Model, *, every: bool = False) -> Model:
-    """*model* with growth that is given per write alone as growth per day, or with *every* growth given per write.
+    """Return *model* with per-write growth converted to per-day growth.
 
-    Raises ScenarioError for growth per write alone where no path writes.
+    By default, only entries without their own daily rate are converted. With *every*, all are. Raise ScenarioError if
+    an entry has only a per-write rate and no path writes.
     """
     writes = writes_per_day(model)
     return replace(model, growth=tuple(_by_day(growth, writes, every=every) for growth in model.growth))
@@ -177,12 +187,12 @@ def _by_day(growth: Growth, writes: float, *, every: bool) -> Growth:
 
 
 def interval_s(monitoring: Monitoring, job: str) -> float:
-    """The scrape period of *job*."""
+    """Return the scrape interval of the Prometheus *job*."""
     return next((j.interval_s for j in monitoring.jobs if j.job == job), monitoring.scrape_interval_s)
 
 
 def series_of(state: ClusterState, series: Series) -> int:
-    """How many of what a Series entry is for there are."""
+    """Count the nodes, containers, pods or targets that each have the time series described by *series*."""
     if series.each == "node":
         return len(state.nodes)
     if series.each == "container":

@@ -1,4 +1,4 @@
-"""When etcd's database reaches its quota and refuses every write, however much room there is on the disk."""
+"""Predict when etcd's database reaches its quota and rejects all writes, regardless of free disk space."""
 
 import math
 
@@ -9,7 +9,7 @@ from gxsim.simulation.storage.drivers import DAY_S
 
 
 def etcd_alarm(model: Model, horizon_s: float) -> tuple[Fault, ...]:
-    """The NOSPACE alarm by the middle of every range of *model*; none where the quota is not reached by *horizon_s*."""
+    """Return the NOSPACE fault if mid-range growth reaches etcd's quota before *horizon_s*; else an empty tuple."""
     quota_bytes = model.control_plane.etcd_quota_bytes
     if quota_bytes is None:
         return ()
@@ -22,7 +22,7 @@ def etcd_alarm(model: Model, horizon_s: float) -> tuple[Fault, ...]:
 
 
 def _reaches_s(growth: HostGrowth, size_bytes: int) -> float:
-    """When the middle level is that of *size_bytes*; inf for never."""
+    """Return when the mid-range level of *growth* reaches *size_bytes*; inf if it never does."""
     missing_bytes, per_day_bytes = size_bytes - sum(growth.level_bytes) / 2, sum(growth.per_day_bytes) / 2
     if missing_bytes <= 0:
         return 0.0

@@ -1,4 +1,4 @@
-"""The Services that fail with a volume or a disk that gets full, as the dependency graph says."""
+"""Find the Services that go down when a disk or volume in a forecast fills up, using the dependency graph."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
@@ -25,9 +25,9 @@ EVICTED = "the kubelet evicts its pods, and those with local volumes cannot be r
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outage:
-    """What follows when *rows* of a forecast are full: one disk, or claims that grow alike.
+    """The impact when the forecast *rows* are full: one disk, or PVCs that grow identically.
 
-    *fails* and *may_fail* are Services as ``namespace/name``, *what* says what the programs there do.
+    *fails* and *may_fail* hold Service keys. *what* describes how the applications react.
     """
 
     rows: tuple[int, ...]
@@ -37,11 +37,10 @@ class Outage:
 
 
 def outages(state: ClusterState, model: Model, forecast: Forecast) -> list[Outage]:
-    """One for each disk and group of claims that is full within the horizon in one of ten draws, the soonest first.
+    """Return the impact of each disk and PVC group that fills within the horizon at P10, soonest first.
 
-    Each is taken alone. Services fail with a disk or a network volume; with a claim on a node they may fail, as its
-    size may not be enforced, and so they do
-    with a program that runs on and refuses or drops writes.
+    Each is evaluated alone. Services go down with a full disk or network volume. They are only at risk with a full
+    node-local PVC, whose size may not be enforced, or if the application keeps running and rejects or drops writes.
     """
     groups: dict[tuple[object, ...], list[int]] = {}
     for i in np.lexsort(forecast.dates[1, :, :2].T).tolist():
@@ -56,21 +55,24 @@ def outages(state: ClusterState, model: Model, forecast: Forecast) -> list[Outag
 
 
 def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Consumers") -> Outage:
+    """Evaluate the impact of the forecast *rows* being full."""
     first = forecast.rows[rows[0]]
     is_disk = first.kind == "node"
-    there = (
+    locations = (
         consumers.on_node[first.name] if is_disk else [consumers.places[forecast.rows[i].name] for i in sorted(rows)]
     )
     evicts = is_disk and max(model.kubelet.nodefs_available, model.kubelet.imagefs_available) > 0
     ended = [
-        place for place in there if (is_disk or place.node == NETWORK) and (evicts or place.software.at_full == "ends")
+        location
+        for location in locations
+        if (is_disk or location.node == NETWORK) and (evicts or location.software.at_full == "ends")
     ]
-    hit = [place for place in there if evicts or place.software.at_full != "runs"]
+    hit = [location for location in locations if evicts or location.software.at_full != "runs"]
     hosts = [Vertex(NODE, "", first.name)] if is_disk else []
     certain = failing_without(consumers.graph, list(consumers.lost_with(ended)))
     possible = failing_without(consumers.graph, [*hosts, *consumers.lost_with(hit)])
     fails = _services(certain, FAILS)
-    programs = dict.fromkeys(f"{place.software.name}: {place.software.what}" for place in hit)
+    programs = dict.fromkeys(f"{location.software.name}: {location.software.what}" for location in hit)
     return Outage(
         rows=tuple(rows),
         what=EVICTED if evicts else "; ".join(programs),
@@ -79,19 +81,22 @@ def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Cons
     )
 
 
-def _services(states: dict[Vertex, int], least: int) -> tuple[str, ...]:
-    return tuple(sorted(vertex.key for vertex, state in states.items() if vertex.kind == SERVICE and state >= least))
+def _services(states: dict[Vertex, int], min_state: int) -> tuple[str, ...]:
+    """Return the sorted keys of the Services whose state is at least *min_state*."""
+    return tuple(
+        sorted(vertex.key for vertex, state in states.items() if vertex.kind == SERVICE and state >= min_state)
+    )
 
 
 class _Consumers:
-    """The pods of each claim, and the workloads, Services and groups that each pod is a member of."""
+    """The pods of each PVC, and the workloads, Services and consensus groups that each pod belongs to."""
 
     def __init__(self, state: ClusterState, model: Model):
         self._state, self.graph = state, graph_of(state, model)
-        self.places = {place.claim: place for place in places(state, network=True)}
+        self.places = {location.claim: location for location in places(state, network=True)}
         self.on_node = defaultdict[str, list[Place]](list)
-        for place in self.places.values():
-            self.on_node[place.node_name(state)].append(place)
+        for location in self.places.values():
+            self.on_node[location.node_name(state)].append(location)
         self._pods = defaultdict[str, list[int]](list)
         for pod, index in enumerate(state.pod_template.tolist()):
             for key in state.templates[index].claim_keys:
@@ -102,7 +107,7 @@ class _Consumers:
         for name, group in self._groups.items():
             for pod in np.flatnonzero(member_pods(state, group)).tolist():
                 self._groups_of[pod].append(name)
-        self._spare: dict[Vertex, int] = {}  # how many of its ready pods each can do without
+        self._spare: dict[Vertex, int] = {}  # how many Ready pods each can lose
         self._members_of = defaultdict[int, list[Vertex]](list)
         for vertex, pods, needed in self._members(state):
             ready = [pod for pod in pods if self._ready[pod]]
@@ -111,7 +116,7 @@ class _Consumers:
                 self._members_of[pod].append(vertex)
 
     def _members(self, state: ClusterState) -> Iterator[tuple[Vertex, list[int], int]]:
-        """Each workload, Service and datastore without a group, with its pods and how many of them it needs."""
+        """Yield (vertex, pod rows, pods needed) for each workload, Service and datastore without a group."""
         by_workload = defaultdict[Vertex, list[int]](list)
         for pod, workload in enumerate(workloads_of_pods(state, self.graph)):
             by_workload[workload].append(pod)
@@ -123,9 +128,9 @@ class _Consumers:
             pods = np.flatnonzero(np.isin(root, store.voters)).tolist()
             yield group_vertex(store.name), pods, int(majority(member_count(state, store)))
 
-    def lost_with(self, claims: Collection[Place]) -> Iterator[Vertex]:
-        """The workloads and Services that have no ready pod without *claims*, and the groups that have no majority."""
-        pods = {pod for place in claims for pod in self._pods[place.claim]}
+    def lost_with(self, pvcs: Collection[Place]) -> Iterator[Vertex]:
+        """Yield the workloads and Services left without a Ready pod if *pvcs* fail, and groups without quorum."""
+        pods = {pod for location in pvcs for pod in self._pods[location.claim]}
         hits = Counter(vertex for pod in pods for vertex in self._members_of[pod])
         yield from (vertex for vertex, count in hits.items() if count > self._spare[vertex])
         for name in {name for pod in pods for name in self._groups_of[pod]}:

@@ -1,4 +1,4 @@
-"""What a run that ends while a standby is away leaves to come: the day on which its primary has no room."""
+"""Predict when a primary's disk fills with WAL if a standby is still down at the end of a run."""
 
 import math
 from collections.abc import Iterator
@@ -15,15 +15,18 @@ from gxsim.util.units import human_duration
 
 
 def kept_wal_notes(start: ClusterState, end: ClusterState, model: Model, *, end_s: float) -> Iterator[Note]:
-    """A note on each primary that keeps WAL when a run from *start* ends, and is full if all goes on as then."""
+    """Yield a note for each primary that retains WAL in the *end* state and would eventually fill its volume.
+
+    *start* is the run's initial state, and *end_s* its length.
+    """
     slots = end.records.take(Slots).of_store
-    keeping = {number: slot for number, slot in slots.items() if math.isfinite(slot.keeps_s)}
-    held = contents(start, model) if keeping else None
-    if held is None:
+    retaining = {number: slot for number, slot in slots.items() if math.isfinite(slot.keeps_s)}
+    initial = contents(start, model) if retaining else None
+    if initial is None:
         return
-    on_nodes, volumes = Disks(held, end.records.take(DiskUse, lambda: used(held))), NetworkVolumes(end, held)
-    for number, slot in keeping.items():
-        replication = held.replications[number]
+    on_nodes, volumes = Disks(initial, end.records.take(DiskUse, lambda: used(initial))), NetworkVolumes(end, initial)
+    for number, slot in retaining.items():
+        replication = initial.replications[number]
         primary = replication.members[slot.primary]
         disks, row = disk_of(primary, on_nodes, volumes)
         full_s = float(disks.falls_to_s(0.0, end_s)[row])

@@ -1,4 +1,4 @@
-"""Which data fills which volume and disk: from the cluster and the model to rows of weights over drivers."""
+"""Build the storage plan: which growth drivers fill which volumes and disks, as a matrix of weights."""
 
 import dataclasses
 from collections import defaultdict
@@ -29,18 +29,17 @@ from gxsim.simulation.storage.drivers import (
 from gxsim.simulation.storage.unused_images import UnusedImages, image_bytes
 from gxsim.simulation.storage.volume_locations import Place, container_counts, empty_dir_counts, places
 
-Filled = tuple[str, int]  # what is filled: a place, space for copies, a node, or AWAY
+Filled = tuple[str, int]  # the kind and index of a fill target: a PVC ("place"), backup space, a node, AWAY or ETCD
 AWAY: Filled = ("away", 0)
 ETCD: Filled = ("etcd", 0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Row:
-    """Something that data fills: a volume, space for copies, a node's disk, all disks, the quota of etcd; or copies
-    away from all nodes.
+    """Something that data fills: a volume, backup space, a node's disk, all disks, etcd's quota or off-node backups.
 
-    What has no size of its own, such as the last, has an infinite one; a size that the input does not give is NaN.
-    *promised_bytes* are the claims on a node's disk, which share it whatever they add up to.
+    *size_bytes* is inf for something without a size limit, and NaN if the input does not give it. *promised_bytes* is
+    the total size of the PVCs on a node's disk, which can exceed the disk.
     """
 
     name: str
@@ -50,22 +49,22 @@ class Row:
     size_bytes: float
     promised_bytes: float = 0.0
     expandable: bool = False
-    holds: tuple[str, ...] = ()  # names of what grows there
-    has_unknown_claims: bool = False  # of a disk: no growth is about some of its volumes
-    has_unknown_host: bool = False  # of a disk: no hostGrowth is about its system, images and logs
-    unused_images: UnusedImages | None = None  # of a disk of known size whose kubelet removes some
+    holds: tuple[str, ...] = ()  # the names of the drivers that fill it
+    has_unknown_claims: bool = False  # for a disk: no growth entry covers some of its volumes
+    has_unknown_host: bool = False  # for a disk: no hostGrowth entry covers its system, images and logs
+    unused_images: UnusedImages | None = None  # for a disk of known size with image garbage collection
 
     @property
     def is_growth_unknown(self) -> bool:
-        """Whether it is a volume or a disk that no growth of the Model is about."""
+        """True for a volume or disk that no growth entry of the Model covers."""
         return (self.kind == "volume" or self.has_unknown_claims or self.has_unknown_host) and not self.holds
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """Rows, drivers and which fills which: ``weights`` is (rows, drivers).
+    """Rows, drivers, and the (rows, drivers) ``weights`` with which each driver fills each row.
 
-    ``lead_days`` are the days before day 0 that copies on the nodes reach back to; those elsewhere begin with them.
+    ``lead_days`` is how far before day 0 the on-node backups reach. Off-node backups start on that day too.
     """
 
     rows: tuple[Row, ...]
@@ -74,14 +73,14 @@ class Plan:
     lead_days: int = 0
 
     def of_rows(self, rows: Sequence[int]) -> "Plan":
-        """Some of the *rows*, with the drivers that these need."""
+        """Return the plan restricted to the given row indices and the drivers that they need."""
         weights = self.weights[list(rows)]
         needed = set(np.flatnonzero(weights.any(axis=0)).tolist())
         copies = [driver for number in needed if isinstance(driver := self.drivers[number], Copies)]
         numbers = sorted(needed.union(source for driver in copies for source, _ in driver.of))
-        places = {number: place for place, number in enumerate(numbers)}
+        new_indices = {number: index for index, number in enumerate(numbers)}
         drivers = tuple(
-            dataclasses.replace(driver, of=tuple((places[source], times) for source, times in driver.of))
+            dataclasses.replace(driver, of=tuple((new_indices[source], times) for source, times in driver.of))
             if isinstance(driver := self.drivers[number], Copies)
             else driver
             for number in numbers
@@ -93,16 +92,16 @@ class Plan:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disks:
-    """The ``places`` and the rows of the ``nodes`` to plan; of all nodes their sizes, and ``counts`` of what grows."""
+    """The PVC ``locations`` and node rows to plan. ``size_bytes`` and ``counts`` are indexed by node row."""
 
     places: Sequence[Place]
     nodes: Sequence[int]
-    size_bytes: NDArray[np.float64]  # NaN: unknown
-    counts: Mapping[str, NDArray[np.int64]]  # by ``each`` of a hostGrowth
+    size_bytes: NDArray[np.float64]  # NaN if unknown
+    counts: Mapping[str, NDArray[np.int64]]  # containers and emptyDirs, keyed by the ``each`` of a hostGrowth
 
     @classmethod
     def of(cls, state: ClusterState) -> "Disks":
-        """All of *state*."""
+        """Return the scope that covers all nodes and volumes of *state*."""
         return cls(
             places=places(state, network=True),
             nodes=range(len(state.nodes)),
@@ -110,20 +109,20 @@ class Disks:
             counts={"container": container_counts(state), "emptyDir": empty_dir_counts(state)},
         )
 
-    def around(self, place: Place) -> "Disks":
-        """The node of *place* with all its volumes; a network volume alone."""
-        if place.node == NETWORK:
-            return dataclasses.replace(self, places=[place], nodes=[])
-        beside = [other for other in self.places if other.node == place.node]
-        return dataclasses.replace(self, places=beside, nodes=[place.node])
+    def around(self, location: Place) -> "Disks":
+        """Narrow the scope to the node of *location* and all its volumes, or to just a network volume."""
+        if location.node == NETWORK:
+            return dataclasses.replace(self, places=[location], nodes=[])
+        colocated = [other for other in self.places if other.node == location.node]
+        return dataclasses.replace(self, places=colocated, nodes=[location.node])
 
 
 def _how_to_state_growth(state: ClusterState) -> str:
-    """A command that writes a Model in which the largest claim of a workload grows, or else the disk of each node."""
-    used = [place for place in places(state, network=True) if place.workload]
+    """Return a hint with a command that writes a minimal Model with growth for the largest PVC or the nodes."""
+    used = [location for location in places(state, network=True) if location.workload]
     field, entry = "hostGrowth", "name: logs"
     if used:
-        largest = max(used, key=lambda place: place.size_bytes)
+        largest = max(used, key=lambda location: location.size_bytes)
         field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
     spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
     model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
@@ -134,10 +133,10 @@ def _how_to_state_growth(state: ClusterState) -> str:
 def plan(
     state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False, disks: Disks | None = None
 ) -> Plan:
-    """Rows and drivers of the cluster as it stands; *from_traffic* takes growth per write wherever the model gives it.
+    """Build the storage plan of *state*, or of the part in *disks*. Raise ScenarioError if *model* has no growth.
 
-    Growth that is given per write alone follows the traffic anyway. With *disks*, only these are planned. Raises
-    ScenarioError where no growth is stated at all.
+    Growth that is given only per write always follows the traffic. With *from_traffic*, all growth with a per-write
+    rate does.
     """
     if not (model.growth or model.host_growth):
         raise ScenarioError("model", f"no growth is configured. {_how_to_state_growth(state)}")
@@ -148,13 +147,14 @@ def plan(
         builder.store_samples(model.monitoring, model.monitoring.store)
     for host in model.host_growth:
         builder.grow_hosts(host)
-    for number, place in enumerate(builder.places):
-        for backup in place.backups(model.backups):
+    for number, location in enumerate(builder.places):
+        for backup in location.backups(model.backups):
             builder.copy(number, backup)
     return _with_unused_images(builder.plan(), state, model)
 
 
 def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Plan:
+    """Attach image garbage collection to each node row of *planned* that has unused images."""
     (unused, _, share), limit = image_bytes(state, model.host_growth), model.kubelet.image_gc_high
 
     def with_images(row: Row) -> Row:
@@ -167,27 +167,28 @@ def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Pla
 
 
 class _Builder:
-    """Collects drivers and what they fill; copies come after all sources, places first among the rows."""
+    """Collects the drivers and what they fill. Add backups after all sources. Volumes come first among the rows."""
 
     def __init__(self, state: ClusterState, disks: Disks, draws: Draws | Middles, etcd_quota_bytes: int | None):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
         self.disks, self.places, self.counts = disks, disks.places, disks.counts
         self._in_namespace = defaultdict[str, list[int]](list)
-        for number, place in enumerate(self.places):
-            self._in_namespace[place.namespace].append(number)
+        for number, location in enumerate(self.places):
+            self._in_namespace[location.namespace].append(number)
         self._drivers: list[Source | Copies] = []
-        self._sources = defaultdict[str, list[tuple[int, Source]]](list)  # those of the drivers, by their name
+        # the source drivers and their indices, by name
+        self._sources = defaultdict[str, list[tuple[int, Source]]](list)
         self._reserved: list[Row] = []
-        self._away: dict[str, tuple[Backup, dict[int, float]]] = {}  # what copies off the nodes hold, by their name
-        self._filled: dict[Filled, dict[int, float]] = {}  # drivers and times, by what they fill
+        self._away: dict[str, tuple[Backup, dict[int, float]]] = {}  # the data in off-node backups, by backup name
+        self._filled: dict[Filled, dict[int, float]] = {}  # the weight of each driver, by fill target
 
-    def fill(self, what: Filled, driver: int, times: float = 1.0) -> None:
-        """Let *driver* fill something, so many times."""
-        drivers = self._filled.setdefault(what, {})
+    def fill(self, target: Filled, driver: int, times: float = 1.0) -> None:
+        """Add *times* to the weight with which the driver of index *driver* fills *target*."""
+        drivers = self._filled.setdefault(target, {})
         drivers[driver] = drivers.get(driver, 0.0) + times
 
     def grow(self, growth: Growth) -> None:
-        """Take in an entry of ``growth``."""
+        """Add a ``growth`` entry, filling each volume that it covers."""
         between, name = self.draws.between, growth.name
         driver = self._source(
             Source(
@@ -207,7 +208,7 @@ class _Builder:
                 self.fill(("place", number), driver, times)
 
     def grow_hosts(self, host: HostGrowth) -> None:
-        """Take in an entry of ``hostGrowth``."""
+        """Add a ``hostGrowth`` entry, filling each node that it selects."""
         driver = self._source(
             Source(
                 name=host.name,
@@ -226,29 +227,29 @@ class _Builder:
                 self.fill(("node", node), driver, times)
 
     def store_samples(self, monitoring: Monitoring, store: SampleStore) -> None:
-        """Take in the samples of Prometheus, whose amount follows from the series."""
+        """Add the samples of Prometheus, whose volume follows from its series and scrape intervals."""
         samples = np.zeros(self.draws.paths)
         for series in store.series:
             count = self.draws.between(f"series/{series.job}/{series.each}", series.count)
             samples += count * series_of(self.state, series) * DAY_S / interval_s(monitoring, series.job)
-        none = np.zeros(self.draws.paths)
+        zeros = np.zeros(self.draws.paths)
         driver = self._source(
             Source(
                 name="samples",
                 per_day=samples * self.draws.between("sample size", store.sample_size_bytes),
-                trend=none,
-                level=none,
+                trend=zeros,
+                level=zeros,
                 retention_days=_days(store.retention_s),
                 purge_days=prometheus_block_s(store.retention_s) / DAY_S,
             )
         )
-        for number, place in enumerate(self.places):
-            if (place.namespace, place.workload) == (store.namespace, store.workload):
+        for number, location in enumerate(self.places):
+            if (location.namespace, location.workload) == (store.namespace, store.workload):
                 self.fill(("place", number), driver)
 
     def copy(self, number: int, backup: Backup) -> None:
-        """Take in the copies of a place: away from it, in reserved space on its node, or beside the data."""
-        place = self.places[number]
+        """Add *backup* of the volume with index *number*: off-node, in reserved space on its node, or in the volume."""
+        location = self.places[number]
         drivers = self._filled.get(("place", number), {}).items()
         data = {driver: times for driver, times in drivers if getattr(self._drivers[driver], "saved", False)}
         if not data:
@@ -263,10 +264,10 @@ class _Builder:
             self.fill(("place", number), driver)
             return
         self.fill(("copies", len(self._reserved)), driver)
-        self._reserved.append(self._row(place, "copies", f"{place.claim} ({backup.name})", backup.reserved_bytes))
+        self._reserved.append(self._row(location, "copies", f"{location.claim} ({backup.name})", backup.reserved_bytes))
 
     def _source(self, source: Source) -> int:
-        """The driver of *source*, which is taken in when none is like it."""
+        """Return the driver index of *source*, adding it unless an equivalent one exists."""
         for number, known in self._sources[source.name]:
             if known.is_like(source):
                 return number
@@ -275,15 +276,15 @@ class _Builder:
         return len(self._drivers) - 1
 
     def _copies(self, backup: Backup, data: Mapping[int, float]) -> int:
-        """The driver of the copies of *data*, which is taken in when it is new."""
-        of = tuple(data.items())
+        """Return the driver index for *backup* of *data* (weights by driver index), adding it if it is new."""
+        sources = tuple(data.items())
         for number, known in enumerate(self._drivers):
-            if isinstance(known, Copies) and (known.name, known.of) == (backup.name, of):
+            if isinstance(known, Copies) and (known.name, known.of) == (backup.name, sources):
                 return number
         self._drivers.append(
             Copies(
                 name=backup.name,
-                of=of,
+                of=sources,
                 every_days=backup.every_s / DAY_S,
                 keep=backup.keep,
                 ratio=self.draws.between(f"copy/{backup.name}", backup.size_ratio),
@@ -293,12 +294,14 @@ class _Builder:
         return len(self._drivers) - 1
 
     def plan(self) -> Plan:
-        """Everything collected, with the sums over nodes, over the cluster, and of the copies away from both."""
+        """Build the plan, adding rows for each node, the cluster total, off-node backups and etcd."""
         for backup, data in self._away.values():
             self.fill(AWAY, self._copies(backup, data))
-        rows = [self._row(place, "volume", place.claim, place.size_bytes) for place in self.places] + self._reserved
+        rows = [
+            self._row(location, "volume", location.claim, location.size_bytes) for location in self.places
+        ] + self._reserved
         filled = [("place", i) for i in range(len(self.places))] + [("copies", i) for i in range(len(self._reserved))]
-        weights = [self._weights(what) for what in filled]
+        weights = [self._weights(target) for target in filled]
         positions = {self.state.nodes[node].name: position for position, node in enumerate(self.disks.nodes)}
         on_nodes, promised = np.zeros((len(positions), len(self._drivers))), np.zeros(len(positions))
         for i, node in enumerate(self.disks.nodes):
@@ -332,20 +335,20 @@ class _Builder:
             lead_days=int(np.ceil(max((copies.every_days * (copies.keep + 1) for copies in local), default=0.0))),
         )
 
-    def _weights(self, what: Filled) -> NDArray:
-        drivers = self._filled.get(what, {})
+    def _weights(self, target: Filled) -> NDArray:
+        drivers = self._filled.get(target, {})
         weights = np.zeros(len(self._drivers))
         weights[list(drivers)] = list(drivers.values())
         return weights
 
-    def _row(self, place: Place, kind: str, name: str, size_bytes: int) -> Row:
+    def _row(self, location: Place, kind: str, name: str, size_bytes: int) -> Row:
         return Row(
             name=name,
             kind=kind,
-            node=place.node_name(self.state),
-            workload=f"{place.namespace}/{place.workload}",
+            node=location.node_name(self.state),
+            workload=f"{location.namespace}/{location.workload}",
             size_bytes=float(size_bytes or np.nan),
-            expandable=place.expandable,
+            expandable=location.expandable,
         )
 
 
@@ -366,5 +369,6 @@ def _sum_row(name: str, kind: str, size_bytes: float, promised_bytes: float = 0.
 
 
 def _holding(row: Row, names: Sequence[str], filled: NDArray) -> Row:
+    """Return *row* with ``holds`` set to the *names* of the drivers that have a non-zero weight in *filled*."""
     drivers = dict.fromkeys(names[driver] for driver in np.flatnonzero(filled).tolist())
     return dataclasses.replace(row, holds=tuple(drivers))

@@ -1,4 +1,4 @@
-"""How long a store takes to answer again after a crash: one time for runs, their tables and the forecast."""
+"""The crash recovery time of a datastore, shared by runs, their tables and the forecast."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -16,9 +16,9 @@ WorkloadKey = tuple[str, str]  # namespace and name
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartTimes:
-    """What a workload's pods take from the start of their process: until it answers, and until a probe first asks.
+    """The time from the process start of a workload's pod until it serves, and until its first probe.
 
-    *ready_s* is None where the Model's ``podTimings`` do not say it.
+    *ready_s* is None unless the Model's ``podTimings`` configure it.
     """
 
     ready_s: float | None = None
@@ -26,7 +26,7 @@ class StartTimes:
 
 
 def start_times(state: ClusterState, model: Model) -> dict[WorkloadKey, StartTimes]:
-    """Those of every workload that a Store is about."""
+    """Return the start times of each workload that has a Store entry, by (namespace, name)."""
     timings, by_workload = Timings(model.kubelet, model.pod_timings), {}
     for owner in state.owners:
         if owner.parent == NO_OWNER and any(store.is_about(owner.namespace, owner.name) for store in model.stores):
@@ -39,7 +39,7 @@ def start_times(state: ClusterState, model: Model) -> dict[WorkloadKey, StartTim
 
 
 def own_recovery_s(store: Store) -> tuple[float, float]:
-    """Shortest and longest time until *store* answers by its own ``recovery`` and ``wal``."""
+    """Return the shortest and longest recovery time that the ``recovery`` and ``wal`` of *store* imply."""
     low_s, high_s = store.recovery_s
     if store.wal_bytes is None:
         return low_s, high_s
@@ -47,15 +47,15 @@ def own_recovery_s(store: Store) -> tuple[float, float]:
 
 
 def recovery_within_s(store: Store, ready_s: float) -> float:
-    """The time until *store* answers where ``podTimings`` give *ready_s*.
+    """Return the time until *store* serves after a crash if ``podTimings`` configure *ready_s*.
 
-    Recovery is a part of that time, and makes it longer only where even the shortest recovery does not fit.
+    That time includes recovery, and is extended only if even the shortest recovery takes longer.
     """
     return max(ready_s, own_recovery_s(store)[0])
 
 
 def played_recoveries_s(state: ClusterState, model: Model) -> dict[WorkloadKey, float]:
-    """What a run takes for each workload's recovery; the middle of its store's range without ``podTimings``."""
+    """Return the recovery time that a run uses for each workload: mid-range without ``podTimings``."""
     return {
         key: sum(own_recovery_s(store)) / 2 if times.ready_s is None else recovery_within_s(store, times.ready_s)
         for key, store, times in _in_force(state, model)
@@ -63,7 +63,7 @@ def played_recoveries_s(state: ClusterState, model: Model) -> dict[WorkloadKey, 
 
 
 def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
-    """The stores whose own recovery may take longer than ``podTimings`` say."""
+    """Yield a note for each store whose recovery can take longer than its ``podTimings`` allow."""
     for (namespace, name), store, times in _in_force(state, model):
         longest_s = own_recovery_s(store)[1]
         if times.ready_s is not None and longest_s > (taken_s := recovery_within_s(store, times.ready_s)):

@@ -1,4 +1,4 @@
-"""What a loss costs: how much data (RPO) and how long (RTO), over the moment at which it strikes."""
+"""The RPO (data lost) and RTO (downtime) of each kind of storage failure, over all moments at which it can occur."""
 
 import heapq
 import math
@@ -28,10 +28,10 @@ Namespaced = TypeVar("Namespaced", Store, Place)
 Loss = Literal["pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost"]
 LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost")
 NO_BACKUPS = "unknown; set backups or noBackup in the Model"
-POD_RESTART_S = (1.0, 10.0)  # from a container's end until its process starts again: the first restart is at once
-UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # where the model has no time to repair for a node or a disk
-MOST_NODES = 200  # with volumes, of which every pair is listed: 19 900 rows
-MOST_HOLDERS = 10  # of the same data, whose pairs are listed where there are more nodes than that
+POD_RESTART_S = (1.0, 10.0)  # from a container's exit until its process starts; the first restart has no back-off
+UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # the default if the Model has no repair time for nodes or disks
+MOST_NODES = 200  # the most storage nodes for which all pairs are listed: 19,900 rows
+MOST_HOLDERS = 10  # above that, the most nodes per data set whose pairs are listed
 WHICH_PAIRS = (
     f"with more than {MOST_NODES} storage nodes, only the worst pairs that share data or a consensus group are "
     f"listed; with more than {MOST_HOLDERS} such nodes, only the slowest to restore"
@@ -40,11 +40,18 @@ WHICH_PAIRS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exposure:
-    """What one kind of loss costs one workload under one variant of its storage; arrays are (draws,).
+    """The cost of one kind of failure for one workload under one storage variant.
 
-    *lost_s* is how far back acknowledged writes are gone: inf where no copy is left and all is. *outage_s* lasts until
-    the data is served again: inf where it is gone with its volume. *exposed_s* lasts until as many copies exist as
-    before, when a second loss would meet one less. NaN: the Model does not say it.
+    Each array has one value per draw, and is NaN if the Model lacks the information.
+
+    Attributes
+    ----------
+    lost_s
+        The RPO: how far back acknowledged writes are lost; inf if all data is.
+    outage_s
+        The RTO: the time until the data is served again; inf if it never is.
+    exposed_s
+        The time until the original number of copies exists again.
     """
 
     namespace: str
@@ -59,30 +66,30 @@ class Exposure:
 
     @property
     def everything(self) -> bool:
-        """Whether no copy is left."""
+        """True if all data is lost."""
         return bool(np.isinf(self.lost_s).all())
 
     @property
     def is_unknown(self) -> bool:
-        """Whether the Model does not say what is lost."""
+        """True if the Model lacks the information to compute the RPO."""
         return bool(np.isnan(self.lost_s).any())
 
 
 def age_of_last_copy(moment_s: NDArray, every_s: float, copy_s: NDArray | float = 0.0) -> NDArray:
-    """How far the last finished copy is behind at *moment_s*, when copies start at multiples of *every_s*.
+    """Return the age at *moment_s* of the latest finished backup; inf before the first one.
 
-    A copy holds what there was when it started and counts once it is finished, *copy_s* later. Over an even
-    distribution of the moment the age is even between *copy_s* and *every_s* + *copy_s*; inf before the first.
+    Backups start at multiples of *every_s*, hold the data as of their start, and finish *copy_s* later. For a uniformly
+    random moment, the age is uniform between *copy_s* and *every_s* + *copy_s*.
     """
     last = np.floor((moment_s - copy_s) / every_s) * every_s
     return np.where(last >= 0, moment_s - last, np.inf)
 
 
 def youngest(ages_s: NDArray) -> NDArray:
-    """What is lost when every member of a group comes back from its own copy: the newest one has it for all.
+    """Return the RPO if each member of a group is restored from its own backup: the smallest of their *ages_s*.
 
-    *ages_s* is (members, ...): members restored at different heights fetch what they lack from the highest. With copies
-    at independent moments, so that ages are even up to T, n members lose T / (n + 1) on average.
+    *ages_s* has one row per member. Members that are behind catch up from the newest. With independent backup times and
+    ages uniform up to T, n members lose T / (n + 1) on average.
     """
     return np.min(ages_s, axis=0)
 
@@ -90,86 +97,91 @@ def youngest(ages_s: NDArray) -> NDArray:
 def exposures(
     state: ClusterState, model: Model, draws: Draws | Ends, sizes_bytes: dict[str, float] | None = None
 ) -> list[Exposure]:
-    """Every stateful workload with a Store entry, under each of its variants, for each kind of loss.
+    """Compute an ``Exposure`` for each workload with a Store entry, each of its variants and each kind of failure.
 
-    *sizes_bytes* is the data of a claim, by which a restore takes longer; without it restores take what is documented.
+    *sizes_bytes* maps PVC keys to their data size, which sets the restore time. Without it, the documented time
+    applies.
     """
-    result, claims, starts = [], places(state), start_times(state, model)
-    stores, in_namespace = _by_namespace(model.stores), _by_namespace(claims)
-    known: dict[tuple[object, ...], list[Exposure]] = {}  # workloads that are alike share their arrays
-    for (namespace, workload), members in _workloads(claims).items():
+    result, locations, starts = [], places(state), start_times(state, model)
+    stores, in_namespace = _by_namespace(model.stores), _by_namespace(locations)
+    cached: dict[tuple[object, ...], list[Exposure]] = {}  # equivalent workloads share their arrays
+    for (namespace, workload), members in _workloads(locations).items():
         for store in stores[namespace]:
             if store.is_about(namespace, workload):
-                size = max((sizes_bytes or {}).get(place.claim, 0.0) for place in members)
+                size = max((sizes_bytes or {}).get(location.claim, 0.0) for location in members)
                 start = starts.get((namespace, workload), StartTimes())
                 elsewhere = _elsewhere(in_namespace[namespace], store)
                 case = _Case(model, draws, store, members[0], size, start=start, elsewhere=elsewhere)
-                if case.inputs not in known:
-                    losses = LOSSES if store.replicas else LOSSES[:-1]  # the last is of all members of a group
-                    known[case.inputs] = [case.exposure(namespace, workload, loss) for loss in losses]
+                if case.inputs not in cached:
+                    losses = LOSSES if store.replicas else LOSSES[:-1]  # the last one needs replicas
+                    cached[case.inputs] = [case.exposure(namespace, workload, loss) for loss in losses]
                 result += [
-                    replace(alike, namespace=namespace, workload=workload, store=store) for alike in known[case.inputs]
+                    replace(shared, namespace=namespace, workload=workload, store=store)
+                    for shared in cached[case.inputs]
                 ]
     return result
 
 
 def _by_namespace(objects: Iterable[Namespaced]) -> dict[str, list[Namespaced]]:
     grouped = defaultdict[str, list[Namespaced]](list)
-    for each in objects:
-        grouped[each.namespace].append(each)
+    for obj in objects:
+        grouped[obj.namespace].append(obj)
     return grouped
 
 
 def in_force(exposures: Iterable[Exposure]) -> dict[tuple[str, str, Loss], Exposure]:
-    """The exposures of workloads as they are run today, by namespace, workload and loss."""
-    today: dict[tuple[str, str, Loss], Exposure] = {}
+    """Index the *exposures* of the current storage variants by (namespace, workload, failure)."""
+    current: dict[tuple[str, str, Loss], Exposure] = {}
     for exposure in (exposure for exposure in exposures if exposure.store.in_force):
-        today.setdefault((exposure.namespace, exposure.workload, exposure.loss), exposure)
-    return today
+        current.setdefault((exposure.namespace, exposure.workload, exposure.loss), exposure)
+    return current
 
 
 def repair_notes(model: Model) -> list[Note]:
-    """The times to repair that the exposures of the stores of *model* assume."""
+    """Return a note for each node or disk repair time that the exposures assume because *model* lacks it."""
     value = "–".join(map(human_duration, UNSTATED_REPAIR_S))
-    unstated = [target for target in ("node", "disk") if all(rate.target != target for rate in model.failure_rates)]
+    defaulted = [target for target in ("node", "disk") if all(rate.target != target for rate in model.failure_rates)]
     return [
         Note(category=ASSUMED, subject=f"{target} repair time", value=value, reason="set failureRates to override")
-        for target in (unstated if model.stores else ())
+        for target in (defaulted if model.stores else ())
     ]
 
 
 def knows_backups(model: Model, store: Store | None) -> bool:
-    """Whether a workload of *store* that no backup of *model* is about has none."""
+    """Return True if the absence of a backup entry for *store* means that it has none, rather than unknown."""
     return bool(model.backups) or (store is not None and store.no_backup)
 
 
-def _elsewhere(claims: Sequence[Place], store: Store) -> bool:
-    """Whether the replicas of a member are on other nodes than it; of a variant not in force, whether they would."""
+def _elsewhere(locations: Sequence[Place], store: Store) -> bool:
+    """Return True if *store* has replicas on more than one node. A hypothetical variant with replicas always does."""
     if not store.replicas or not store.in_force:
         return bool(store.replicas)
-    nodes = {p.node for p in claims if store.is_about(p.namespace, p.workload)}
+    nodes = {p.node for p in locations if store.is_about(p.namespace, p.workload)}
     return len(nodes) > 1
 
 
 class _Case:
-    """One variant of one workload, and the draws that its losses share; *elsewhere*: a replica is on another node."""
+    """Computes the exposures of one storage variant of one workload. *elsewhere* means a replica on another node.
+
+    Each failure method returns the RPO, the RTO, the time with reduced redundancy, and an explanation.
+    """
 
     def __init__(
         self,
         model: Model,
         draws: Draws | Ends,
         store: Store,
-        place: Place,
+        location: Place,
         size_bytes: float,
         *,
         start: StartTimes,
         elsewhere: bool,
     ):
         self.model, self.draws, self.store, self.size_bytes = model, draws, store, size_bytes
-        self.backup: Backup | None = next(iter(place.backups(model.backups)), None)
-        self.reclaim_policy, self.elsewhere, self.start = place.reclaim_policy, elsewhere, start
-        self.saves_on_sigterm = place.saves_on_sigterm
-        self.inputs = (  # all that its exposures depend on
+        self.backup: Backup | None = next(iter(location.backups(model.backups)), None)
+        self.reclaim_policy, self.elsewhere, self.start = location.reclaim_policy, elsewhere, start
+        self.saves_on_sigterm = location.saves_on_sigterm
+        self.inputs = (  # the cache key: everything that its exposures depend on
             replace(store, name="", namespace="", workload=""),
             self.backup and replace(self.backup, namespace="", workload=""),
             size_bytes if store.restore_rate_bytes else 0.0,
@@ -197,7 +209,7 @@ class _Case:
         )
 
     def pod_crash(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """The process is killed; the kubelet starts it again beside its data."""
+        """Evaluate a process crash, after which the kubelet restarts the container with its data."""
         back = self.between("restart", POD_RESTART_S) + self.recovery()
         lost, how = self.kept_through("process", self.store.process_loss_s)
         if self.store.failover_s is not None and self.store.replica_lag_s[1] == 0 and self.store.replicas:
@@ -208,7 +220,7 @@ class _Case:
         return lost, back, back, how
 
     def node_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """The host is gone for as long as its repair takes; the disk returns with it."""
+        """Evaluate a node failure that lasts until repair and leaves the disk intact."""
         back = self.repair("node") + self.recovery()
         if self.store.failover_s is not None and self.elsewhere:
             served = self.between("failover", self.store.failover_s)
@@ -217,18 +229,19 @@ class _Case:
         return lost, back, back, f"{how}; the volume waits for its node"
 
     def claim_deleted(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """The claim of one member is deleted; with the reclaim policy Delete its data goes at once."""
+        """Evaluate the deletion of one member's PVC. With the reclaim policy Delete, its data is lost at once."""
         back = self.between("restart", POD_RESTART_S) + self.recovery()
         if self.reclaim_policy != "Delete":
             return np.zeros(self.draws.paths), back, back, "the PV is retained and rebound manually"
         restored = back + self.restore()
         if self.store.replicas:
             return self.from_replicas(restored)
-        beside = self.backup is not None and self.backup.reserved_bytes is not None  # its space is a volume of its own
-        return self.from_copies(restored, empty_s=back, beside=beside)
+        # the backups are on a separate volume
+        has_local_backup = self.backup is not None and self.backup.reserved_bytes is not None
+        return self.from_copies(restored, empty_s=back, beside=has_local_backup)
 
     def disk_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """The data of one member is gone for good."""
+        """Evaluate the permanent loss of one member's disk."""
         restored = self.repair("disk") + self.restore()
         if self.elsewhere:
             return self.from_replicas(restored)
@@ -236,7 +249,7 @@ class _Case:
         return lost, outage, exposed, f"{how}; all members were on it" if self.store.replicas else how
 
     def every_disk_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """The data of all members is gone: each comes back from its own copy, at its own height."""
+        """Evaluate the loss of all members' disks, after which each is restored from its own backup."""
         restored = self.repair("disk") + self.restore()
         lost, outage, exposed, how = self.from_copies(restored)
         if self.store.archive_lag_s is None and np.isfinite(lost).all():
@@ -245,7 +258,7 @@ class _Case:
         return lost, outage, exposed, how
 
     def from_replicas(self, restored: NDArray) -> tuple[NDArray, NDArray, NDArray, str]:
-        """What the other members have of the lost one's data, and how soon they serve it."""
+        """Evaluate recovery from the other members. *restored* is the time to rebuild the lost one."""
         lag = self.between("replica lag", self.store.replica_lag_s)
         if self.store.failover_s is None:
             return lag, restored, restored, "rebuilt from a replica without automatic failover"
@@ -254,7 +267,11 @@ class _Case:
     def from_copies(
         self, restored: NDArray, *, empty_s: NDArray | None = None, beside: bool = False
     ) -> tuple[NDArray, NDArray, NDArray, str]:
-        """What copies bring back, those *beside* the data too if they are left; *empty_s* until it starts without."""
+        """Evaluate recovery from backups, which takes *restored*.
+
+        On-node backups count only with *beside*. If none is usable, the workload starts empty after *empty_s* (default:
+        the disk repair time).
+        """
         if self.store.archive_lag_s is not None:
             lag = self.between("archive lag", self.store.archive_lag_s)
             return lag, restored, restored, "restored from an off-node base backup and archived log"
@@ -272,7 +289,7 @@ class _Case:
         return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
 
     def kept_through(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
-        """What a crash loses of data whose disk survives."""
+        """Return the RPO, and an explanation, for a ``process`` or ``power`` failure that leaves the disk intact."""
         if self.store.persistence == "snapshot" and not knows_backups(self.model, self.store):
             return self.unknown(), NO_BACKUPS
         if self.store.persistence == "snapshot":
@@ -284,21 +301,21 @@ class _Case:
         return self.between(f"{kind} loss", loss_s), how
 
     def age(self, moment: str = "moment") -> NDArray:
-        """Age of the last finished copy when the loss may strike at any moment of the cycle; *moment* names it."""
+        """Draw the age of the latest finished backup at a random time. *moment* names the random stream."""
         if self.backup is None:
             return np.full(self.draws.paths, np.inf)
         copy_s = self.between("copy", self.backup.copy_s)
         return copy_s + self.between(moment, (0.0, self.backup.every_s))
 
     def restore(self) -> NDArray:
-        """How long it takes to bring the data back once there is a disk; unknown without a rate or a time."""
+        """Draw the time to restore the data once a disk is available; NaN without a restore rate or time."""
         rate = self.store.restore_rate_bytes
         if rate is not None and self.size_bytes:
             return self.size_bytes * self.between("restore", (1 / rate[1], 1 / rate[0]))
         return self.between("restore", self.backup.restore_s) if self.backup else self.unknown()
 
     def recovery(self) -> NDArray:
-        """From the start of the process until it answers and a probe has asked."""
+        """Draw the time from process start until it serves and a probe has run."""
         if self.start.ready_s is not None:
             return np.full(
                 self.draws.paths, max(recovery_within_s(self.store, self.start.ready_s), self.start.probed_s)
@@ -306,7 +323,7 @@ class _Case:
         return np.maximum(self.own_recovery(), self.start.probed_s)
 
     def own_recovery(self) -> NDArray:
-        """What the store itself says of that; a database replays its log first."""
+        """Draw the recovery time from the Store's own ``recovery`` and ``wal`` settings."""
         taken = self.between("recovery", self.store.recovery_s)
         if self.store.wal_bytes is None:
             return taken
@@ -314,27 +331,33 @@ class _Case:
         return taken + self.between("start", databases.START_S) + wal * self.between("replay", databases.REPLAY_S)
 
     def repair(self, target: str) -> NDArray:
-        """How long a node or a disk is away."""
-        stated = (rate.mttr_s for rate in self.model.failure_rates if rate.target == target)
-        return self.between(f"{target} repair", next(stated, UNSTATED_REPAIR_S))
+        """Draw the repair time of a ``node`` or a ``disk``."""
+        configured = (rate.mttr_s for rate in self.model.failure_rates if rate.target == target)
+        return self.between(f"{target} repair", next(configured, UNSTATED_REPAIR_S))
 
     def unknown(self) -> NDArray:
-        """What the Model does not say."""
+        """Return NaN for every draw."""
         return np.full(self.draws.paths, np.nan)
 
     def between(self, name: str, ends: tuple[float, float]) -> NDArray:
-        """Draws that every workload and variant shares, so that variants differ by what they are alone."""
+        """Draw from the range *ends*. All workloads and variants share the draws, so that they are comparable."""
         return self.draws.between(f"protection/{name}", ends)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SecondLoss:
-    """The disks of two nodes, one failing while the other is being restored.
+    """The failure of one node's disk while another node's disk is still being restored.
 
-    *gone_together* are the data sets whose copies were on these two alone; what lay on one only is gone with it.
-    *quorums* are the consensus groups left without a majority. *probability* is that of the one failing before
-    everything of the other is back; NaN where that time is unknown. *perhaps_gone* are data sets on these alone whose
-    backups are unknown.
+    Attributes
+    ----------
+    probability
+        The probability that the second fails within *exposed_s*; NaN if that time is unknown.
+    gone_together, gone_with_first, gone_with_second
+        The data sets whose only copies are on both nodes, or on just one of them.
+    quorums
+        The consensus groups that lose quorum.
+    perhaps_gone
+        The data sets on only these nodes whose backups are unknown.
     """
 
     first: str
@@ -349,19 +372,22 @@ class SecondLoss:
 
 
 class SecondLosses(NamedTuple):
-    """The pairs of nodes with volumes that are ``listed``, and how many others are ``left_out``."""
+    """The ``listed`` pairs of storage nodes, and the number of pairs that are ``left_out``."""
 
     listed: list[SecondLoss]
     left_out: int = 0
 
     def notes(self) -> list[Note]:
-        """What is left out, if anything is."""
+        """Return a note on the pairs that are left out, if there are any."""
         subject = f"second disk failure of {self.left_out:,} pairs of nodes"
         return [Note(category=NOT_MODELLED, subject=subject, reason=WHICH_PAIRS)] if self.left_out else []
 
 
 def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposure]) -> SecondLosses:
-    """Each pair of nodes with volumes, of many as WHICH_PAIRS says; none without a failure rate of disks."""
+    """Evaluate double disk failures for pairs of storage nodes; none if *model* has no disk failure rate.
+
+    Above ``MAX_NODES`` storage nodes, only the worst pairs are listed.
+    """
     mtbf_s = next((rate.mtbf_s for rate in model.failure_rates if rate.target == "disk"), None)
     if mtbf_s is None:
         return SecondLosses([])
@@ -371,20 +397,22 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
     for name, data_set in sets.items():
         for node in data_set.nodes:
             on_node[node][name] = data_set
-    restored_s = {node: np.max([data_set.exposed_s for data_set in there.values()]) for node, there in on_node.items()}
+    restored_s = {
+        node: np.max([data_set.exposed_s for data_set in node_sets.values()]) for node, node_sets in on_node.items()
+    }
     order = {name: position for position, name in enumerate(sets)}
     voting = defaultdict[int, set[int]](set)  # the groups with a voter on each node
-    for group, (_, at) in enumerate(voters):
-        for node in at:
+    for group, (_, voter_nodes) in enumerate(voters):
+        for node in voter_nodes:
             voting[node].add(group)
     is_small = len(on_node) <= MOST_NODES
-    holders = [*(data_set.nodes for data_set in sets.values()), *(at for _, at in voters)]
+    holders = [*(data_set.nodes for data_set in sets.values()), *(voter_nodes for _, voter_nodes in voters)]
     losses = []
     for first, second in combinations(sorted(on_node), 2) if is_small else _sharing(holders, restored_s):
         groups = (voters[group] for group in sorted(voting[first] | voting[second]))
-        pair, met = {first, second}, on_node[first] | on_node[second]
+        pair, affected = {first, second}, on_node[first] | on_node[second]
         exposed = float(np.maximum(restored_s[first], restored_s[second]))
-        perhaps = [name for name, data_set in met.items() if data_set.nodes <= pair and data_set.elsewhere is None]
+        perhaps = [name for name, data_set in affected.items() if data_set.nodes <= pair and data_set.elsewhere is None]
         losses.append(
             SecondLoss(
                 first=state.nodes[first].name,
@@ -394,7 +422,7 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
                 gone_together=_lost_data(on_node[first], pair),
                 gone_with_first=_lost_data(on_node[first], {first}),
                 gone_with_second=_lost_data(on_node[second], {second}),
-                quorums=tuple(name for name, at in groups if not _goes_on(at, pair)),
+                quorums=tuple(name for name, voter_nodes in groups if not _goes_on(voter_nodes, pair)),
                 perhaps_gone=tuple(sorted(perhaps, key=order.__getitem__)),
             )
         )
@@ -404,11 +432,11 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
 
 
 def _sharing(holders: Iterable[Iterable[int]], restored_s: Mapping[int, float]) -> list[tuple[int, int]]:
-    """Pairs of nodes of *restored_s* that are among the same *holders*; of many, the slowest to restore."""
+    """Return the node pairs within each set of *holders*, limited to the nodes that are slowest to restore."""
     pairs = set[tuple[int, int]]()
     for nodes in holders:
-        there = sorted({node for node in nodes if node in restored_s})
-        slowest = heapq.nlargest(MOST_HOLDERS, there, key=lambda node: _longest_if_unknown(restored_s[node]))
+        storage_nodes = sorted({node for node in nodes if node in restored_s})
+        slowest = heapq.nlargest(MOST_HOLDERS, storage_nodes, key=lambda node: _longest_if_unknown(restored_s[node]))
         pairs.update(combinations(sorted(slowest), 2))
     return sorted(pairs)
 
@@ -429,19 +457,19 @@ def _longest_if_unknown(time_s: float) -> float:
 
 
 def _lost_data(sets: Mapping[str, "DataSet"], nodes: set[int]) -> tuple[str, ...]:
-    """Data whose copies are on exactly these nodes and nowhere else."""
+    """Return the names of the data *sets* whose only copies are on exactly these *nodes*."""
     return tuple(name for name, data_set in sets.items() if data_set.nodes == nodes and data_set.elsewhere is False)
 
 
 def _voters(state: ClusterState, model: Model) -> dict[str, list[int]]:
-    """The node of each voter of every consensus group."""
+    """Map each consensus group's name to the node row of each of its voters (PENDING outside the cluster)."""
     by_group, in_namespace = {}, defaultdict[str, list[tuple[int, Mapping[str, str]]]](list)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist():
         template = state.templates[state.pod_template[pod]]
         in_namespace[template.namespace].append((int(state.pod_node[pod]), template.labels))
     for group in model.consensus_groups:
-        of_pods = [node for node, labels in in_namespace[group.namespace] if _selects(group.pod_selector, labels)]
-        by_group[group.name] = [*member_nodes(state, group), *of_pods, *[PENDING] * group.outside]
+        pod_nodes = [node for node, labels in in_namespace[group.namespace] if _selects(group.pod_selector, labels)]
+        by_group[group.name] = [*member_nodes(state, group), *pod_nodes, *[PENDING] * group.outside]
     return by_group
 
 
@@ -450,41 +478,43 @@ def _selects(selector: Mapping[str, str], labels: Mapping[str, str]) -> bool:
 
 
 def _goes_on(voters: Sequence[int], lost: set[int]) -> bool:
-    """Whether a majority has its data still; a group without voters here has nothing to lose."""
+    """Return True if a majority of *voters* (node rows) is outside the *lost* nodes, or if there are no voters."""
     return not voters or bool(sum(node not in lost for node in voters) >= majority(len(voters)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataSet:
-    """Data that several volumes may hold: their nodes, how long one is missing (P90), and whether there is a copy."""
+    """Data that several volumes may hold: their nodes, the P90 time to restore one, and whether a backup survives."""
 
     nodes: frozenset[int]
     exposed_s: float
-    elsewhere: bool | None  # None: unknown
+    elsewhere: bool | None  # None if unknown
 
 
-def _data_sets(claims: Sequence[Place], exposures: Sequence[Exposure]) -> dict[str, DataSet]:
-    """Data by name: all members of a replicated store hold one set, every volume of the others is its own."""
-    today, members = in_force(exposures), defaultdict[str, list[tuple[Place, Exposure]]](list)
-    for place in claims:
-        if exposure := today.get((place.namespace, place.workload, "disk lost")):
-            name = f"{exposure.store.namespace}/{exposure.store.workload}" if exposure.store.replicas else place.claim
-            members[name].append((place, exposure))
+def _data_sets(locations: Sequence[Place], exposures: Sequence[Exposure]) -> dict[str, DataSet]:
+    """Return the data sets by name. A replicated store's members share one, and any other volume is its own."""
+    current, members = in_force(exposures), defaultdict[str, list[tuple[Place, Exposure]]](list)
+    for location in locations:
+        if exposure := current.get((location.namespace, location.workload, "disk lost")):
+            name = (
+                f"{exposure.store.namespace}/{exposure.store.workload}" if exposure.store.replicas else location.claim
+            )
+            members[name].append((location, exposure))
     sets = {}
-    for name, there in members.items():
-        first = there[0][1]
-        last = today.get((first.namespace, first.workload, "every disk lost"), first)
-        exposed_s = reduce(np.maximum, (exposure.exposed_s for _, exposure in there))
+    for name, volumes in members.items():
+        first = volumes[0][1]
+        last = current.get((first.namespace, first.workload, "every disk lost"), first)
+        exposed_s = reduce(np.maximum, (exposure.exposed_s for _, exposure in volumes))
         sets[name] = DataSet(
-            nodes=frozenset(place.node for place, _ in there),
+            nodes=frozenset(location.node for location, _ in volumes),
             exposed_s=float(np.quantile(exposed_s, 0.9)),
             elsewhere=None if last.is_unknown else not last.everything,
         )
     return sets
 
 
-def _workloads(claims: Sequence[Place]) -> dict[tuple[str, str], list[Place]]:
+def _workloads(locations: Sequence[Place]) -> dict[tuple[str, str], list[Place]]:
     by_workload: dict[tuple[str, str], list[Place]] = {}
-    for place in claims:
-        by_workload.setdefault((place.namespace, place.workload), []).append(place)
+    for location in locations:
+        by_workload.setdefault((location.namespace, location.workload), []).append(location)
     return by_workload

@@ -1,4 +1,8 @@
-"""Stores whose primary keeps WAL for a standby that is away: which they are, and what is assumed of them."""
+"""Find the datastores whose primary retains WAL for a standby that is down.
+
+PostgreSQL with replicas is assumed to use replication slots. The time that a standby needs to catch up is not
+simulated.
+"""
 
 import math
 import re
@@ -16,17 +20,17 @@ from gxsim.model.spec.storage import Growth, Store
 from gxsim.simulation.storage.drivers import DAY_S, coupled
 from gxsim.simulation.storage.volume_locations import Place, places
 
-PRIMARY_LABELS = ("primary", "master")  # values by which operators of PostgreSQL label the pod that takes writes
-# PostgreSQL manual, 'Setting Parameters': units are multiples of 1024; this one is in megabytes without a unit.
+PRIMARY_LABELS = ("primary", "master")  # label values that PostgreSQL operators give the pod that accepts writes
+# PostgreSQL manual, 'Setting Parameters': units are multiples of 1024, and this setting defaults to megabytes.
 MAX_SLOT_WAL_KEEP_SIZE = re.compile(r"max[_-]slot[_-]wal[_-]keep[_-]size=['\"]?(\d+)\s*(kB|MB|GB|TB)?")
 UNIT_BYTES = {"kB": 2**10, "MB": 2**20, None: 2**20, "GB": 2**30, "TB": 2**40}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicatedStore:
-    """A store with standbys: its members, the primary first, and the growth that is the primary's WAL.
+    """A store with standbys: its members (primary first) and the growth entries for the primary's WAL.
 
-    If it *has_slots*, a slot is given up when it keeps *most_bytes*; inf: never.
+    If it *has_slots*, a slot is dropped once it retains *max_wal_bytes*, which may be inf.
     """
 
     store: Store
@@ -37,18 +41,18 @@ class ReplicatedStore:
 
     @property
     def name(self) -> str:
-        """Namespace and workload of the primary."""
+        """The primary's workload, as ``namespace/name``."""
         return f"{self.members[0].namespace}/{self.members[0].workload}"
 
     @property
     def wal_per_day_bytes(self) -> tuple[int, int]:
-        """Lowest and highest WAL of a day."""
+        """The lowest and highest amount of WAL per day."""
         return sum(wal.per_day_bytes[0] for wal in self.wal), sum(wal.per_day_bytes[1] for wal in self.wal)
 
     def replication(self) -> Replication:
-        """What a run needs of it, by the middle of every range."""
+        """Return the replication parameters for a run, using the middle of each range."""
         return Replication(
-            members=tuple(Member(place.claim, place.node) for place in self.members),
+            members=tuple(Member(location.claim, location.node) for location in self.members),
             wal_rate_bytes=sum(self.wal_per_day_bytes) / 2 / DAY_S,
             most_bytes=self.most_bytes,
             timeout_s=self.store.slot_timeout_s or math.inf,
@@ -56,7 +60,10 @@ class ReplicatedStore:
         )
 
     def kept_wal(self) -> Growth:
-        """What grows on the primary besides from the loss of a standby on; a limit stays filled, as the worst case."""
+        """Return a growth entry for the WAL retained after a standby fails.
+
+        As the worst case, WAL that has reached the slot's limit stays on the disk.
+        """
         replication, primary = self.replication(), self.members[0]
         kept_s = min(replication.timeout_s, max(self.most_bytes, 1.0) / replication.wal_rate_bytes)
         return replace(
@@ -73,28 +80,30 @@ class ReplicatedStore:
 
 
 def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
-    """The stores in force with standbys that use slots: those that say so, and those of PostgreSQL that do not say."""
+    """Return the replicated stores that use replication slots, as configured or by PostgreSQL's default."""
     return [store for store in replicated_stores(state, model, from_traffic=from_traffic) if store.has_slots]
 
 
 def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
-    """The stores in force of which the cluster has a primary and standbys."""
+    """Return the stores in force that have a primary and at least one standby in the cluster."""
     stores = [store for store in model.stores if store.in_force]
     if not any(store.replicas for store in stores):
         return []
     by_store: dict[int, dict[tuple[str, int], Place]] = {}
-    for place in places(state, network=True):
-        number = next((i for i, store in enumerate(stores) if store.is_about(place.namespace, place.workload)), None)
+    for location in places(state, network=True):
+        number = next(
+            (i for i, store in enumerate(stores) if store.is_about(location.namespace, location.workload)), None
+        )
         if number is not None and stores[number].replicas:
-            by_store.setdefault(number, {}).setdefault((place.workload, place.ordinal), place)
+            by_store.setdefault(number, {}).setdefault((location.workload, location.ordinal), location)
     result = []
     all_logs = cache(lambda: [growth for growth in coupled(model, every=from_traffic).growth if growth.is_wal])
     for number, by_pod in by_store.items():
-        store, members = stores[number], [place for place in by_pod.values() if place.template]
+        store, members = stores[number], [location for location in by_pod.values() if location.template]
         if len(members) < 2:
             continue
         logs = [growth for growth in all_logs() if growth.namespace == store.namespace]
-        members.sort(key=lambda place: _rank(place, logs))
+        members.sort(key=lambda location: _rank(location, logs))
         result.append(
             ReplicatedStore(
                 store=store,
@@ -108,7 +117,7 @@ def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool =
 
 
 def slot_notes(state: ClusterState, model: Model) -> Iterator[Note]:
-    """Where slots are assumed, and where the WAL that they keep is unknown."""
+    """Yield a note for each store whose slots are assumed, or whose WAL growth is unknown."""
     for slotted in slotted_stores(state, model):
         subject = f"replication slots of {slotted.name}"
         if not slotted.wal:
@@ -119,21 +128,21 @@ def slot_notes(state: ClusterState, model: Model) -> Iterator[Note]:
             yield Note(category=ASSUMED, subject=subject, value="retain all WAL", reason=reason)
 
 
-def _has_slots(store: Store, place: Place) -> bool:
+def _has_slots(store: Store, location: Place) -> bool:
     if store.slots is not None:
         return store.slots
     limited = store.max_slot_wal_keep_bytes is not None or store.slot_timeout_s is not None
-    return limited or store.wal_bytes is not None or place.software.name == "PostgreSQL"
+    return limited or store.wal_bytes is not None or location.software.name == "PostgreSQL"
 
 
-def _rank(place: Place, logs: Sequence[Growth]) -> tuple[bool, bool, str, int]:
-    """The primary is labelled as such, else the first pod whose WAL grows."""
-    labelled = place.template and any(value in PRIMARY_LABELS for value in place.template.labels.values())
-    return not labelled, not any(place.grows(growth) for growth in logs), place.workload, place.ordinal
+def _rank(location: Place, logs: Sequence[Growth]) -> tuple[bool, bool, str, int]:
+    """Return a sort key that puts the primary first: the pod labelled so, or else the first one with WAL growth."""
+    labelled = location.template and any(value in PRIMARY_LABELS for value in location.template.labels.values())
+    return not labelled, not any(location.grows(growth) for growth in logs), location.workload, location.ordinal
 
 
 def _most_bytes(store: Store, template: PodTemplate | None) -> float:
-    """max_slot_wal_keep_size as the Model gives it, else as the arguments of the server do."""
+    """Return max_slot_wal_keep_size from the Model, or else from the server's arguments; inf if unset."""
     if store.max_slot_wal_keep_bytes is not None:
         return store.max_slot_wal_keep_bytes
     setting = MAX_SLOT_WAL_KEEP_SIZE.search(command_line(template) if template else "")

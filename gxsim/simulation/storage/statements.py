@@ -1,4 +1,4 @@
-"""Documented figures of storage against what follows from manifests and model, with the arithmetic."""
+"""Check a Model's documented storage statements against the values derived from the manifests and the Model."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -29,12 +29,12 @@ from gxsim.simulation.storage.volume_locations import AskedClaim, asked_claims
 from gxsim.util.units import human_bytes, human_duration
 
 Verdict = Literal["holds", "contradicted", "depends"]
-ROUGH = 0.05  # how far off a rounded figure may be: half a unit of its second digit, at most
+ROUGH = 0.05  # the tolerance for a rounded value: at most half a unit of its second digit
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """One statement judged: what is stated, what follows instead, and how it was computed."""
+    """The check of one statement: the documented value, the derived value, the arithmetic and the verdict."""
 
     statement: StorageStatement
     stated: str
@@ -44,14 +44,14 @@ class Finding:
 
 
 def judge(state: ClusterState, model: Model) -> list[Finding]:
-    """Every statement of the model against the cluster, in the order in which they are made."""
-    cluster = Cluster.of(state, model)
-    return [FIGURES[statement.figure](cluster, statement) for statement in model.storage_statements]
+    """Check every storage statement of *model*, in order."""
+    inputs = Cluster.of(state, model)
+    return [FIGURES[statement.figure](inputs, statement) for statement in model.storage_statements]
 
 
-def _growth(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """The growth of a month, from what entries grow by a day."""
-    entries = one_of_each_name(_entries(cluster, statement))
+def _growth(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on monthly growth against the entries' daily growth."""
+    entries = one_of_each_name(_entries(inputs, statement))
     if not entries:
         return _absent(statement)
     low, high = _ends([entry.per_day_bytes for entry in entries])
@@ -60,89 +60,94 @@ def _growth(cluster: Cluster, statement: StorageStatement) -> Finding:
     return _about_bytes(statement, month, f"({sums}) per day × {MONTH_DAYS:.2f} days = {span(*month)}")
 
 
-def _relative_growth(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """The growth of a month on all volumes, as a share of the disks."""
-    month = growth_of_all(cluster, _entries(cluster, statement))
+def _relative_growth(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on the monthly growth of all volumes as a share of the disks."""
+    month = growth_of_all(inputs, _entries(inputs, statement))
     if month is None:
         return _absent(statement)
-    of = statement.of_bytes or disks_bytes(cluster.state)
-    if of is None:
+    total_bytes = statement.of_bytes or disks_bytes(inputs.state)
+    if total_bytes is None:
         return _absent(statement, NO_DISK_SIZE)
     low, high = month.amount
-    return _about_shares(statement, (low / of, high / of), f"{month.how} = {span(low, high)}; of {decimal(of)}")
-
-
-def _claims(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """The sum of the claims' sizes."""
-    claims = _claims_of(cluster, statement)
-    if _missing(claims, statement):
-        return _absent(statement)
-    total = float(sum(place.size_bytes for place in claims))
-    return _about_bytes(
-        statement, (total, total), f"{counted_claims(claims)} = {human_bytes(total)} = {decimal(total)}"
+    return _about_shares(
+        statement,
+        (low / total_bytes, high / total_bytes),
+        f"{month.how} = {span(low, high)}; of {decimal(total_bytes)}",
     )
 
 
-def _claims_share(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """The sum of the claims' sizes, as a share of the disks."""
-    claims = _claims_of(cluster, statement)
-    if _missing(claims, statement):
+def _claims(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on the total size of PVCs."""
+    pvcs = _claims_of(inputs, statement)
+    if _missing(pvcs, statement):
         return _absent(statement)
-    total, disks = sum(place.size_bytes for place in claims), disks_bytes(cluster.state)
+    total = float(sum(pvc.size_bytes for pvc in pvcs))
+    return _about_bytes(statement, (total, total), f"{counted_claims(pvcs)} = {human_bytes(total)} = {decimal(total)}")
+
+
+def _claims_share(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on the total size of PVCs as a share of the disks."""
+    pvcs = _claims_of(inputs, statement)
+    if _missing(pvcs, statement):
+        return _absent(statement)
+    total, disks = sum(pvc.size_bytes for pvc in pvcs), disks_bytes(inputs.state)
     if disks is None:
         return _absent(statement, NO_DISK_SIZE)
     share = total / disks
-    how = f"{counted_claims(claims)} = {decimal(total)}, of {decimal(disks)} of disks"
+    how = f"{counted_claims(pvcs)} = {decimal(total)}, of {decimal(disks)} of disks"
     return _about_shares(statement, (share, share), how)
 
 
-def _reach(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """How far back the copies of a backup reach."""
-    backup = _backup(cluster, statement)
+def _reach(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on how far back the copies of a backup go."""
+    backup = _backup(inputs, statement)
     if backup is None:
         return _absent(statement)
-    back = reach(backup)
-    return _about_times(statement, back.amount, f"{back.how} = {human_duration(back.amount[0])}")
+    retention = reach(backup)
+    return _about_times(statement, retention.amount, f"{retention.how} = {human_duration(retention.amount[0])}")
 
 
-def _restore(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """How long the restore of a backup takes."""
-    backup = _backup(cluster, statement)
-    store = store_of(cluster, backup) if backup else None
-    figure = restore(cluster, backup, store) if backup and store else None
-    if figure is None:
+def _restore(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check a statement on the longest restore time of a backup."""
+    backup = _backup(inputs, statement)
+    store = store_of(inputs, backup) if backup else None
+    estimate = restore(inputs, backup, store) if backup and store else None
+    if estimate is None:
         return _absent(statement)
-    took, how = figure
+    took, how = estimate
     how += f" = {human_duration(took[0])} to {human_duration(took[1])}"
     limit = (statement.time_s or (0.0, 0.0))[1]
     return _at_most(statement, limit, took, _times_between, how)
 
 
-def _fits(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """Whether copies, samples or growth stay within the stated amount."""
-    backup = _backup(cluster, statement)
-    need = kept_copies(cluster, backup) if backup else kept_samples(cluster) if "samples" in statement.names else None
-    need = need or kept_growth(cluster, _entries(cluster, statement))
-    if need is None:
+def _fits(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check that backups, Prometheus samples or retained data stay within the documented amount."""
+    backup = _backup(inputs, statement)
+    estimate = kept_copies(inputs, backup) if backup else None
+    if not backup and "samples" in statement.names:
+        estimate = kept_samples(inputs)
+    estimate = estimate or kept_growth(inputs, _entries(inputs, statement))
+    if estimate is None:
         return _absent(statement)
-    most, how = need
+    size_range, how = estimate
     limit = float((statement.amount_bytes or (0, 0))[1])
-    return _at_most(statement, limit, most, span, f"{how} = {span(*most)}")
+    return _at_most(statement, limit, size_range, span, f"{how} = {span(*size_range)}")
 
 
-def _writes(cluster: Cluster, statement: StorageStatement) -> Finding:
-    """The writes that growth pays for, beside those of the request paths."""
-    entries = [entry for entry in one_of_each_name(_entries(cluster, statement)) if entry.per_write_bytes]
-    stated = writes_per_day(cluster.model) / DAY_S
-    if not entries or not stated:
+def _writes(inputs: Cluster, statement: StorageStatement) -> Finding:
+    """Check the write rate that daily growth implies against the write rate of the request paths."""
+    entries = [entry for entry in one_of_each_name(_entries(inputs, statement)) if entry.per_write_bytes]
+    path_rate = writes_per_day(inputs.model) / DAY_S
+    if not entries or not path_rate:
         return _absent(statement)
-    day = _ends([entry.per_day_bytes for entry in entries])
-    each = _ends([entry.per_write_bytes for entry in entries if entry.per_write_bytes])
-    paid = (day[0] / each[1] / DAY_S, day[1] / each[0] / DAY_S)
-    how = f"{span(*day)} per day ÷ {span(*each)} per write = {paid[0]:.2g}–{paid[1]:.2g} writes/s"
-    grown = span(stated * DAY_S * each[0], stated * DAY_S * each[1])
-    how += f"; the paths make {stated:.3g} writes/s, or {grown} per day"
-    return _finding(statement, (stated, stated), paid, _rates_between, how)
+    per_day = _ends([entry.per_day_bytes for entry in entries])
+    per_write = _ends([entry.per_write_bytes for entry in entries if entry.per_write_bytes])
+    implied_rate = (per_day[0] / per_write[1] / DAY_S, per_day[1] / per_write[0] / DAY_S)
+    implied = f"{implied_rate[0]:.2g}–{implied_rate[1]:.2g} writes/s"
+    how = f"{span(*per_day)} per day ÷ {span(*per_write)} per write = {implied}"
+    grown = span(path_rate * DAY_S * per_write[0], path_rate * DAY_S * per_write[1])
+    how += f"; the paths make {path_rate:.3g} writes/s, or {grown} per day"
+    return _finding(statement, (path_rate, path_rate), implied_rate, _rates_between, how)
 
 
 FIGURES: dict[str, Callable[[Cluster, StorageStatement], Finding]] = {
@@ -157,38 +162,38 @@ FIGURES: dict[str, Callable[[Cluster, StorageStatement], Finding]] = {
 }
 
 
-# ---- what a statement speaks of -------------------------------------------------------------------------------------
+# ---- the subject of a statement -------------------------------------------------------------------------------------
 
 
-def _entries(cluster: Cluster, statement: StorageStatement) -> list[Growth]:
-    """The growth that *statement* speaks of."""
+def _entries(inputs: Cluster, statement: StorageStatement) -> list[Growth]:
+    """Return the growth entries that *statement* refers to."""
     return [
         entry
-        for entry in cluster.model.growth
+        for entry in inputs.model.growth
         if (not statement.namespaces or entry.namespace in statement.namespaces)
         and (not statement.names or entry.name in statement.names)
     ]
 
 
-def _claims_of(cluster: Cluster, statement: StorageStatement) -> list[AskedClaim]:
-    """The claims that *statement* speaks of: all that are asked for, of a node those that it holds."""
-    nodes = {place.claim: cluster.state.nodes[place.node].name for place in cluster.places}
+def _claims_of(inputs: Cluster, statement: StorageStatement) -> list[AskedClaim]:
+    """Return the requested PVCs that *statement* refers to. If it names a node, only the PVCs on that node."""
+    nodes = {location.claim: inputs.state.nodes[location.node].name for location in inputs.places}
     return [
-        claim
-        for key, claim in asked_claims(cluster.state).items()
-        if (not statement.namespaces or claim.namespace in statement.namespaces)
-        and fnmatchcase(claim.workload, statement.workload)
+        pvc
+        for key, pvc in asked_claims(inputs.state).items()
+        if (not statement.namespaces or pvc.namespace in statement.namespaces)
+        and fnmatchcase(pvc.workload, statement.workload)
         and statement.node in ("", nodes.get(key))
     ]
 
 
-def _missing(claims: Sequence[AskedClaim], statement: StorageStatement) -> bool:
-    """Whether something that the statement speaks of is not there at all."""
-    return not claims or not {place.namespace for place in claims} >= set(statement.namespaces)
+def _missing(pvcs: Sequence[AskedClaim], statement: StorageStatement) -> bool:
+    """Return True if *pvcs* is empty, or has nothing in one of the namespaces of *statement*."""
+    return not pvcs or not {pvc.namespace for pvc in pvcs} >= set(statement.namespaces)
 
 
-def _backup(cluster: Cluster, statement: StorageStatement) -> Backup | None:
-    return next((backup for backup in cluster.model.backups if backup.name in statement.names), None)
+def _backup(inputs: Cluster, statement: StorageStatement) -> Backup | None:
+    return next((backup for backup in inputs.model.backups if backup.name in statement.names), None)
 
 
 def _ends(ranges: Sequence[tuple[int, int]]) -> Range:
@@ -212,26 +217,44 @@ def _about_shares(statement: StorageStatement, derived: Range, how: str) -> Find
 
 
 def _finding(
-    statement: StorageStatement, stated: Range, derived: Range, words: Callable[[float, float], str], how: str
+    statement: StorageStatement,
+    documented: Range,
+    derived: Range,
+    format_range: Callable[[float, float], str],
+    how: str,
 ) -> Finding:
-    """Contradicted where the ranges, each rounded as it is written, do not meet; holds where stated contains derived.
+    """Compare two ranges. The statement holds if *documented* contains *derived*, and is contradicted if disjoint.
 
-    Stated figures are rounded: half a unit of the second digit counts as equal.
+    Documented values are rounded, so half a unit of the second digit counts as equal.
     """
-    slack = ROUGH * max(stated)
-    inside = stated[0] - slack <= derived[0] and derived[1] <= stated[1] + slack
-    apart = derived[1] < stated[0] - slack or derived[0] > stated[1] + slack
-    verdict: Verdict = "holds" if inside else "contradicted" if apart else "depends"
-    return Finding(statement=statement, stated=words(*stated), derived=words(*derived), arithmetic=how, verdict=verdict)
+    slack = ROUGH * max(documented)
+    inside = documented[0] - slack <= derived[0] and derived[1] <= documented[1] + slack
+    apart = derived[1] < documented[0] - slack or derived[0] > documented[1] + slack
+    verdict: Verdict = "depends"
+    if inside:
+        verdict = "holds"
+    elif apart:
+        verdict = "contradicted"
+    return Finding(
+        statement=statement,
+        stated=format_range(*documented),
+        derived=format_range(*derived),
+        arithmetic=how,
+        verdict=verdict,
+    )
 
 
 def _at_most(
-    statement: StorageStatement, limit: float, derived: Range, words: Callable[[float, float], str], how: str
+    statement: StorageStatement, limit: float, derived: Range, format_range: Callable[[float, float], str], how: str
 ) -> Finding:
-    """A promise: it holds where everything derived stays within *limit*, and is contradicted where nothing does."""
-    verdict: Verdict = "holds" if derived[1] <= limit else "contradicted" if derived[0] > limit else "depends"
-    stated = f"≤ {words(limit, limit)}"
-    return Finding(statement=statement, stated=stated, derived=words(*derived), arithmetic=how, verdict=verdict)
+    """Check an upper *limit*. It holds if all of *derived* is within it, and is contradicted if none is."""
+    verdict: Verdict = "depends"
+    if derived[1] <= limit:
+        verdict = "holds"
+    elif derived[0] > limit:
+        verdict = "contradicted"
+    stated = f"≤ {format_range(limit, limit)}"
+    return Finding(statement=statement, stated=stated, derived=format_range(*derived), arithmetic=how, verdict=verdict)
 
 
 def _absent(statement: StorageStatement, why: str = "not fully deployed or modelled") -> Finding:

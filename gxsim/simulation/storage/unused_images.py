@@ -1,4 +1,4 @@
-"""What the kubelet's image garbage collection may remove from each disk, and when it begins to."""
+"""The unused images that the kubelet's image garbage collection can remove from each disk."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,10 +13,9 @@ from gxsim.model.spec.storage import HostGrowth
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnusedImages:
-    """Of the images that a disk holds at the start, *bytes*, which are a *share* of them, are unused.
+    """The unused images on a disk: *bytes* at the start, which is a *share* of all its images.
 
-    So is that share of those that come later. The kubelet removes them while more than the share *limit* of the disk
-    is used.
+    The same share of later images is unused. The kubelet removes them while disk usage exceeds the fraction *limit*.
     """
 
     bytes: float
@@ -24,12 +23,12 @@ class UnusedImages:
     limit: float
 
     def left(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
-        """What is on the disk where *levels_bytes* would be without the kubelet, which cannot remove *needed_bytes*."""
+        """Return disk usage after garbage collection, given the usage without it and the unremovable bytes."""
         return np.asarray(np.maximum(np.minimum(levels_bytes, self.limit * size_bytes), needed_bytes))
 
 
 class ImageBytes(NamedTuple):
-    """(nodes,) the *unused* bytes at the start, those that come *per_day*, and their *share* of all images."""
+    """For each node, the *unused* image bytes at the start, their growth *per_day*, and their *share* of all images."""
 
     unused: NDArray[np.float64]
     per_day: NDArray[np.float64]
@@ -37,7 +36,7 @@ class ImageBytes(NamedTuple):
 
 
 def image_bytes(state: ClusterState, entries: Sequence[HostGrowth]) -> ImageBytes:
-    """Those of each node, by the middle of each range; the share is that of the first day."""
+    """Compute each node's unused images from the middle of the ranges in *entries*. The share is for the first day."""
     unused, per_day, held = np.zeros((3, len(state.nodes)))
     for entry in (entry for entry in entries if entry.unused_share[1]):
         selected = np.array([entry.node_selector.items() <= node.labels.items() for node in state.nodes], float)

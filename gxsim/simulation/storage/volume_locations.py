@@ -1,4 +1,4 @@
-"""Where data lies: claims bound to a volume that one node holds, and the workloads whose pods use them."""
+"""Where data is stored: the node of each bound PVC, and the workload that uses it."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -14,14 +14,14 @@ from gxsim.kube.state.volume_nodes import LOCAL_SOURCES, disk_nodes
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.storage import Backup, Growth
 
-SHARED_SOURCES = frozenset({"nfs"})  # of a PersistentVolume: a directory of a file server
+SHARED_SOURCES = frozenset({"nfs"})  # PersistentVolume sources that are directories on a file server
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Place:
-    """A claim whose volume is on one node, or on the NETWORK; *ordinal* is that of its StatefulSet's pod, else −1.
+    """A PVC and the row of the node that holds its volume, or NETWORK.
 
-    *template* is that of the pod that uses it; None: there is none.
+    *template* is that of the pod that uses it, or None. *ordinal* is that pod's StatefulSet ordinal, or -1.
     """
 
     claim: str
@@ -37,32 +37,32 @@ class Place:
 
     @property
     def software(self) -> Datastore:
-        """The program that writes to it."""
+        """The application that writes to the volume."""
         return software_of(self.template) if self.template else UNKNOWN
 
     @property
     def saves_on_sigterm(self) -> bool:
-        """Whether that program writes a last snapshot when its pod is deleted."""
+        """True if the application writes a final snapshot when its pod is deleted."""
         return self.template is not None and saves_on_sigterm(self.template)
 
     def node_name(self, state: ClusterState) -> str:
-        """The name of the node with its volume; empty for a network disk."""
+        """Return the name of the node that holds the volume; "" for a network volume."""
         return "" if self.node == NETWORK else state.nodes[self.node].name
 
     def grows(self, growth: Growth) -> bool:
-        """Whether the entry is about this place."""
+        """Return True if the *growth* entry applies to this volume."""
         named = growth.namespace == self.namespace and fnmatchcase(self.workload, growth.workload)
         return named and growth.ordinal in (None, self.ordinal)
 
     def backups(self, backups: Sequence[Backup]) -> list[Backup]:
-        """Those that save this place, the one that counts for a restore first."""
+        """Return those of *backups* that cover this volume. The first is the one used for a restore."""
         return [backup for backup in backups if backup.is_about(self.namespace, self.workload)]
 
 
 def places(state: ClusterState, *, network: bool = False) -> list[Place]:
-    """Every claim bound to a volume on the disk of a single node, in the order of their names.
+    """Return the location of every PVC whose volume is on a single node's disk, sorted by key.
 
-    With *network* also those on network disks; not shared file systems, whose size a claim need not limit.
+    With *network*, include network disks. Shared file systems are excluded, because a PVC need not limit their size.
     """
     users = dict(_users(state))
     expandable = {
@@ -70,18 +70,18 @@ def places(state: ClusterState, *, network: bool = False) -> list[Place]:
     }
     result = []
     for key in sorted(state.storage.claims):
-        claim = state.storage.claims[key]
-        volume = state.storage.volumes.get(claim.volume)
+        pvc = state.storage.claims[key]
+        volume = state.storage.volumes.get(pvc.volume)
         nodes = disk_nodes(state, volume) if volume else []
         if network and volume and not nodes and not (LOCAL_SOURCES | SHARED_SOURCES) & volume.spec.keys():
-            nodes = [] if "ReadWriteMany" in claim.access_modes else [NETWORK]
+            nodes = [] if "ReadWriteMany" in pvc.access_modes else [NETWORK]
         if volume is None or len(nodes) != 1:
             continue
         workload, ordinal, template = users.get(key, ("", -1, None))
         result.append(
             Place(
                 claim=key,
-                namespace=claim.namespace,
+                namespace=pvc.namespace,
                 workload=workload,
                 ordinal=ordinal,
                 volume=volume.name,
@@ -97,7 +97,7 @@ def places(state: ClusterState, *, network: bool = False) -> list[Place]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AskedClaim:
-    """A claim that the manifests ask for, whether it is admitted and bound or not."""
+    """A PVC that the manifests request, whether or not it is admitted and bound."""
 
     namespace: str
     workload: str
@@ -105,28 +105,30 @@ class AskedClaim:
 
 
 def asked_claims(state: ClusterState) -> dict[str, AskedClaim]:
-    """All claims by namespace and name: those that exist, those of the input, and those that StatefulSets want."""
+    """Return all PVCs by key: those that exist, those in the input, and those that StatefulSets would create."""
     owners = {workload.full_key: Owner.of(workload) for workload in state.cluster.workloads}
     owners |= {owner.full_key: owner for owner in state.owners}
-    tops = [owner for owner in owners.values() if owner.parent == NO_OWNER and not owner.deleted]
-    users = {f"{owner.namespace}/{claim}": owner.name for owner in tops for claim in owner.template.claims}
+    top_owners = [owner for owner in owners.values() if owner.parent == NO_OWNER and not owner.deleted]
+    users = {f"{owner.namespace}/{pvc}": owner.name for owner in top_owners for pvc in owner.template.claims}
     users |= {key: workload for key, (workload, _, _) in _users(state)}
-    asked = {}
-    for owner in tops:
+    requested = {}
+    for owner in top_owners:
         for template in owner.workload.claim_templates:
             for ordinal in owner.ordinals:
                 key = f"{owner.namespace}/{template.name}-{owner.pod_name(ordinal)}"
-                asked[key] = AskedClaim(namespace=owner.namespace, workload=owner.name, size_bytes=template.size_bytes)
+                requested[key] = AskedClaim(
+                    namespace=owner.namespace, workload=owner.name, size_bytes=template.size_bytes
+                )
                 users.setdefault(key, owner.name)
-    for claim in (*state.cluster.claims, *state.storage.claims.values()):
-        if claim.size_bytes or claim.key not in asked:
-            workload = users.get(claim.key, "")
-            asked[claim.key] = AskedClaim(namespace=claim.namespace, workload=workload, size_bytes=claim.size_bytes)
-    return asked
+    for pvc in (*state.cluster.claims, *state.storage.claims.values()):
+        if pvc.size_bytes or pvc.key not in requested:
+            workload = users.get(pvc.key, "")
+            requested[pvc.key] = AskedClaim(namespace=pvc.namespace, workload=workload, size_bytes=pvc.size_bytes)
+    return requested
 
 
 def container_counts(state: ClusterState) -> NDArray[np.int64]:
-    """(nodes,) containers of the pods bound to each node."""
+    """Count the containers of the active pods on each node."""
     counts = np.zeros(len(state.nodes), np.int64)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)):
         counts[state.pod_node[pod]] += len(state.templates[state.pod_template[pod]].containers)
@@ -134,7 +136,7 @@ def container_counts(state: ClusterState) -> NDArray[np.int64]:
 
 
 def empty_dir_counts(state: ClusterState) -> NDArray[np.int64]:
-    """(nodes,) emptyDirs of the pods bound to each node."""
+    """Count the emptyDirs of the active pods on each node."""
     counts = np.zeros(len(state.nodes), np.int64)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)):
         counts[state.pod_node[pod]] += empty_dirs(state.templates[state.pod_template[pod]])
@@ -142,7 +144,7 @@ def empty_dir_counts(state: ClusterState) -> NDArray[np.int64]:
 
 
 def _users(state: ClusterState) -> Iterator[tuple[str, tuple[str, int, PodTemplate]]]:
-    """Key of a claim, with workload, ordinal and template of the pod that uses it; the last pod of a claim counts."""
+    """Yield each PVC key with the workload name, ordinal and template of each pod that uses it, oldest first."""
     for pod in range(len(state.pod_names)):
         template = state.templates[state.pod_template[pod]]
         for key in template.claim_keys:

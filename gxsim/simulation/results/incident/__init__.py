@@ -1,1 +1,1 @@
-"""The chronological list of events in an incident. Start with ``timeline``."""
+"""The incident timeline: a chronological account of a run. Start with ``timeline``."""

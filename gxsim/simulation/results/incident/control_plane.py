@@ -1,4 +1,4 @@
-"""What the control plane believes of nodes, whether it works at all, and what its Events say."""
+"""Incident entries about the control plane: node status and taints, its own availability, and Kubernetes Events."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -23,16 +23,17 @@ from gxsim.util.kernels.intervals import bursts, runs
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import counted, human_duration, listed
 
-# Events that the columns tell already, or that are no news.
+# Event reasons that other entries already cover, or that are not worth reporting.
 TOLD = frozenset(
     "Scheduled Started Killing NodeNotReady TaintManagerEviction EvictionByEvictionAPI DeletionByPodGC Preempted "
     "SuccessfulAttachVolume SpaceLeft Unhealthy Completed".split()
 )
-# Of Jobs and CronJobs: Events of every run, which their tables count, and those of which only the first is news.
+# For Jobs and CronJobs: Events of every run, which their tables count, and Events that are reported only once.
 ROUTINE = ("SuccessfulCreate", "SuccessfulDelete", "SawCompletedJob", "SuccessCriteriaMet")
 TOLD_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
-WITH_MESSAGE = ("FailedScheduling", "ImagePullBackOff", FAILED_MOUNT, DIRECTORY_LOST)  # which ends their sentence
-# reason: whose news it is, the entry's name, what is said of {who}; {s} ends a verb and {n} a noun of one or of many
+# the Event's message is appended to the sentence
+WITH_MESSAGE = ("FailedScheduling", "ImagePullBackOff", FAILED_MOUNT, DIRECTORY_LOST)
+# By Event reason: the layer, the entry type and the sentence. {s} is a verb's ending and {n} a noun's, by number.
 NEWS: dict[str, tuple[str, str, str]] = {
     "FailedCreate": (CONTROL_PLANE, "refused", "{cause} rejects pods of {who}"),
     SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} rejects the new ReplicaSet of {who} ({message})"),
@@ -81,207 +82,216 @@ NEWS: dict[str, tuple[str, str, str]] = {
 }
 
 
-def belief(scene: Scene) -> Iterator[Entry]:
-    """Nodes that count as NotReady or as Ready again, and their NoExecute taints."""
-    changes, down = scene.timeline.changes("node_ready"), scene.timeline.changes("node_down")
+def belief(context: Scene) -> Iterator[Entry]:
+    """Yield entries for nodes that are marked NotReady or Ready again, and for their NoExecute taints."""
+    changes, down = context.timeline.changes("node_ready"), context.timeline.changes("node_down")
     times, nodes, ready = changes.times_s, changes.rows, changes.values == READY
-    before = dict.fromkeys(range(len(scene.state.nodes)), True)
-    turned = []
+    before = dict.fromkeys(range(len(context.state.nodes)), True)
+    is_change = []
     for row in range(len(times)):
         node = int(nodes[row])
-        turned.append(times[row] > 0 and bool(ready[row]) != before[node])
+        is_change.append(times[row] > 0 and bool(ready[row]) != before[node])
         before[node] = bool(ready[row])
-    for good, event in ((False, "noticed"), (True, "returned")):
-        mine = np.flatnonzero(np.array(turned, bool) & (ready == good))
-        for first, past in zip(*bursts(times[mine], GAP_S), strict=True):
-            rows = mine[first:past]
-            since = [_since(*down.of(int(nodes[row])), float(times[row]), up=good) for row in rows]
-            yield _turned(scene, times[rows].tolist(), nodes[rows].tolist(), since, event)
-    yield from _tainted(scene)
+    for is_ready, event in ((False, "noticed"), (True, "returned")):
+        matching = np.flatnonzero(np.array(is_change, bool) & (ready == is_ready))
+        for first, past in zip(*bursts(times[matching], GAP_S), strict=True):
+            rows = matching[first:past]
+            since = [_since(*down.of(int(nodes[row])), float(times[row]), up=is_ready) for row in rows]
+            yield _turned(context, times[rows].tolist(), nodes[rows].tolist(), since, event)
+    yield from _tainted(context)
 
 
-def _turned(scene: Scene, times: list[float], nodes: list[int], since: Sequence[float | None], event: str) -> Entry:
-    names = scene.node_names(nodes)
-    one = len(names) == 1
-    after = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]
-    said = f"{'is' if one else 'are'} marked {'NotReady' if event == 'noticed' else 'Ready again'}"
-    late = f", {human_duration(max(after))} after the failure" if after else ""
-    unready = scene.happened["unready"]
+def _turned(context: Scene, times: list[float], nodes: list[int], since: Sequence[float | None], event: str) -> Entry:
+    """Build the entry for a burst of *nodes* whose Ready status changed. *since* holds when each really changed."""
+    names = context.node_names(nodes)
+    is_single = len(names) == 1
+    delays_s = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]
+    predicate = f"{'is' if is_single else 'are'} marked {'NotReady' if event == 'noticed' else 'Ready again'}"
+    late = f", {human_duration(max(delays_s))} after the failure" if delays_s else ""
+    unready = context.happened["unready"]
     if event == "noticed":
         near = (unready.times_s >= times[0]) & (unready.times_s <= times[-1] + 1.0) & np.isin(unready.nodes, nodes)
-        mine = unready[near]
-        marked = f", along with {counted(len(mine), 'pod')}" if len(mine) else ""
-        sentence = f"{listed(names)} {said}{late}{marked}"
-        services = scene.services_of(mine.pods)
-        objects = scene.objects(mine)
+        marked_pods = unready[near]
+        marked = f", along with {counted(len(marked_pods), 'pod')}" if len(marked_pods) else ""
+        sentence = f"{listed(names)} {predicate}{late}{marked}"
+        services = context.services_of(marked_pods.pods)
+        objects = context.objects(marked_pods)
     else:
-        sentence, services, objects = f"{listed(names)} {said}", (), ()
+        sentence, services, objects = f"{listed(names)} {predicate}", (), ()
     objects = (*(("Node", name, name, "") for name in names), *objects)
     return Entry(times[0], CONTROL_PLANE, event, listed(names), sentence, times[-1], len(names), objects, services)
 
 
 def _since(times: np.ndarray, values: np.ndarray, until_s: float, *, up: bool) -> float | None:
-    """When the node last went down (or came up) before *until_s*."""
+    """Return when the node last went down (or came *up*) by *until_s*, from its ``node_down`` changes; else None."""
     begun, _ = runs((values == 0) if up else (values > 0))
     begins = [float(times[i]) for i in begun if 0 < times[i] <= until_s]
     return begins[-1] if begins else None
 
 
-def _tainted(scene: Scene) -> Iterator[Entry]:
-    """NoExecute taints as they are put: from then on tolerations run out."""
-    put: list[tuple[float, str, str]] = []
-    for level in scene.timeline.level_keys:
+def _tainted(context: Scene) -> Iterator[Entry]:
+    """Yield entries for new NoExecute taints, with how long the pods tolerate them."""
+    added: list[tuple[float, str, str]] = []
+    for level in context.timeline.level_keys:
         if level[0] == "taint" and level[3] == "NoExecute":
-            times, values = scene.timeline.levels(*level)
-            put += [(float(t), level[1], level[2]) for t, on in zip(times, values, strict=True) if on and t > 0]
-    put.sort()
-    for first, past in zip(*bursts(np.array([t for t, _, _ in put]), GAP_S), strict=True):
-        mine = put[first:past]
-        names, keys = list(dict.fromkeys(node for _, node, _ in mine)), list(dict.fromkeys(key for _, _, key in mine))
-        waits = [wait for t, node, key in mine for wait in _tolerations(scene, t, node, key)]
-        said = f"{listed(names)} {'is' if len(names) == 1 else 'are'} tainted {listed(keys)}:NoExecute"
-        ends = f"; {_tolerated(waits)}" if waits else ""
+            times, values = context.timeline.levels(*level)
+            added += [(float(t), level[1], level[2]) for t, on in zip(times, values, strict=True) if on and t > 0]
+    added.sort()
+    for first, past in zip(*bursts(np.array([t for t, _, _ in added]), GAP_S), strict=True):
+        burst = added[first:past]
+        names, keys = list(dict.fromkeys(node for _, node, _ in burst)), list(dict.fromkeys(key for _, _, key in burst))
+        waits = [wait for t, node, key in burst for wait in _tolerations(context, t, node, key)]
+        statement = f"{listed(names)} {'is' if len(names) == 1 else 'are'} tainted {listed(keys)}:NoExecute"
+        suffix = f"; {_tolerated(waits)}" if waits else ""
         objects = tuple(("Node", name, name, "") for name in names)
-        yield Entry(mine[0][0], CONTROL_PLANE, "tainted", listed(names), said + ends, mine[-1][0], len(names), objects)
+        yield Entry(
+            burst[0][0], CONTROL_PLANE, "tainted", listed(names), statement + suffix, burst[-1][0], len(names), objects
+        )
 
 
-def _tolerations(scene: Scene, time_s: float, node: str, key: str) -> list[float]:
-    """How long each pod of *node* tolerates the taint."""
-    state = scene.state
-    there = scene.timeline.at("pod_node", time_s) == state.node_index.get(node, PENDING - 1)
-    there &= scene.timeline.at("pod_exists", time_s) > 0
+def _tolerations(context: Scene, time_s: float, node: str, key: str) -> list[float]:
+    """Return the toleration time in seconds of each pod on *node* at *time_s* for the taint *key*."""
+    state = context.state
+    is_on_node = context.timeline.at("pod_node", time_s) == state.node_index.get(node, PENDING - 1)
+    is_on_node &= context.timeline.at("pod_exists", time_s) > 0
     taint = (Taint(key, "", "NoExecute"),)
-    return [toleration_s(state.templates[state.pod_template[pod]].tolerations, taint) for pod in np.flatnonzero(there)]
+    return [
+        toleration_s(state.templates[state.pod_template[pod]].tolerations, taint) for pod in np.flatnonzero(is_on_node)
+    ]
 
 
 def _tolerated(waits: Sequence[float]) -> str:
+    """Summarise the toleration times *waits*: the most common finite one, and how many are infinite."""
     finite = [wait for wait in waits if np.isfinite(wait)]
-    ever = len(waits) - len(finite)
-    told, most = [], 0.0
+    unlimited = len(waits) - len(finite)
+    parts, commonest = [], 0.0
     if finite:
-        most = max(set(finite), key=lambda wait: (finite.count(wait), wait))
-        count = finite.count(most)
+        commonest = max(set(finite), key=lambda wait: (finite.count(wait), wait))
+        count = finite.count(commonest)
         verb = "tolerates" if count == 1 else "tolerate"
-        refusal = "does not tolerate it" if count == 1 else "do not tolerate it"
-        said = f"{verb} it for {human_duration(most)}" if most > 0 else refusal
-        told.append(f"{counted(count, 'pod')} {said}")
-    if ever:
-        whole = f"{counted(ever, 'pod')} tolerate{'s' if ever == 1 else ''} it indefinitely"
-        told.append(f"{ever} indefinitely" if finite and most > 0 else whole)
-    return ", ".join(told)
+        negation = "does not tolerate it" if count == 1 else "do not tolerate it"
+        predicate = f"{verb} it for {human_duration(commonest)}" if commonest > 0 else negation
+        parts.append(f"{counted(count, 'pod')} {predicate}")
+    if unlimited:
+        clause = f"{counted(unlimited, 'pod')} tolerate{'s' if unlimited == 1 else ''} it indefinitely"
+        parts.append(f"{unlimited} indefinitely" if finite and commonest > 0 else clause)
+    return ", ".join(parts)
 
 
-# ---- whether it works at all ----------------------------------------------------------------------------------------
+# ---- control-plane availability -------------------------------------------------------------------------------------
 
 
-def operation(scene: Scene, groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
-    """When the control plane stops and works again, and when consensus groups lose members or their majority."""
+def operation(context: Scene, groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
+    """Yield entries for control-plane outages and recoveries, and for membership changes in consensus *groups*."""
     words = {
         "etcd_quorum": ("", "etcd accepts writes again"),
         "apiserver_up": ("the API server is down", "the API server recovers"),
         "control_plane": ("the control plane is degraded", "the control plane recovers"),
     }
-    told: set[tuple[float, bool]] = set()
+    reported: set[tuple[float, bool]] = set()
     for name, (down, up) in words.items():
-        times, values = scene.timeline.levels(name)
+        times, values = context.timeline.levels(name)
         for i in range(1, len(times)):
             moment = (float(times[i]), bool(values[i]))
-            if bool(values[i]) != bool(values[i - 1]) and moment not in told:  # one outage is told once, by its cause
-                told.add(moment)
-                text = up if values[i] else down or str(etcd_reason(scene.timeline, moment[0]))
+            if (
+                bool(values[i]) != bool(values[i - 1]) and moment not in reported
+            ):  # report each outage once, by its cause
+                reported.add(moment)
+                text = up if values[i] else down or str(etcd_reason(context.timeline, moment[0]))
                 if name == "control_plane" and not values[i]:
-                    text = too_slow(scene.timeline, moment[0]) or text
+                    text = too_slow(context.timeline, moment[0]) or text
                 yield Entry(moment[0], CONTROL_PLANE, "operation", "", text, moment[0])
     yield from _memberships(groups)
 
 
 def _memberships(groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
-    """Bursts of changes in membership, a sentence for all groups together."""
+    """Yield one entry for each burst of membership changes, covering all *groups*."""
     points = sorted(
-        (float(one.times_s[i]), number)
-        for number, one in enumerate(groups)
-        for i in range(1, len(one.times_s))
-        if one.up[i] != one.up[i - 1]
+        (float(group.times_s[i]), number)
+        for number, group in enumerate(groups)
+        for i in range(1, len(group.times_s))
+        if group.up[i] != group.up[i - 1]
     )
     for first, past in zip(*bursts(np.array([t for t, _ in points]), GAP_S), strict=True):
         from_s, to_s = points[first][0], points[past - 1][0]
-        found = [groups[number] for number in sorted({number for _, number in points[first:past]})]
+        changed = [groups[number] for number in sorted({number for _, number in points[first:past]})]
         lost, kept, whole = list[str](), list[str](), list[str]()
-        for one in found:
-            begins, ends = np.searchsorted(one.times_s, [from_s, to_s], side="right")
-            up, fewest = int(one.up[ends - 1]), int(one.up[begins - 1 : ends].min())
-            back = up == one.voters and (begins < 2 or one.up[begins - 2] < one.voters)
-            held = whole if back else kept if fewest >= majority(one.voters) else lost
-            held.append(f"{one.name} ({up if back else fewest} of {one.voters} up)")
-        told = [f"quorum lost: {listed(lost)}"] if lost else []
-        told += [f"quorum kept: {listed(kept)}"] if kept else []
-        told += [f"all members up again: {listed(whole)}"] if whole else []
-        names = listed([one.name for one in found])
-        yield Entry(from_s, TRUTH, "quorum", names, "; ".join(told), to_s, len(found))
+        for group in changed:
+            begins, ends = np.searchsorted(group.times_s, [from_s, to_s], side="right")
+            up, fewest = int(group.up[ends - 1]), int(group.up[begins - 1 : ends].min())
+            is_restored = up == group.voters and (begins < 2 or group.up[begins - 2] < group.voters)
+            category = whole if is_restored else kept if fewest >= majority(group.voters) else lost
+            category.append(f"{group.name} ({up if is_restored else fewest} of {group.voters} up)")
+        parts = [f"quorum lost: {listed(lost)}"] if lost else []
+        parts += [f"quorum kept: {listed(kept)}"] if kept else []
+        parts += [f"all members up again: {listed(whole)}"] if whole else []
+        names = listed([group.name for group in changed])
+        yield Entry(from_s, TRUTH, "quorum", names, "; ".join(parts), to_s, len(changed))
 
 
 # ---- Events ---------------------------------------------------------------------------------------------------------
 
 
-def events(scene: Scene) -> Iterator[Entry]:
-    """What Events say that the columns do not; equal reasons in one burst are one entry."""
+def events(context: Scene) -> Iterator[Entry]:
+    """Yield entries for the Events that nothing else covers, with one entry per reason and burst."""
     by_reason: dict[str, list[Event]] = {}
-    told: set[tuple[str, str]] = set()
-    for event in scene.timeline.events:
+    reported: set[tuple[str, str]] = set()
+    for event in context.timeline.events:
         is_routine = event.kind in ("Job", "CronJob") and event.reason in ROUTINE
-        if event.reason not in TOLD and not is_routine and (event.name, event.reason) not in told:
+        if event.reason not in TOLD and not is_routine and (event.name, event.reason) not in reported:
             if event.reason in TOLD_ONCE:
-                told.add((event.name, event.reason))
+                reported.add((event.name, event.reason))
             by_reason.setdefault(event.reason, []).append(event)
-    for reason, found in by_reason.items():
-        found.sort(key=lambda event: event.time_s)
-        for first, past in zip(*bursts(np.array([event.time_s for event in found]), GAP_S), strict=True):
-            yield _news(scene, reason, found[first:past])
+    for reason, same_reason in by_reason.items():
+        same_reason.sort(key=lambda event: event.time_s)
+        for first, past in zip(*bursts(np.array([event.time_s for event in same_reason]), GAP_S), strict=True):
+            yield _news(context, reason, same_reason[first:past])
 
 
-def counted_by_kind(found: Sequence[Event]) -> str:
-    """``1 node and 5 pods``: how many objects of each kind Events are about."""
+def counted_by_kind(burst: Sequence[Event]) -> str:
+    """Count the objects that the Events in *burst* are about, as in ``1 node and 5 pods``."""
     names: dict[str, set[str]] = {}
-    for event in found:
+    for event in burst:
         names.setdefault(event.kind.lower() if event.kind in ("Node", "Pod") else event.kind, set()).add(event.name)
     return listed([counted(len(names[kind]), kind) for kind in names])
 
 
-def _news(scene: Scene, reason: str, found: Sequence[Event]) -> Entry:
-    names = list(dict.fromkeys(event.name for event in found))
-    tries = sum(event.count for event in found)
-    from_s = found[0].time_s
-    to_s = max(event.time_s if event.last_s is None else event.last_s for event in found)
-    who = counted_by_kind(found) if len(names) > 2 else listed(names)
-    what, event, text = NEWS.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
-    if (found[0].kind, reason) == ("CronJob", "FailedCreate"):
+def _news(context: Scene, reason: str, burst: Sequence[Event]) -> Entry:
+    """Build the entry for a *burst* of Events with the same *reason*."""
+    names = list(dict.fromkeys(event.name for event in burst))
+    tries = sum(event.count for event in burst)
+    from_s = burst[0].time_s
+    to_s = max(event.time_s if event.last_s is None else event.last_s for event in burst)
+    who = counted_by_kind(burst) if len(names) > 2 else listed(names)
+    layer, event, text = NEWS.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
+    if (burst[0].kind, reason) == ("CronJob", "FailedCreate"):
         text = "{cause} rejects Jobs of {who} (FailedCreate: {message})"
-    elif (found[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
+    elif (burst[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
         text = "{cause} rejects PVC{n} {who} ({message})"
-    one = len(names) == 1
-    words = {"s": "s" if one else "", "n": "" if one else "s"}
-    sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, **words)
-    if found[0].repeats and tries > len(names):
+    is_single = len(names) == 1
+    words = {"s": "s" if is_single else "", "n": "" if is_single else "s"}
+    sentence = text.format(who=who, cause=_refusal(burst[0]), message=burst[0].message, **words)
+    if burst[0].repeats and tries > len(names):
         sentence += f", {tries} attempts in {human_duration(to_s - from_s)}"
-    sentence += _why(found) if reason in WITH_MESSAGE else ""
-    objects = tuple((e.kind, e.name, "", e.message) for e in found)
-    services = scene.services_of_objects(found[0].kind, tuple(names))
-    return Entry(from_s, what, event, listed(names), sentence, to_s, tries, objects, services)
+    sentence += _why(burst) if reason in WITH_MESSAGE else ""
+    objects = tuple((e.kind, e.name, "", e.message) for e in burst)
+    services = context.services_of_objects(burst[0].kind, tuple(names))
+    return Entry(from_s, layer, event, listed(names), sentence, to_s, tries, objects, services)
 
 
-def _why(found: Sequence[Event]) -> str:
-    """The message that most of *found* have, to end a sentence; without what preemption says of each node."""
+def _why(burst: Sequence[Event]) -> str:
+    """Return the most common message in *burst* as a sentence suffix, without the scheduler's preemption details."""
     messages = Counter(
         Reason.unschedulable(event.fit_error).text(brief=True) if event.fit_error else event.message.rstrip(".")
-        for event in found
+        for event in burst
     )
     message = messages.most_common(1)[0][0]
-    is_of_one = len(messages) == 1 or len({event.name for event in found}) == 1
-    return f"{':' if is_of_one else '; for example:'} {message}" if message and message != NO_REGISTRY else ""
+    is_uniform = len(messages) == 1 or len({event.name for event in burst}) == 1
+    return f"{':' if is_uniform else '; for example:'} {message}" if message and message != NO_REGISTRY else ""
 
 
 def _refusal(event: Event) -> str:
-    """Who refuses, in the vocabulary of causes."""
+    """Return what rejected the creation in *event*: a webhook, a ResourceQuota or admission; "" for other Events."""
     if event.reason not in NOT_CREATED:
         return ""
     reason = admission_reason(event.message, event.denial)

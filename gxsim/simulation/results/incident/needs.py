@@ -1,4 +1,4 @@
-"""What the dependency graph adds to an incident: when requests, channels, DNS and Services fail for what they need."""
+"""Incident entries for request paths, channels and Services that go down because of a dependency."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -16,32 +16,33 @@ from gxsim.util.units import counted, human_duration, listed
 
 NOUNS = {graph.PATH: "request path", graph.CHANNEL: "channel", graph.SERVICE: "Service"}
 FAILING, WORKING_AGAIN = "fails by a need", "needs met"
-Change = tuple[float, graph.Vertex, float]  # when, which object, for how long it fails
+Change = tuple[float, graph.Vertex, float]  # the time, the object, and the length of its outage
 
 
 def needs(health: Health) -> Iterator[Entry]:
-    """An entry per burst of objects of one kind that begin to fail by the same first cause, or work again."""
-    causes, changes = FirstCauses(health), defaultdict[tuple[str, str, str], list[Change]](list)
+    """Yield an entry for each burst of objects of one kind that fail with the same root cause, or that recover."""
+    finder, changes = FirstCauses(health), defaultdict[tuple[str, str, str], list[Change]](list)
     for vertex in (vertex for kind in NOUNS for vertex in health.graph.of_kind(kind)):
         for from_s, to_s, state in health.intervals(vertex, SOONEST_S):
             if state == FAILS and health.own(vertex).at(from_s) != FAILS:
-                first = causes.chain(vertex, from_s)[-1].vertex.title
-                changes[FAILING, vertex.kind, first].append((from_s, vertex, to_s - from_s))
+                root_cause = finder.chain(vertex, from_s)[-1].vertex.title
+                changes[FAILING, vertex.kind, root_cause].append((from_s, vertex, to_s - from_s))
                 if to_s < health.timeline.horizon_s:
                     changes[WORKING_AGAIN, vertex.kind, ""].append((to_s, vertex, to_s - from_s))
-    for (event, kind, first), own in changes.items():
-        own.sort()
-        for begin, past in zip(*bursts(np.array([change[0] for change in own]), GAP_S), strict=True):
-            yield _entry(event, kind, first, own[begin:past])
+    for (event, kind, root_cause), transitions in changes.items():
+        transitions.sort()
+        for begin, past in zip(*bursts(np.array([change[0] for change in transitions]), GAP_S), strict=True):
+            yield _entry(event, kind, root_cause, transitions[begin:past])
 
 
-def _entry(event: str, kind: str, first_cause: str, changes: Sequence[Change]) -> Entry:
+def _entry(event: str, kind: str, root_cause: str, changes: Sequence[Change]) -> Entry:
     names = list(dict.fromkeys(vertex.key for _, vertex, _ in changes))
-    some, s = listed(names, MOST_NAMES), "s" * (len(names) == 1)
-    subject = f"{NOUNS[kind]} {some}" if s else f"{counted(len(names), NOUNS[kind])} ({some})"
+    shown, is_single = listed(names, MOST_NAMES), len(names) == 1
+    subject = f"{NOUNS[kind]} {shown}" if is_single else f"{counted(len(names), NOUNS[kind])} ({shown})"
+    ending = "s" if is_single else ""
     if event == FAILING:
-        sentence = f"{subject} fail{s} through a dependency (root cause: {first_cause})"
+        sentence = f"{subject} fail{ending} through a dependency (root cause: {root_cause})"
     else:
-        sentence = f"{subject} recover{s} after {human_duration(max(change[2] for change in changes))}"
+        sentence = f"{subject} recover{ending} after {human_duration(max(change[2] for change in changes))}"
     services = tuple(names) if kind == graph.SERVICE else ()
-    return Entry(changes[0][0], SERVICE, event, some, sentence, changes[-1][0], len(names), services=services)
+    return Entry(changes[0][0], SERVICE, event, shown, sentence, changes[-1][0], len(names), services=services)

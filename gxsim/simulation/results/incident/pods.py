@@ -1,4 +1,4 @@
-"""What becomes of pods: deaths of their own, withdrawn endpoints, deletions, and those made in their place."""
+"""Incident entries for pods: failures, endpoint removals, deletions and replacements."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -13,8 +13,9 @@ from gxsim.simulation.results.incident.faults import draining
 from gxsim.simulation.results.pod_events import PodEvents
 from gxsim.util.units import counted, human_duration, listed
 
-EVICTED, DRAINED = "EvictionByEvictionAPI", "EvictionByDrain"  # the second is that of a node that is being drained
-# Event of a deletion: how it is said. A deletion without one is its controller's.
+# the second stands for an eviction from a node that is being drained
+EVICTED, DRAINED = "EvictionByEvictionAPI", "EvictionByDrain"
+# The sentence for a deletion, by Event reason. A deletion without an Event comes from the pod's controller.
 DELETIONS = {
     "TaintManagerEviction": "{who} {be} evicted after the toleration expires",
     EVICTED: "{who} {be} evicted through the Eviction API",
@@ -25,132 +26,140 @@ DELETIONS = {
 }
 
 
-def moves(scene: Scene) -> Iterator[Entry]:
-    """Entries for every burst of equal things that happen to pods, apart from what a struck node takes with it."""
-    yield from _plain(scene, "dead", _own_deaths(scene), TRUTH, "{who} stop{v} responding")
-    yield from _plain(scene, "unready", _own_unready(scene), CONTROL_PLANE, "{who} become{v} unready")
-    yield from _plain(scene, "revived", scene.happened["revived"], TRUTH, "{who} respond{v} again, not yet detected")
-    yield from _plain(scene, "restarted", scene.happened["restarted"], CONTROL_PLANE, "containers of {who} restart")
-    yield from _withdrawn(scene)
-    yield from _deleted(scene)
-    yield from _created(scene)
-    yield from _ready(scene)
+def moves(context: Scene) -> Iterator[Entry]:
+    """Yield an entry for each burst of pod changes, except those that a fault's own entry reports."""
+    yield from _plain(context, "dead", _own_deaths(context), TRUTH, "{who} stop{v} responding")
+    yield from _plain(context, "unready", _own_unready(context), CONTROL_PLANE, "{who} become{v} unready")
+    yield from _plain(
+        context, "revived", context.happened["revived"], TRUTH, "{who} respond{v} again, not yet detected"
+    )
+    yield from _plain(context, "restarted", context.happened["restarted"], CONTROL_PLANE, "containers of {who} restart")
+    yield from _withdrawn(context)
+    yield from _deleted(context)
+    yield from _created(context)
+    yield from _ready(context)
 
 
-def _plain(scene: Scene, event: str, happened: PodEvents, what: str, text: str) -> Iterator[Entry]:
-    for burst in gathered(happened):
+def _plain(context: Scene, event: str, events: PodEvents, layer: str, text: str) -> Iterator[Entry]:
+    """Yield an entry with this *event* type and *layer* for each burst in *events*, using the template *text*."""
+    for burst in gathered(events):
         verb = "s" if len(np.unique(burst.pods)) == 1 else ""
-        yield _entry(scene, burst, what, event, text.format(who=scene.whom(burst.pods), v=verb))
+        yield _entry(context, burst, layer, event, text.format(who=context.whom(burst.pods), v=verb))
 
 
-def _entry(scene: Scene, burst: PodEvents, what: str, event: str, sentence: str, detail: str = "") -> Entry:
+def _entry(context: Scene, burst: PodEvents, layer: str, event: str, sentence: str, detail: str = "") -> Entry:
     first_s, last_s = span(burst)
-    objects, services = scene.objects(burst, detail), scene.services_of(burst.pods)
-    whom = scene.whom(burst.pods)
-    return Entry(first_s, what, event, whom, sentence, last_s, len(burst), objects, services)
+    objects, services = context.objects(burst, detail), context.services_of(burst.pods)
+    subject = context.whom(burst.pods)
+    return Entry(first_s, layer, event, subject, sentence, last_s, len(burst), objects, services)
 
 
-def _own_deaths(scene: Scene) -> PodEvents:
-    """Deaths at moments when no fault struck: those are told with the fault."""
-    dead = scene.happened["dead"]
-    struck = [event.time_s for event in scene.timeline.fault_events if event.begins]
+def _own_deaths(context: Scene) -> PodEvents:
+    """Return the pod failures that do not coincide with the start of a fault."""
+    dead = context.happened["dead"]
+    struck = [event.time_s for event in context.timeline.fault_events if event.begins]
     return dead[~np.isin(dead.times_s, struck)]
 
 
-def _own_unready(scene: Scene) -> PodEvents:
-    """Pods that lose Ready for themselves, not with their node."""
-    unready, turns = scene.happened["unready"], scene.timeline.changes("node_ready")
+def _own_unready(context: Scene) -> PodEvents:
+    """Return the events in which a pod became unready independently of its node."""
+    unready, node_changes = context.happened["unready"], context.timeline.changes("node_ready")
     with_node = np.zeros(len(unready), bool)
-    for time_s, node in zip(turns.times_s[turns.times_s > 0], turns.rows[turns.times_s > 0], strict=True):
+    for time_s, node in zip(
+        node_changes.times_s[node_changes.times_s > 0], node_changes.rows[node_changes.times_s > 0], strict=True
+    ):
         first, past = np.searchsorted(unready.times_s, [time_s, time_s + GAP_S])
         with_node[first:past] |= unready.nodes[first:past] == node
     return unready[~with_node]
 
 
-def _withdrawn(scene: Scene) -> Iterator[Entry]:
-    for burst in gathered(scene.happened["withdrawn"]):
-        services = scene.services_of(burst.pods, selecting=True)
+def _withdrawn(context: Scene) -> Iterator[Entry]:
+    for burst in gathered(context.happened["withdrawn"]):
+        services = context.services_of(burst.pods, selecting=True)
         dead_s = burst.times_s - burst.since_s
-        ends = " while still serving"
+        suffix = " while still serving"
         if np.isfinite(dead_s).any():
             longest_s = float(np.nanmax(dead_s))
-            ends = f", {human_duration(longest_s)} after failing" if longest_s > SEEN_S else " immediately"
+            suffix = f", {human_duration(longest_s)} after failing" if longest_s > SEEN_S else " immediately"
         count = counted(len(burst), "endpoint")
-        sentence = f"{count} of {scene.behind(services)} {'is' if len(burst) == 1 else 'are'} removed{ends}"
-        yield _entry(scene, burst, CONTROL_PLANE, "withdrawn", sentence)
+        sentence = f"{count} of {context.behind(services)} {'is' if len(burst) == 1 else 'are'} removed{suffix}"
+        yield _entry(context, burst, CONTROL_PLANE, "withdrawn", sentence)
 
 
-def _deleted(scene: Scene) -> Iterator[Entry]:
-    """Deletions by what asked for them, but for those that are faults themselves."""
-    faults = scene.timeline.fault_events
+def _deleted(context: Scene) -> Iterator[Entry]:
+    """Yield entries for pod deletions, grouped by what caused them. Pod-kill faults have their own entries."""
+    faults = context.timeline.fault_events
     kills = [event.time_s for event in faults if event.effect is Effect.DELETES_PODS]
-    deleted = scene.happened["deleted"]
+    deleted = context.happened["deleted"]
     deleted = deleted[~np.isin(deleted.times_s, kills)]
-    reasons = np.array(_reasons(scene, deleted), str)
+    reasons = np.array(_reasons(context, deleted), str)
     for reason, phrase in DELETIONS.items():
         for burst in gathered(deleted[reasons == reason]):
             many = len(burst) > 1
             words = {"be": "are" if many else "is", "its": "their" if many else "its", "s": "s" if many else ""}
-            sentence = phrase.format(who=scene.whom(burst.pods), **words)
-            sentence += _unconfirmed(scene, burst) if reason != "DeletionByPodGC" else ""  # which waits for no kubelet
-            yield _entry(scene, burst, CONTROL_PLANE, "deleted", sentence)
+            sentence = phrase.format(who=context.whom(burst.pods), **words)
+            # pod GC does not wait for the kubelet
+            sentence += _unconfirmed(context, burst) if reason != "DeletionByPodGC" else ""
+            yield _entry(context, burst, CONTROL_PLANE, "deleted", sentence)
 
 
-def _reasons(scene: Scene, deleted: PodEvents) -> list[str]:
-    """The key in DELETIONS of each deletion."""
-    events = {(event.time_s, event.name): event.reason for event in scene.timeline.events if event.reason in DELETIONS}
+def _reasons(context: Scene, deleted: PodEvents) -> list[str]:
+    """Return the key into DELETIONS for each deletion in *deleted*."""
+    events = {
+        (event.time_s, event.name): event.reason for event in context.timeline.events if event.reason in DELETIONS
+    }
     pods = zip(deleted.times_s.tolist(), deleted.pods.tolist(), deleted.nodes.tolist(), strict=True)
     reasons = []
     for time_s, pod, node in pods:
-        reason = events.get((time_s, scene.state.pod_key(pod)), "")
-        drained = reason == EVICTED and scene.node_name(node) in draining(scene.timeline, time_s)
+        reason = events.get((time_s, context.state.pod_key(pod)), "")
+        drained = reason == EVICTED and context.node_name(node) in draining(context.timeline, time_s)
         reasons.append(DRAINED if drained else reason)
     return reasons
 
 
-def _unconfirmed(scene: Scene, burst: PodEvents) -> str:
-    """Pods of StatefulSets whose kubelet cannot confirm their end, so that nobody takes their place."""
-    away = scene.timeline.at("node_down", float(burst.times_s[-1])) > 0
-    kinds = [kind_of(scene.state, int(pod)) for pod in burst.pods[(burst.nodes != PENDING) & away[burst.nodes]]]
-    held = kinds.count("StatefulSet")
-    if held == 1:
+def _unconfirmed(context: Scene, burst: PodEvents) -> str:
+    """Return a sentence suffix on the StatefulSet pods in *burst* that are stuck Terminating on a failed node."""
+    is_down = context.timeline.at("node_down", float(burst.times_s[-1])) > 0
+    kinds = [kind_of(context.state, int(pod)) for pod in burst.pods[(burst.nodes != PENDING) & is_down[burst.nodes]]]
+    stuck = kinds.count("StatefulSet")
+    if stuck == 1:
         return "; 1 StatefulSet pod is stuck Terminating"
-    return f"; {held} StatefulSet pods are stuck Terminating" if held else ""
+    return f"; {stuck} StatefulSet pods are stuck Terminating" if stuck else ""
 
 
-def _created(scene: Scene) -> Iterator[Entry]:
-    """Pods made, with where they were bound at once; and pods bound later."""
-    bound, at_once = scene.happened["bound"], np.zeros(len(scene.happened["bound"]), bool)
-    for burst in gathered(scene.happened["created"]):
+def _created(context: Scene) -> Iterator[Entry]:
+    """Yield entries for created pods, with the nodes that they got at once, and for pods scheduled later."""
+    bound, at_once = context.happened["bound"], np.zeros(len(context.happened["bound"]), bool)
+    for burst in gathered(context.happened["created"]):
         first_s, last_s = span(burst)
         soon = (bound.times_s >= first_s) & (bound.times_s < last_s + GAP_S) & np.isin(bound.pods, burst.pods)
         at_once |= soon
-        left = len(burst) - int(soon.sum())
-        places = f": {_places(scene, bound.nodes[soon])}" if soon.any() else ""
-        unbound = "still Pending" if left == len(burst) else f"{left} still Pending"
-        waits = f"{',' if places else ':'} {unbound}" if left else ""
-        sentence = f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{places}{waits}"
-        yield _entry(scene, burst, CONTROL_PLANE, "created", sentence)
+        pending = len(burst) - int(soon.sum())
+        placement = f": {_places(context, bound.nodes[soon])}" if soon.any() else ""
+        unbound = "still Pending" if pending == len(burst) else f"{pending} still Pending"
+        waits = f"{',' if placement else ':'} {unbound}" if pending else ""
+        sentence = f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{placement}{waits}"
+        yield _entry(context, burst, CONTROL_PLANE, "created", sentence)
     for burst in gathered(bound[~at_once]):
         sentence = (
-            f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_places(scene, burst.nodes)}"
+            f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_places(context, burst.nodes)}"
         )
-        yield _entry(scene, burst, CONTROL_PLANE, "bound", sentence)
+        yield _entry(context, burst, CONTROL_PLANE, "bound", sentence)
 
 
-def _places(scene: Scene, nodes: NDArray) -> str:
-    """``6 on srv1 and 4 on srv2``; ``on srv1`` for a single pod."""
+def _places(context: Scene, nodes: NDArray) -> str:
+    """Describe the distribution over *nodes*, as in ``6 on srv1 and 4 on srv2``, or ``on srv1`` for one pod."""
     counts = Counter(int(node) for node in nodes if node != PENDING)
     if counts.total() == 1:
-        return f"on {scene.node_name(next(iter(counts)))}"
-    return listed([f"{count} on {scene.node_name(node)}" for node, count in counts.most_common()])
+        return f"on {context.node_name(next(iter(counts)))}"
+    return listed([f"{count} on {context.node_name(node)}" for node, count in counts.most_common()])
 
 
-def _ready(scene: Scene) -> Iterator[Entry]:
-    """Pods that are Ready, those made since apart from those that come back."""
-    ready = scene.happened["ready"]
-    new = scene.state.pod_created_s[ready.pods] > 0
+def _ready(context: Scene) -> Iterator[Entry]:
+    """Yield entries for pods that become Ready, separating new pods from recovered ones."""
+    ready = context.happened["ready"]
+    new = context.state.pod_created_s[ready.pods] > 0
     for burst in gathered(ready, new):
-        again = "" if scene.state.pod_created_s[burst.pods[0]] > 0 else " again"
-        sentence = f"{scene.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} Ready{again}"
-        yield _entry(scene, burst, CONTROL_PLANE, "ready", sentence)
+        again = "" if context.state.pod_created_s[burst.pods[0]] > 0 else " again"
+        sentence = f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} Ready{again}"
+        yield _entry(context, burst, CONTROL_PLANE, "ready", sentence)

@@ -1,6 +1,6 @@
-"""The incident as an operator writes it down afterwards: what truly happened, who believed what and when, what stays.
+"""Assemble the incident timeline, as in a postmortem: what happened, when it was detected, and what is still broken.
 
-Equal things that come in one burst are one entry with a count; their objects stand in a table of their own.
+Equal events in one burst form one entry with a count. The affected objects go into a separate table.
 """
 
 from collections.abc import Iterable, Sequence
@@ -22,16 +22,16 @@ from gxsim.simulation.results.pods import key_of_pod
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.util.units import counted, human_duration, listed
 
-# What comes first of entries at one moment.
+# The order of entry types at the same time.
 ORDER = (
     *("struck", "dead", "ended", "volumes lost", "quorum", "operation", "degraded", FAILING, "unnoticed", "noticed"),
     *("withdrawn", "tainted", "unready", "revived", "event", "deleted", "created", "bound", "refused", "unplaced"),
     *("restarted", "ready", "returned", "whole", WORKING_AGAIN),
 )
 DEEDS = ("struck", "ended")
-TRIED = ("refused", "unplaced", "quorum")  # they say themselves for how long, or need not
-SHORT = 100  # letters of a cause's sentence; longer ones, and several, stand with the pods
-AGAIN_S = 310.0  # a crash loop's longest pause
+TRIED = ("refused", "unplaced", "quorum")  # their sentences give the duration, or do not need one
+SHORT = 100  # characters; a longer explanation, or several, appear only with the pods
+AGAIN_S = 310.0  # just above a crash loop's longest back-off
 INCIDENT = TableSchema(
     "incident",
     "Timeline of the incident: what failed, how the control plane reacted and how Services were affected",
@@ -66,20 +66,20 @@ def incident(
     unrecovered: Table,
     health: Health | None = None,
 ) -> list[Table]:
-    """The tables ``incident`` (an entry per row) and ``incident_objects``; *health* tells what fails by its needs."""
-    scene = Scene(timeline)
+    """Build the tables ``incident`` and ``incident_objects``. With *health*, include dependency failures."""
+    context = Scene(timeline)
     entries = [
-        *strikes(scene),
-        *unnoticed(scene),
-        *belief(scene),
-        *operation(scene, groups),
-        *events(scene),
-        *moves(scene),
-        *services(scene, series),
+        *strikes(context),
+        *unnoticed(context),
+        *belief(context),
+        *operation(context, groups),
+        *events(context),
+        *moves(context),
+        *services(context, series),
         *(needs(health) if health else ()),
     ]
     entries.sort(key=lambda entry: (entry.time_s, _rank(entry.event)))
-    return _tables([*_once(entries), *_end(scene, unrecovered, series)])
+    return _tables([*_once(entries), *_end(context, unrecovered, series)])
 
 
 def _rank(event: str) -> int:
@@ -87,11 +87,11 @@ def _rank(event: str) -> int:
 
 
 def _once(entries: Iterable[Entry]) -> list[Entry]:
-    """Entries with what is said again and again, never more than ``AGAIN_S`` apart, said once; deeds stay apart."""
+    """Merge the entries that repeat within ``REPEAT_WINDOW_S``. Starts and ends of faults stay separate."""
     kept: list[list[Entry]] = []
     latest: dict[tuple[str, str, str], list[Entry]] = {}
     for entry in entries:
-        # The sentence of a withdrawal says for how long the pod is dead, which grows in a crash loop.
+        # An endpoint removal's sentence includes a delay that grows in a crash loop, so match by object.
         key = entry.what, entry.event, entry.object if entry.event == "withdrawn" else entry.sentence
         before = latest.get(key)
         if before and entry.event not in DEEDS and entry.time_s - before[-1].until_s < AGAIN_S:
@@ -103,47 +103,53 @@ def _once(entries: Iterable[Entry]) -> list[Entry]:
 
 
 def _told(same: Sequence[Entry]) -> Entry:
-    """Equal entries as one, with how often they came, or how much later the last part of a single one did."""
+    """Merge equal entries into one, adding how often they occurred or how long a single one lasted."""
     first, until_s = same[0], max(entry.until_s for entry in same)
     spread = human_duration(until_s - first.time_s)
     if len(same) > 1:
-        told = f" ({len(same)} times in {spread})"
+        suffix = f" ({len(same)} times in {spread})"
     else:
-        told = f" (over {spread})" if until_s - first.time_s >= 1.0 and first.event not in TRIED else ""
+        suffix = f" (over {spread})" if until_s - first.time_s >= 1.0 and first.event not in TRIED else ""
     return replace(
         first,
         until_s=until_s,
-        sentence=first.sentence + told,
+        sentence=first.sentence + suffix,
         count=sum(entry.count for entry in same),
-        objects=tuple(each for entry in same for each in entry.objects),
+        objects=tuple(affected for entry in same for affected in entry.objects),
     )
 
 
-def _end(scene: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> list[Entry]:
-    """What is not well at the horizon: pods by cause, and Services without anybody."""
-    horizon_s = scene.timeline.horizon_s
+def _end(context: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> list[Entry]:
+    """Return the final entries: unrecovered pods by cause, blocked drains, and Services that are still down."""
+    horizon_s = context.timeline.horizon_s
     rows = list(unrecovered.rows())
-    found = []
+    entries = []
     for cause in dict.fromkeys(row["cause"] for row in rows):
-        mine = [row for row in rows if row["cause"] == cause]
-        pods = sum(row["pods"] for row in mine)
-        names = [key_of_pod(row) if row["pod"] else row["workload"] for row in mine]
-        workloads = list(dict.fromkeys(row["workload"] for row in mine))
+        same_cause = [row for row in rows if row["cause"] == cause]
+        pods = sum(row["pods"] for row in same_cause)
+        names = [key_of_pod(row) if row["pod"] else row["workload"] for row in same_cause]
+        workloads = list(dict.fromkeys(row["workload"] for row in same_cause))
         subject = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
-        why = f": {mine[0]['why']}" if len(mine[0]["why"]) <= SHORT and len({row["why"] for row in mine}) == 1 else ""
-        fate = "never started" if pods == sum(row["never_up"] for row in mine) else "not recovered"
-        sentence = f"{fate} by the end: {subject} ({text_of_cause(cause)}{why})"
-        kinds = ["Pod" if row["pod"] else row["kind"] for row in mine]
-        told = zip(kinds, names, (row["node"] for row in mine), (row["why"] for row in mine), strict=True)
-        found.append(Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(told)))
-    found += undrained(scene)
-    silent = [one.name for one in series if levels(one, one.answering)[-1] == NONE]
-    if silent:
-        sentence = f"{counted(len(silent), 'Service')} still down at the end: {listed(silent, 3)}"
-        found.append(
-            Entry(horizon_s, "service", "unrecovered", "", sentence, count=len(silent), services=tuple(silent))
+        why = (
+            f": {same_cause[0]['why']}"
+            if len(same_cause[0]["why"]) <= SHORT and len({row["why"] for row in same_cause}) == 1
+            else ""
         )
-    return found
+        fate = "never started" if pods == sum(row["never_up"] for row in same_cause) else "not recovered"
+        sentence = f"{fate} by the end: {subject} ({text_of_cause(cause)}{why})"
+        kinds = ["Pod" if row["pod"] else row["kind"] for row in same_cause]
+        affected = zip(
+            kinds, names, (row["node"] for row in same_cause), (row["why"] for row in same_cause), strict=True
+        )
+        entries.append(
+            Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(affected))
+        )
+    entries += undrained(context)
+    down = [service.name for service in series if levels(service, service.answering)[-1] == NONE]
+    if down:
+        sentence = f"{counted(len(down), 'Service')} still down at the end: {listed(down, 3)}"
+        entries.append(Entry(horizon_s, "service", "unrecovered", "", sentence, count=len(down), services=tuple(down)))
+    return entries
 
 
 def _tables(entries: Iterable[Entry]) -> list[Table]:
