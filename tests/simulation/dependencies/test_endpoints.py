@@ -1,4 +1,4 @@
-"""Services without a selector: their Endpoints and EndpointSlices say which pods they have."""
+"""The Endpoints and EndpointSlices of a selectorless Service determine its pods."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Which words of a text are host names."""
+"""Extracting host names from text."""
 
 import pytest
 from hypothesis import given

@@ -1,4 +1,4 @@
-"""Dependencies that are inferred from manifests, the command that prints them, and snapshots that keep them."""
+"""Dependencies inferred from manifests, the command that prints them, and snapshots that store them."""
 
 import json
 from xml.etree import ElementTree

@@ -1,4 +1,4 @@
-"""Probes that fail only once what their pod has is older than a limit: a projection, a replica, a cache."""
+"""Probes that fail only once a projection, replica or cache lags by more than a limit."""
 
 import json
 from pathlib import Path

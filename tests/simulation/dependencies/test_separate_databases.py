@@ -1,4 +1,4 @@
-"""One name for several databases that do not replicate, a written placement, and what the first line begins with."""
+"""One Service for several unreplicated databases, a configured placement, and the first line of the output."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Leases renewed over bad links: when the control plane notices; a slow link or a clock ahead is not enough."""
+"""Lease renewals over degraded links. A slow link or a clock that runs ahead does not make a node NotReady."""
 
 import numpy as np
 import pytest

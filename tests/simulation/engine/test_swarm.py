@@ -1,4 +1,4 @@
-"""Does anything break under any schedule of faults? Random clusters and faults from a seed, which a failure names."""
+"""Random clusters under random faults keep their invariants. A failure reports its seed."""
 
 import os
 

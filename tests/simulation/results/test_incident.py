@@ -1,4 +1,4 @@
-"""The incident of a run, what never recovers and why: transcripts, a slow twin, and what holds under any faults."""
+"""The incident timeline and unrecovered pods: transcripts, a reference implementation, and invariants."""
 
 import re
 from collections.abc import Iterator

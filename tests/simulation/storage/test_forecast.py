@@ -1,0 +1,458 @@
+"""The storage forecast: what fills each volume and disk, dates, backups, statements, and the command."""
+
+import dataclasses
+import json
+import tracemalloc
+from pathlib import Path
+from unittest.mock import patch
+
+import numpy as np
+import pytest
+from typer.testing import CliRunner
+
+from gxsim.analysis.core.start import started
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.kube.state import ClusterState
+from gxsim.loader.case import Case
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.pod import Container
+from gxsim.model.spec.model import Model
+from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
+from gxsim.simulation.storage.amounts import decimal, span
+from gxsim.simulation.storage.drivers import Copies, Draws, Source, couplings, levels, series_of
+from gxsim.simulation.storage.forecast import Forecast, forecast, forecast_of, moves, purchases, restarts_s, walk
+from gxsim.simulation.storage.plan import Disks, Plan, Row, plan
+from gxsim.simulation.storage.statements import judge
+from gxsim.simulation.storage.volume_locations import places
+from gxsim.util.rng import Streams
+from tests.support.loading import scenario_case
+from tests.support.messages import Like
+from tests.support.model_builders import deployment, node, running, template
+
+DAY_S, GB = 86_400.0, 1e9
+DATABASE, DISK = "backend-mainnet/postgres-data-postgres-0", "srv1089618"
+
+
+@pytest.fixture(scope="module")
+def case() -> Case:
+    return scenario_case("gx/node-loss")
+
+
+@pytest.fixture(scope="module")
+def state(case: Case) -> ClusterState:
+    return started(case, case.placement)[0]
+
+
+def rows(growth: Growth) -> Model:
+    return Model(growth=(growth,))
+
+
+def growth(low: float, high: float, **given: object) -> Growth:
+    named = {"name": "rows", "namespace": "backend-mainnet", "workload": "postgres", "ordinal": 0, "source": "test"}
+    return Growth(**{**named, "per_day_bytes": (int(low), int(high)), **given})
+
+
+def made(state: ClusterState, model: Model, **given: object) -> Forecast:
+    return forecast(state, model, Streams(1), **{"paths": 400, "horizon_days": 400, **given})
+
+
+def row(found: Forecast, name: str) -> int:
+    return [one.name for one in found.rows].index(name)
+
+
+@pytest.mark.slow
+def test_places_are_the_claims_that_one_node_holds(state: ClusterState) -> None:
+    found = {place.claim: place for place in places(state)}
+    database = found[DATABASE]
+    assert (database.workload, database.ordinal, state.nodes[database.node].name) == ("postgres", 0, DISK)
+    assert len(found) == 27
+    assert not database.expandable
+
+
+def test_a_fixed_rate_fills_a_claim_on_the_day_that_division_says(state: ClusterState) -> None:
+    found = made(state, rows(growth(GB, GB)))
+    at = row(found, DATABASE)
+    assert found.dates[0, at].tolist() == [92.0] * 3  # 0.85 · 100 Gi / 1 GB = 91.3
+    assert found.dates[1, at].tolist() == [108.0] * 3
+    assert found.reached[1, at] == 1.0
+
+
+def test_a_range_gives_dates_at_the_quantiles_of_the_rate(state: ClusterState) -> None:
+    found = made(state, rows(growth(GB, 2 * GB)), paths=20_000)
+    dates = found.dates[1, row(found, DATABASE)]
+    expected = 107.374 / np.array([1.9, 1.5, 1.1])
+    assert np.allclose(dates, np.ceil(expected), atol=1)  # 20 000 paths: a day of spread
+
+
+def test_a_distribution_decides_how_far_dates_spread(state: ClusterState) -> None:
+    width = {}
+    for distribution in ("uniform", "triangular", "lognormal"):
+        found = made(state, rows(growth(GB, 2 * GB, distribution=distribution)), paths=5000)
+        early, _, late = found.dates[1, row(found, DATABASE)]
+        width[distribution] = late - early
+    assert width["triangular"] < width["uniform"] < width["lognormal"]
+
+
+def test_a_lognormal_rate_cannot_be_nothing() -> None:
+    with pytest.raises(ValueError, match=r"distribution: lognormal .*above 0"):
+        growth(0, GB, distribution="lognormal")
+
+
+def test_what_is_not_reached_within_the_horizon_has_no_date(state: ClusterState) -> None:
+    found = made(state, rows(growth(GB, GB)), horizon_days=107)
+    assert np.isinf(found.dates[1, row(found, DATABASE)]).all()
+    assert found.reached[1, row(found, DATABASE)] == 0.0
+
+
+def test_retention_stops_growth(state: ClusterState) -> None:
+    found = made(state, rows(growth(GB, GB, retention_s=90 * DAY_S)))
+    assert found.levels_bytes[row(found, DATABASE), -1].tolist() == [90 * GB] * 3
+
+
+def test_entries_of_one_name_grow_alike_and_others_do_not(state: ClusterState) -> None:
+    everywhere = {"namespace": "fabric", "ordinal": None}
+    ledgers = tuple(
+        growth(GB, 3 * GB, name="ledger", workload=pattern, **everywhere) for pattern in ("orderer*", "peer*")
+    )
+    together = made(state, Model(growth=ledgers), paths=4000)
+    apart = made(state, Model(growth=(ledgers[0], dataclasses.replace(ledgers[1], name="other"))), paths=4000)
+    cluster = row(together, "cluster")
+    width = [float(np.ptp(found.levels_bytes[cluster, -1])) for found in (together, apart)]
+    assert width[0] == pytest.approx(9 * 0.8 * 2 * GB * 400, rel=0.05)  # nine ledgers, P10 to P90 of an even range
+    assert width[1] < 0.9 * width[0]
+
+
+def test_a_node_holds_the_sum_of_its_volumes_and_of_what_lies_outside_them(state: ClusterState) -> None:
+    host = HostGrowth(name="images", level_bytes=(7, 7), source="test")
+    logs = HostGrowth(name="logs", each="container", level_bytes=(10, 10), source="test")
+    planned = plan(state, Model(growth=(growth(5, 5),), host_growth=(host, logs)), Draws(Streams(1), 3))
+    drivers = levels(planned.drivers, np.array([0.0, 1.0]), slice(0, 3))
+    filled = np.einsum("rd,dpt->rpt", planned.weights, drivers)
+    by_name = dict(zip([one.name for one in planned.rows], filled[:, 0, 1], strict=True))
+    containers = sum(len(state.templates[t].containers) for t in state.pod_template)
+    assert by_name["srv1117946"] < by_name["srv1092158"]
+    assert by_name["cluster"] == 5 + 4 * 7 + 10 * containers
+    assert by_name["cluster"] == sum(by_name[node.name] for node in state.nodes)
+
+
+def test_a_cluster_without_nodes_stores_nothing() -> None:
+    system = HostGrowth(name="system", level_bytes=(3, 10), source="chosen")
+    found = plan(ClusterState(Cluster()), Model(host_growth=(system,)), Draws(Streams(1), 3))
+    assert [row.name for row in found.rows] == ["cluster"]
+
+
+def test_copies_lie_in_their_reserved_space_and_on_the_node(state: ClusterState) -> None:
+    backup = Backup(
+        name="dump",
+        namespace="backend-mainnet",
+        workload="postgres",
+        every_s=DAY_S,
+        keep=3,
+        restore_s=(0, 0),
+        size_ratio=(0.5, 0.5),
+        reserved_bytes=1000,
+        source="test",
+    )
+    found = made(state, dataclasses.replace(rows(growth(100, 100)), backups=(backup,)), horizon_days=30)
+    copies = row(found, f"{DATABASE} (dump)")
+    assert found.levels_bytes[copies, -1, 1] == 0.5 * 100 * (30 + 29 + 28)
+    assert found.levels_bytes[row(found, DISK), -1, 1] == 100 * 30 + 0.5 * 100 * (30 + 29 + 28)
+    beside = dataclasses.replace(backup, reserved_bytes=None)
+    found = made(state, dataclasses.replace(rows(growth(100, 100)), backups=(beside,)), horizon_days=30)
+    assert found.levels_bytes[row(found, DATABASE), -1, 1] == 100 * 30 + 0.5 * 100 * (30 + 29 + 28)
+
+
+def test_copies_off_the_node_and_of_what_they_leave_out_take_nothing(state: ClusterState) -> None:
+    backup = Backup(
+        name="dump",
+        namespace="backend-mainnet",
+        workload="postgres",
+        every_s=DAY_S,
+        keep=3,
+        restore_s=(0, 0),
+        source="t",
+    )
+    away = dataclasses.replace(rows(growth(100, 100)), backups=(dataclasses.replace(backup, off_node=True),))
+    unsaved = dataclasses.replace(rows(growth(100, 100, saved=False)), backups=(backup,))
+    for model in (away, unsaved):
+        found = made(state, model, horizon_days=30)
+        assert found.levels_bytes[row(found, DISK), -1, 1] == 3000
+    found = made(state, away, horizon_days=30)
+    elsewhere = row(found, "copies away from the nodes")
+    assert found.levels_bytes[elsewhere, -1, 1] == 100 * (30 + 29 + 28)
+    assert np.isinf(found.dates[:, elsewhere]).all()
+
+
+def test_growth_from_the_traffic_is_bytes_per_write_times_writes(case: Case, state: ClusterState) -> None:
+    entry = growth(1, 1, per_write_bytes=(1000, 1000))
+    model = dataclasses.replace(rows(entry), populations=case.model.populations, paths=case.model.paths)
+    found = made(state, model, from_traffic=True, horizon_days=10)
+    assert found.levels_bytes[row(found, DATABASE), -1, 1] == pytest.approx(10 * 36.0 * DAY_S * 1000)
+
+
+def test_growth_given_per_write_alone_follows_the_traffic_unasked(case: Case, state: ClusterState) -> None:
+    entry = growth(0, 0, per_write_bytes=(1000, 1000))
+    model = dataclasses.replace(rows(entry), populations=case.model.populations, paths=case.model.paths)
+    found = made(state, model, horizon_days=10)
+    assert found.levels_bytes[row(found, DATABASE), -1, 1] == pytest.approx(10 * 36.0 * DAY_S * 1000)
+
+
+def test_growth_per_write_alone_needs_paths_that_write(state: ClusterState) -> None:
+    with pytest.raises(ScenarioError, match=r"^growth rows: .*perDay$"):
+        made(state, rows(growth(0, 0, per_write_bytes=(1000, 1000))))
+
+
+def test_what_is_stated_and_what_the_traffic_makes_of_it_stand_side_by_side(case: Case) -> None:
+    told = {one.growth.name: one for one in couplings(case.model)}
+    assert told["ledger"].by_traffic_bytes == (round(4000 * 36.0 * DAY_S), round(10_000 * 36.0 * DAY_S))
+    assert told["ledger"].growth.per_day_bytes == (100_000_000, 200_000_000)
+
+
+def test_the_same_seed_gives_the_same_forecast(case: Case, state: ClusterState) -> None:
+    one, other = (forecast(state, case.model, Streams(7), paths=300, horizon_days=200) for _ in range(2))
+    assert np.array_equal(one.levels_bytes, other.levels_bytes)
+    assert np.array_equal(one.dates, other.dates)
+
+
+def test_another_entry_does_not_shift_the_draws_of_the_first(state: ClusterState) -> None:
+    first = rows(growth(GB, 2 * GB))
+    second = growth(GB, 5 * GB, name="other", workload="redis", ordinal=None)
+    alone, beside = made(state, first), made(state, dataclasses.replace(first, growth=(second, *first.growth)))
+    assert np.array_equal(alone.levels_bytes[row(alone, DATABASE)], beside.levels_bytes[row(beside, DATABASE)])
+
+
+def test_a_purchase_is_due_at_the_cautious_date_and_lasts_to_the_horizon(state: ClusterState) -> None:
+    bought = purchases(made(state, rows(growth(GB, GB))), {DATABASE: 8.0})
+    assert [one.row.name for one in bought] == [DATABASE]
+    assert bought[0].by_days == 92
+    assert bought[0].needed_bytes == pytest.approx(400 * GB / 0.85)
+    assert bought[0].move is not None
+    assert bought[0].move.away_s == pytest.approx((92 * GB / 500e6 + 8.0, 92 * GB / 100e6 + 8.0))
+
+
+def test_a_move_takes_the_copy_of_the_level_and_a_restart(state: ClusterState) -> None:
+    found = moves(made(state, rows(growth(GB, GB))), {DATABASE: 8.0}, days=100.0)
+    assert len(found) == 27  # every volume is local, so none can be expanded
+    assert (found[0].claim, found[0].level_bytes) == (DATABASE, pytest.approx(100 * GB))
+    assert found[0].copy_s == pytest.approx((200.0, 1000.0))
+    assert np.isnan(found[-1].away_s).all()  # no growth says what it holds
+
+
+def test_the_restart_of_a_pod_is_what_its_timings_say(case: Case, state: ClusterState) -> None:
+    found = restarts_s(state, case.model)
+    assert found[DATABASE] == 2.0 + case.model.kubelet.start_s + 3.0  # stop and ready of the model's app: postgres
+    assert len(found) == 27
+
+
+def test_a_node_shows_what_its_claims_promise_beside_its_disk(state: ClusterState, case: Case) -> None:
+    found = made(state, case.model, paths=100)
+    promised = {one.name: one.promised_bytes / 2**30 for one in found.rows if one.kind == "node"}
+    # The claims of the documented placement, and 50Gi for dumps beside the only database that is written to.
+    assert promised == {"srv1089618": 490.0, "srv1089624": 480.0, "srv1092158": 540.0, "srv1117946": 0.0}
+
+
+def test_a_statement_about_what_is_only_partly_there_is_not_judged(state: ClusterState, case: Case) -> None:
+    both = ("backend-mainnet", "backend-testnet")
+    model = dataclasses.replace(case.model, storage_statements=(said("claims", namespaces=both, amount_bytes=(1, 1)),))
+    assert judge(state, model)[0].arithmetic == Like("not fully deployed...")
+
+
+def test_a_forecast_needs_some_growth(state: ClusterState) -> None:
+    with pytest.raises(ScenarioError, match="no growth"):
+        made(state, Model())
+
+
+@pytest.mark.parametrize(("each", "series"), [("node", 2), ("pod", 3), ("container", 6), ("target", 7)])
+def test_series_grow_with_what_they_are_for(each: str, series: int) -> None:
+    pod = template("web", 100, 64, containers=(Container(name="web"), Container(name="exporter")))
+    there = running(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 3, pod),)))
+    assert series_of(there, Series(job="any", each=each, targets=7, count=(1, 1), source="test")) == series
+
+
+# ---- statements -----------------------------------------------------------------------------------------------------
+
+
+def said(figure: str, **given: object) -> StorageStatement:
+    return StorageStatement(text="stated", figure=figure, source="test", **given)
+
+
+@pytest.mark.parametrize(
+    ("statement", "verdict", "arithmetic"),
+    [
+        (
+            said("growth", names=("rows",), amount_bytes=(15_000_000_000, 20_000_000_000)),
+            "contradicted",
+            "(rows 1–2 GB) per day × 30.44 days = 30.4–60.9 GB",
+        ),
+        (
+            said("growth", names=("rows",), amount_bytes=(30_000_000_000, 70_000_000_000)),
+            "holds",
+            "(rows 1–2 GB) per day × 30.44 days = 30.4–60.9 GB",
+        ),
+        (
+            said("growth", names=("rows",), amount_bytes=(50_000_000_000, 70_000_000_000)),
+            "depends",
+            "(rows 1–2 GB) per day × 30.44 days = 30.4–60.9 GB",
+        ),
+        (
+            said("fits", names=("rows",), amount_bytes=(0, 150_000_000_000)),
+            "depends",
+            "rows 1–2 GB per day × 91 days = 91–182 GB",
+        ),
+        (
+            said("claims", namespaces=("backend-mainnet",), amount_bytes=(360 * 2**30, 360 * 2**30)),
+            "holds",
+            "3 × 100Gi + 3 × 20Gi = 360Gi = 387 GB",
+        ),
+        (
+            said("claimsShare", namespaces=("backend-mainnet",), share=(0.3, 0.3)),
+            "contradicted",
+            "3 × 100Gi + 3 × 20Gi = 387 GB, of 4 TB of disks",
+        ),
+        (
+            said("claims", namespaces=("nowhere",), amount_bytes=(1, 1)),
+            "depends",
+            Like("not fully deployed..."),
+        ),
+        (said("reach", names=("dump",), time_s=(30 * DAY_S, 30 * DAY_S)), "contradicted", "30 copies × 6h = 7d12h"),
+        (
+            said("fits", names=("dump",), amount_bytes=(0, 50 * 2**30)),
+            "contradicted",
+            "30 copies × 0.25–0.5 × 91–182 GB of data = 0.682–2.73 TB",
+        ),
+    ],
+)
+def test_a_statement_is_judged_with_its_arithmetic(
+    state: ClusterState, statement: StorageStatement, verdict: str, arithmetic: str
+) -> None:
+    backup = Backup(
+        name="dump",
+        namespace="backend-mainnet",
+        workload="postgres",
+        every_s=6 * 3600.0,
+        keep=30,
+        restore_s=(0, 0),
+        size_ratio=(0.25, 0.5),
+        source="test",
+    )
+    model = rows(growth(GB, 2 * GB, retention_s=90 * DAY_S))
+    model = dataclasses.replace(model, backups=(backup,), storage_statements=(statement,))
+    (finding,) = judge(state, model)
+    assert (finding.verdict, finding.arithmetic) == (verdict, arithmetic)
+
+
+def test_amounts_are_written_in_decimal_units() -> None:
+    assert [decimal(x) for x in (0, 999, 1500, 63.7e9, 999.6e9, 1.31e12)] == [
+        "0 B",
+        "999 B",
+        "1.5 kB",
+        "63.7 GB",
+        "1 TB",
+        "1.31 TB",
+    ]
+    assert span(63.7e9, 109.2e9) == "63.7–109 GB"
+    assert span(5e6, 5e6) == "5 MB"
+
+
+def test_a_range_the_wrong_way_round_is_refused() -> None:
+    with pytest.raises(ValueError, match=r"^perDay: .*\[5, 1\]$"):
+        growth(5, 1)
+
+
+def test_a_statement_without_its_figure_is_refused() -> None:
+    with pytest.raises(ValueError, match=r"^figure reach .*'time'$"):
+        said("reach", names=("dump",))
+
+
+# ---- the verb -------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.slow
+def test_the_verb_writes_a_document_and_a_picture(tmp_path: Path) -> None:
+    picture = tmp_path / "levels.svg"
+    arguments = ["forecast", "gx/node-loss", "--paths", "100", "--horizon", "90d", "--plot", str(picture), "-o", "json"]
+    done = CliRunner().invoke(app, arguments)
+    assert done.exit_code == 0, done.output
+    document = json.loads(done.output)
+    assert document["horizon_days"] == 90
+    assert document["first_full"][0].endswith("(pg_dump)")
+    assert {"rows", "purchases", "statements", "exposures", "second_losses"} <= document.keys()
+    assert "<svg" in picture.read_text()
+
+
+def test_a_horizon_that_is_no_duration_is_refused() -> None:
+    done = CliRunner().invoke(app, ["forecast", "gx/node-loss", "--horizon", "soon"])
+    assert str(done.exception) == Like("--horizon: ...'soon'")
+
+
+def many_volumes(count: int, paths: int) -> Plan:
+    """Volumes that each grow and are copied by drivers of their own, and the sum of them all."""
+    draws, none = Draws(Streams(1), paths), np.zeros(paths)
+    sources = [
+        Source(name=f"rows {i}", per_day=draws.between(f"rows {i}", (1e6, 9e6)), trend=none, level=none)
+        for i in range(count)
+    ]
+    copies = [
+        Copies(name="dump", of=((i, 1.0),), every_days=1, keep=2, ratio=none + 1, away=False) for i in range(count)
+    ]
+    volumes = [
+        Row(name=f"{i}", kind="volume", node="", workload="", size_bytes=4e8, holds=("rows",)) for i in range(count)
+    ]
+    weights = np.hstack([np.eye(count), np.eye(count)])
+    return Plan(
+        rows=(*volumes, dataclasses.replace(volumes[0], name="all", size_bytes=count * 4e8)),
+        drivers=(*sources, *copies),
+        weights=np.vstack([weights, weights.sum(axis=0)]),
+        lead_days=3,
+    )
+
+
+@pytest.mark.slow
+def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
+    planned, block_bytes = many_volumes(16, 1000), 2**17  # the whole takes three times that, its drivers 70 times
+    whole = forecast_of(planned, 30, 1000)
+    monkeypatch.setattr("gxsim.simulation.storage.forecast.BLOCK_BYTES", block_bytes)
+    tracemalloc.start()
+    try:
+        in_blocks = forecast_of(planned, 30, 1000)
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < 3.5 * block_bytes
+    for name in ("levels_bytes", "dates", "reached"):
+        assert np.array_equal(getattr(in_blocks, name), getattr(whole, name))
+
+
+def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    planned = many_volumes(2, 100)
+    weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]
+    planned = dataclasses.replace(planned, rows=planned.rows[:1] * 9, weights=weights)
+    alone = [forecast_of(planned.of_rows([row]), 100, 100) for row in range(9)]
+    monkeypatch.setattr(
+        "gxsim.simulation.storage.forecast.BLOCK_BYTES", 8 * 100 * 10
+    )  # three rows, or two copies and nine rows
+    with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
+        found = forecast_of(planned, 100, 100)
+    assert walked.call_count == 1
+    assert np.array_equal(found.levels_bytes, np.concatenate([each.levels_bytes for each in alone]))
+    assert np.array_equal(found.dates, np.concatenate([each.dates for each in alone], axis=1))
+
+
+def test_rows_that_fill_alike_are_worked_out_once() -> None:
+    planned = many_volumes(2, 100)
+    with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
+        found = forecast_of(planned.of_rows([0, 1] * 50), 30, 100)
+    assert [len(call.args[0].rows) for call in walked.call_args_list] == [2]
+    assert np.array_equal(found.dates[:, -2:], forecast_of(planned, 30, 100).dates[:, :2])
+
+
+def test_the_plan_of_one_node_has_the_rows_that_the_whole_has_for_it(case: Case, state: ClusterState) -> None:
+    disks = Disks.of(state)
+    around = disks.around(next(place for place in disks.places if place.claim == DATABASE))
+    whole, part = (plan(state, case.model, Draws(Streams(1), 100), disks=planned) for planned in (disks, around))
+    there = [[i for i, one in enumerate(planned.rows) if one.node == DISK] for planned in (whole, part)]
+    found = [forecast_of(planned.of_rows(rows), 400, 100) for planned, rows in zip((whole, part), there, strict=True)]
+    assert {one.node for one in part.rows} == {DISK, ""}
+    assert found[0].rows == found[1].rows
+    assert np.array_equal(found[0].dates, found[1].dates, equal_nan=True)
