@@ -1,4 +1,9 @@
-"""The state of a cluster: columns that are the truth, and the verbs that change them."""
+"""The mutable state of a simulated cluster, and its history.
+
+Start with ``cluster_state``, which holds nodes and pods as numpy columns, and ``columns``, which declares them. Pods,
+nodes, owners and templates are identified by their row index, or "row". ``records`` stores everything else that
+components remember, and ``timeline`` records how the state changed during a run.
+"""
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import (

@@ -1,4 +1,4 @@
-"""Objects without columns that are applied in a run: policies, Services, budgets and autoscalers."""
+"""Apply objects that have no columns during a run, such as Services, NetworkPolicies, PDBs and HPAs."""
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Mapping
@@ -13,12 +13,15 @@ from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.network_policy import NetworkPolicy
 
 Stored = TypeVar("Stored")
-TITLE = attrgetter("title")  # tells a network policy from all others
+TITLE = attrgetter("title")  # Uniquely identifies a network policy.
 
 
 @dataclass(slots=True)
 class ServiceChange:
-    """A Service became *after*; *before* is None for a new one. The EndpointSlices follow from ``seen_s`` on."""
+    """A change to a Service during a run.
+
+    ``before`` is None for a new Service. ``seen_s`` is when the EndpointSlice controller noticed the change.
+    """
 
     before: Service | None
     after: Service
@@ -27,10 +30,11 @@ class ServiceChange:
 
 @dataclass(slots=True)
 class AppliedObjects:
-    """What was applied in the run; a record of the state.
+    """State record of the objects applied during the run.
 
-    ``services`` are the changes of the pods or ports of a Service, in their order. ``has_defaults`` says that a
-    LimitRange or PriorityClass was applied, so that new pods may get other defaults than their templates have.
+    ``services`` lists changes to the selector or ports of Services, oldest first. ``has_defaults`` is True once a
+    LimitRange or PriorityClass has been applied, because new pods may then get different defaults from those in their
+    templates.
     """
 
     services: list[ServiceChange] = field(default_factory=list)
@@ -39,7 +43,10 @@ class AppliedObjects:
 
 @dataclass(frozen=True, slots=True)
 class Replaced:
-    """The network policies by title, None for one that was not there, and the labels of namespaces before a change."""
+    """Network policies (by title) and namespace labels as they were before a change.
+
+    A policy is None if it did not exist.
+    """
 
     policies: Mapping[str, NetworkPolicy | None]
     namespaces: Mapping[str, Mapping[str, str]]
@@ -47,28 +54,31 @@ class Replaced:
 
 @dataclass(slots=True)
 class LastingChanges:
-    """What each fault that will be taken back has replaced, in the order of their begins; a record of the state."""
+    """State record of the policy backups of temporary faults, in the order the faults started."""
 
     by_fault: dict[str, Replaced] = field(default_factory=dict)
 
 
 def replaced_by(objects: Cluster, cluster: Cluster) -> Replaced:
-    """What of *cluster* the network policies and namespaces of *objects* take the place of."""
+    """Back up the network policies and namespace labels in *cluster* that applying *objects* would overwrite."""
     present = {policy.title: policy for policy in cluster.network_policies}
     namespaces = {name: cluster.namespaces[name] for name in objects.namespaces if name in cluster.namespaces}
     return Replaced({policy.title: present.get(policy.title) for policy in objects.network_policies}, namespaces)
 
 
-def restore(state: ClusterState, replaced: Replaced) -> None:
-    """Let ``state.cluster`` have what was *replaced* again, and none of the policies that were not there."""
+def restore(state: ClusterState, backup: Replaced) -> None:
+    """Restore network policies and namespace labels from *backup*, deleting policies that did not exist then."""
     cluster = state.cluster
-    policies = {policy.title: policy for policy in cluster.network_policies} | dict(replaced.policies)
-    namespaces = {**cluster.namespaces, **replaced.namespaces}
+    policies = {policy.title: policy for policy in cluster.network_policies} | dict(backup.policies)
+    namespaces = {**cluster.namespaces, **backup.namespaces}
     state.cluster = replace(cluster, network_policies=tuple(filter(None, policies.values())), namespaces=namespaces)
 
 
 def take_back(state: ClusterState, fault: str) -> None:
-    """Restore what *fault* has replaced; where a later one has replaced that in turn, its end will."""
+    """Undo the policy changes made by *fault*.
+
+    If a later fault has overwritten the same object, the backup passes to that fault and is restored when it ends.
+    """
     by_fault = state.records.take(LastingChanges).by_fault
     later = list(by_fault)[list(by_fault).index(fault) + 1 :]
     ended = by_fault.pop(fault)
@@ -82,7 +92,7 @@ def take_back(state: ClusterState, fault: str) -> None:
 
 
 def store_objects(state: ClusterState, objects: Cluster) -> None:
-    """Let ``state.cluster`` have those of *objects* that have no columns, in place of any of the same name."""
+    """Add the *objects* that have no columns to ``state.cluster``, replacing any with the same name."""
     cluster, record = state.cluster, state.records.take(AppliedObjects)
     services = {service.key: service for service in cluster.services}
     for service in objects.services:
@@ -97,11 +107,11 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
         pod_security={**cluster.pod_security, **objects.pod_security},
         services=_merged(cluster.services, objects.services, key),
         disruption_budgets=_merged(cluster.disruption_budgets, objects.disruption_budgets, key),
-        autoscalers=_merged(cluster.autoscalers, objects.autoscalers, lambda a: (a.target[1], a.name)),
+        autoscalers=_merged(cluster.autoscalers, objects.autoscalers, lambda hpa: (hpa.target[1], hpa.name)),
         network_policies=_merged(cluster.network_policies, objects.network_policies, TITLE),
         priority_classes=_merged(cluster.priority_classes, objects.priority_classes, attrgetter("name")),
-        limit_ranges=_merged(cluster.limit_ranges, objects.limit_ranges, lambda o: (namespace_of(o), name_of(o))),
-        quotas=_merged(cluster.quotas, objects.quotas, lambda o: (namespace_of(o), name_of(o))),
+        limit_ranges=_merged(cluster.limit_ranges, objects.limit_ranges, lambda obj: (namespace_of(obj), name_of(obj))),
+        quotas=_merged(cluster.quotas, objects.quotas, lambda obj: (namespace_of(obj), name_of(obj))),
     )
 
 
@@ -110,7 +120,10 @@ def _merged(old: Iterable[Stored], new: Iterable[Stored], key: Callable[[Stored]
 
 
 def versions_of(state: ClusterState, service: Service) -> list[tuple[float, Service | None]]:
-    """What the EndpointSlices of *service* followed from when on; None before it was there."""
+    """Return each version of *service* with the time from which its EndpointSlices reflected it.
+
+    The version is None for the period before the Service was created.
+    """
     changes = [change for change in state.records.take(AppliedObjects).services if change.after.key == service.key]
     if not changes:
         return [(0.0, service)]
@@ -118,7 +131,10 @@ def versions_of(state: ClusterState, service: Service) -> list[tuple[float, Serv
 
 
 def spans_of(state: ClusterState, service: Service) -> list[tuple[float, float, Service]]:
-    """From when to when *service* was what; the first begins at 0, also for one that was added later."""
+    """Return (start, end, version) for each version of *service*, with times in seconds.
+
+    The first interval starts at 0 even if the Service was created later.
+    """
     versions = [(from_s, version) for from_s, version in versions_of(state, service) if version]
     times_s = [0.0, *(from_s for from_s, _ in versions[1:]), math.inf]
     spans = zip(pairwise(times_s), versions, strict=True)

@@ -1,4 +1,4 @@
-"""What HorizontalPodAutoscalers remember, and what they have decided: records of ``ClusterState.records``."""
+"""State records of the HPA controller: its recommendation history and its scaling decisions."""
 
 import math
 from dataclasses import dataclass, field
@@ -11,15 +11,16 @@ from gxsim.model.k8s.hpa import Metric
 if TYPE_CHECKING:
     from gxsim.kube.state import ClusterState
 
-# Why an autoscaler does not set what its metrics recommend.
+# Reasons why an HPA sets a different replica count from the one its metrics recommend.
 MAX_REPLICAS, MIN_REPLICAS, WINDOW, POLICY = "maxReplicas", "minReplicas", "stabilization", "policy"
 
 
 class Scaling(NamedTuple):
-    """A sync that changed the replicas of the workload *owner*, or from which on ``maxReplicas`` holds them.
+    """An HPA sync that changed the replica count of the workload ``owner`` or first hit ``maxReplicas``.
 
-    *value* is that of the *metric* that recommends most, in the unit of its target; *rate* that of the visits of the
-    workload. *reason* is that of the Event. *from_start* says that the first sync of the run recommended the same.
+    ``metric`` is the metric with the highest recommendation, and ``value`` is its value in the unit of its target.
+    ``rate`` is the workload's request rate per second. ``reason`` is the reason given in the Event. ``from_start`` is
+    True if every sync since the start of the run made the same recommendation.
     """
 
     time_s: float
@@ -38,10 +39,11 @@ class Scaling(NamedTuple):
 
 @dataclass(slots=True)
 class Autoscaled:
-    """What outlives the controllers' process.
+    """HPA data that survives a restart of kube-controller-manager.
 
-    By the row of a workload: its replicas when its autoscaler first saw it, and what the first sync recommended, as
-    long as all others did. ``were_ready`` are pods that have been ready at some time.
+    The dictionaries are keyed by the workload's owner row. ``first_replicas`` is the replica count when the HPA first
+    saw the workload. ``first_recommended`` is the first sync's recommendation, or None once a later sync differs.
+    ``were_ready`` holds the pods that have ever been Ready.
     """
 
     first_replicas: dict[int, int] = field(default_factory=dict)
@@ -52,17 +54,17 @@ class Autoscaled:
 
 @dataclass(slots=True)
 class SyncHistory:
-    """The syncs of one autoscaler, which come at ``phase_s`` and whole periods later.
+    """Recent syncs of one HPA, which occur at ``phase_s`` plus a multiple of the sync period.
 
-    A sync that would decide as the one before is left out; the next is the first from ``wake_s`` on. Each of
-    ``recommendations`` has the time of the last sync that gave it; the last one ``stands`` if those left out repeat it.
-    ``changes`` are times and the replicas that came (positive) or went then.
+    A sync that would repeat the previous decision is skipped; the next one simulated is the first at or after
+    ``wake_s``. ``recommendations`` holds (time last recommended, replicas). ``stands`` is True if the skipped syncs
+    repeat the last recommendation. ``changes`` holds (time, change in replicas).
     """
 
     phase_s: float
     wake_s: float
     synced_s: float = -math.inf
-    replicas: int = 0  # as the last sync left them
+    replicas: int = 0  # Replica count after the last sync.
     recommendations: list[tuple[float, int]] = field(default_factory=list)
     stands: bool = False
     changes: list[tuple[float, int]] = field(default_factory=list)
@@ -71,13 +73,13 @@ class SyncHistory:
 
 @dataclass(slots=True)
 class SyncHistories:
-    """The history of each autoscaler by ``namespace/name``; a new controller manager begins without any."""
+    """Sync history of each HPA by ``namespace/name``. It is lost when kube-controller-manager restarts."""
 
     process: ClassVar[str] = CONTROLLERS
     by_key: dict[str, SyncHistory] = field(default_factory=dict)
 
 
 def replica_changes(state: "ClusterState") -> list[Scaling | Resize]:
-    """What autoscalers and operators did to the replicas of workloads, in the order of time."""
+    """Return all replica count changes made by HPAs and operators, oldest first."""
     changes: list[Scaling | Resize] = [*state.records.take(Autoscaled).scalings, *state.records.take(Resized).resizes]
     return sorted(changes, key=lambda change: change.time_s)

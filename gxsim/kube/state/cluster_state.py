@@ -1,7 +1,8 @@
-"""The state of a cluster at one moment: columns, the few verbs that change them, and what must always hold.
+"""The state of a cluster at one instant, the methods that change it, and its invariants.
 
-What is true and what the control plane believes are different columns. True: ``node_down``, ``node_kubelet_down``,
-``pod_running``, ``pod_answering``, ``pod_stalled``. Believed (the API's objects): everything else.
+Ground truth and the control plane's view are separate columns. ``node_down``, ``node_kubelet_down``, ``pod_running``,
+``pod_answering`` and ``pod_stalled`` are ground truth. The other columns mirror the objects in the API server, which
+may be out of date.
 """
 
 import copy
@@ -48,12 +49,15 @@ from gxsim.util.rng import object_key, part_key
 
 
 class ClusterState(PodColumns):
-    """Struct of arrays: ``(nodes, resources)``, ``(nodes,)`` and ``(pods,)``; cpu in millicores, memory in bytes.
+    """Nodes and pods stored as a struct of arrays, with CPU in millicores and memory in bytes.
 
-    Rows are only appended; a replaced pod is a new row. Nothing but the verbs below assigns to a column.
-    ``journal`` lists bindings in order, so that caches can catch up; ``node_revision`` counts changes of node
-    properties. Claims and volumes are in ``storage``, and in ``records`` what components remember. A run goes on from a
-    copy as it would have gone on from here: whatever decides its future is in the state.
+    Columns have shape ``(nodes,)``, ``(nodes, resources)`` or ``(pods,)``. Rows are append-only, so a replacement pod
+    gets a new row. Change columns only through the methods below, which log each change so that caches can catch up:
+    ``journal`` lists bindings in order, and ``node_revision`` counts node changes. PVCs and PVs are in ``storage``, and
+    the private state of components is in ``records``.
+
+    Everything that determines the rest of a run is stored here, so a run continues identically from a copy. That lets
+    many runs share one initial state.
     """
 
     def __init__(self, cluster: Cluster):
@@ -65,25 +69,26 @@ class ClusterState(PodColumns):
         self.resources = (*RESOURCES, *extended_resources(cluster), *([ADDRESSES] if addresses else ()))
         self.resource_index = {name: i for i, name in enumerate(self.resources)}
         count = len(self.nodes)
-        # Column by column in memory: the scheduler's arithmetic runs over the nodes, three times faster that way
-        # (benchmarks/test_placement.py, every pod a different size).
+        # Column-major order makes the scheduler's per-node arithmetic three times faster (benchmarks/test_placement.py,
+        # with every pod a different size).
         self.allocatable = np.zeros((count, len(self.resources)), np.int64, order="F")
         for i, node in enumerate(self.nodes):
             self.allocatable[i] = self.vector({ADDRESSES: addresses.get(node.name, UNLIMITED), **node.allocatable})
         self.requested = np.zeros_like(self.allocatable)
-        self.scored_requested = np.zeros((count, 2), np.int64, order="F")  # cpu, memory as LeastAllocated counts them
+        # CPU and memory as LeastAllocated counts them.
+        self.scored_requested = np.zeros((count, 2), np.int64, order="F")
         self.node_draw_key = np.array([object_key(n.uid, "Node", n.name) for n in self.nodes], np.uint64)
         self.unschedulable = np.array([n.unschedulable for n in self.nodes], bool)
         self.node_exists = np.ones(count, bool)
         self.node_ready = np.array([CONDITIONS.index(n.condition) for n in self.nodes], np.int8)
-        # What the kubelet says of its node while it lives: NOT_READY where the input says that it does.
+        # The condition that each kubelet reports while it runs. It is NOT_READY only if the input says so.
         self.node_reports = np.where(self.node_ready == NOT_READY, NOT_READY, READY).astype(np.int8)
-        self.node_down = np.zeros(count, np.int32)  # open faults that stop the host or cut it off
-        self.node_kubelet_down = np.zeros(count, np.int32)  # open faults that stop the kubelet only
+        self.node_down = np.zeros(count, np.int32)  # Number of active faults that stop or isolate the host.
+        self.node_kubelet_down = np.zeros(count, np.int32)  # Number of active faults that stop only the kubelet.
         self.taints: list[tuple[Taint, ...]] = [node.taints for node in self.nodes]
-        self.taint_times_s: dict[tuple[int, str, str], float] = {}  # node, key, effect: since when
+        self.taint_times_s: dict[tuple[int, str, str], float] = {}  # (node, key, effect) -> time the taint was added
         self.node_revision = self.label_revision = 0
-        self.node_restrictions = 0  # the revisions of nodes that are a new taint or a cordon
+        self.node_restrictions = 0  # Number of node revisions that added a taint or a cordon.
 
         self._templates = Templates(len(self.resources))
         self.pod_names: list[str] = []
@@ -94,22 +99,22 @@ class ClusterState(PodColumns):
 
         self.owners: list[Owner] = []
         self.owner_draw_key: list[int] = []
-        self._made: dict[tuple[int, int], int] = {}  # pods made so far by owner and ordinal
+        self._made: dict[tuple[int, int], int] = {}  # (owner, ordinal) -> index of the last pod created
         self.storage = Storage(cluster.claims, cluster.volumes)
         self.degradations = Degradations(count)
         self.records = Records()
         self.journal: list[Binding] = []
-        self.touched: list[int] = []  # rows of pods and
-        self.revised: list[int] = []  # of owners as verbs changed them, for those who follow along
-        self.revised_nodes: list[int] = []  # of nodes, one for each ``node_revision``
-        self.published: list[int] = []  # rows of pods whose endpoint changed
+        self.touched: list[int] = []  # Change log of pod rows.
+        self.revised: list[int] = []  # Change log of owner rows.
+        self.revised_nodes: list[int] = []  # Change log of node rows, one entry per ``node_revision``.
+        self.published: list[int] = []  # Change log of pods whose endpoint state changed.
         self.events: list[Event] = []
-        self.last_event: Event | None = None  # as it was emitted
-        self.notes: list[Note] = []  # what was assumed, left out or is unknown about this state
-        self._tries: dict[tuple, int] = {}  # what a failed try says: its row in ``events``
+        self.last_event: Event | None = None  # As emitted, before aggregation with its repeats.
+        self.notes: list[Note] = []  # Assumptions, omissions and unknowns about this state.
+        self._tries: dict[tuple, int] = {}  # Identity of a repeating Event -> its index in ``events``
 
     def vector(self, amounts: Mapping[str, int]) -> NDArray[np.int64]:
-        """*amounts* by resource name as a (resources,) row; names no node or pod uses are left out."""
+        """Convert resource quantities by name to a (resources,) array, ignoring resources that no node or pod uses."""
         row = np.zeros(len(self.resources), np.int64)
         for name, amount in amounts.items():
             if name in self.resource_index:
@@ -117,31 +122,35 @@ class ClusterState(PodColumns):
         return row
 
     def requests_of(self, template: PodTemplate, amounts: Mapping[str, int] | None = None) -> NDArray[np.int64]:
-        """What a pod takes of a node as a (resources,) row: its requests, or *amounts*, its place and its address."""
-        own = {"pods": 1, ADDRESSES: int(not template.host_network)}
-        return self.vector({**(template.requests if amounts is None else amounts), **own})
+        """Return the node resources that a pod of *template* consumes, as a (resources,) array.
+
+        This includes one pod slot and, unless the pod uses the host network, one IP address. *amounts* overrides the
+        template's requests.
+        """
+        implicit = {"pods": 1, ADDRESSES: int(not template.host_network)}
+        return self.vector({**(template.requests if amounts is None else amounts), **implicit})
 
     def template(self, template: PodTemplate) -> int:
-        """The index of *template*, which is taken in when it is new."""
+        """Return the row of *template*, registering it if it is new."""
         return self._templates.index(template, self.requests_of)
 
     @property
     def templates(self) -> list[PodTemplate]:
-        """Every pod template of the run; a pod's is ``templates[pod_template[pod]]``."""
+        """The registered pod templates. A pod's template is ``templates[pod_template[pod]]``."""
         return self._templates.nouns
 
     def templates_in(self, namespace: str) -> Sequence[int]:
-        """Rows of the templates of *namespace*."""
+        """Return the rows of the pod templates in *namespace*."""
         return self._templates.in_namespace.get(namespace, ())
 
     @property
     def template_requests(self) -> NDArray[np.int64]:
-        """(templates, resources) effective requests; every pod requests one of ``pods``."""
+        """Effective requests with shape (templates, resources), including one ``pods`` slot each."""
         return self._templates.requests[: len(self.templates)]
 
     @property
     def template_scored(self) -> NDArray[np.int64]:
-        """(templates, 2) cpu and memory as LeastAllocated counts them."""
+        """CPU and memory requests as LeastAllocated counts them, with shape (templates, 2)."""
         return self._templates.scored[: len(self.templates)]
 
     # ---- pods
@@ -156,7 +165,10 @@ class ClusterState(PodColumns):
         ordinal: int = -1,
         draw_key: int | None = None,
     ) -> int:
-        """A new pod, bound nowhere; returns its row. *draw_key* is that of a pod of the input, None of a new one."""
+        """Create an unscheduled pod, bypassing admission, and return its row.
+
+        *draw_key* identifies the pod in random streams. Pass it for pods from the input; it is derived for new pods.
+        """
         pod = self._add_rows([name])
         self.pod_template[pod] = self.template(template.of_pod(name))
         self.pod_owner[pod] = owner
@@ -168,20 +180,24 @@ class ClusterState(PodColumns):
         return pod
 
     def create_like(self, other: "ClusterState", pods: NDArray[np.intp], templates: Sequence[int]) -> None:
-        """``create`` and ``bind`` at once: new pods with the names, owners and nodes of the *pods* of *other*.
+        """Create and bind pods with the same names, owners and nodes as *pods* in the state *other*.
 
-        Both states have the same owners and nodes in the same rows; *templates* are rows of this one.
+        Both states must have the same owners and nodes in the same rows. *templates* holds each pod's template row in
+        this state.
         """
         first = self._add_rows([other.pod_names[pod] for pod in pods.tolist()])
         for name in ("pod_owner", "pod_ordinal", "pod_node", "pod_draw_key"):
             getattr(self, name)[first:] = other._columns[name][pods]
         self.pod_template[first:], self.pod_exists[first:], self.pod_created_s[first:] = templates, True, 0.0
-        made = Counter(zip(self.pod_owner[first:].tolist(), self.pod_ordinal[first:].tolist(), strict=True))
-        self._made |= {key: self._made.get(key, -1) + count for key, count in made.items() if key[0] != NO_OWNER}
+        created = Counter(zip(self.pod_owner[first:].tolist(), self.pod_ordinal[first:].tolist(), strict=True))
+        self._made |= {key: self._made.get(key, -1) + count for key, count in created.items() if key[0] != NO_OWNER}
         self._take_in(first)
 
     def create_ready(self, names: Sequence[str], pods: Sequence[ReadyPod]) -> None:
-        """``create``, ``bind``, ``start`` and ``mark_pod_ready`` at once, for *pods* with these *names*."""
+        """Create bound, running, Ready pods in bulk.
+
+        This equals ``create``, ``bind``, ``start`` and ``mark_pod_ready``.
+        """
         first = self._add_rows(names)
         for name, values in zip(ReadyPod._fields, zip(*pods, strict=True), strict=False):
             getattr(self, name)[first:] = np.array(values, self._columns[name].dtype)
@@ -192,7 +208,7 @@ class ClusterState(PodColumns):
         self._take_in(first)
 
     def _add_rows(self, names: Sequence[str]) -> int:
-        """Blank rows for pods with these *names*; returns the first."""
+        """Append a blank pod row for each name and return the first new row."""
         first, end = len(self.pod_names), len(self.pod_names) + len(names)
         if end > len(self._columns["pod_node"]):
             self._columns = with_room(self._columns, first, 2 * end)
@@ -202,7 +218,7 @@ class ClusterState(PodColumns):
         return first
 
     def _take_in(self, first: int) -> None:
-        """Let the new pods from the row *first* on take the resources of their nodes, and note them in the logs."""
+        """Charge the pods from row *first* onward to their nodes, and add them to the change logs."""
         bound = first + np.flatnonzero(self.pod_node[first:] != PENDING)
         nodes = self.pod_node[bound]
         np.add.at(self.requested, nodes, self._templates.requests[self.pod_template[bound]])
@@ -211,23 +227,29 @@ class ClusterState(PodColumns):
         self.touched += range(first, len(self.pod_names))
 
     def uid_of_input(self, pod: int) -> str:
-        """The ``metadata.uid`` that *pod* has in the input; empty for one that a run made."""
+        """Return the pod's ``metadata.uid`` from the input, or an empty string if the simulation created it."""
         return self.cluster.pods[pod].uid if pod < len(self.cluster.pods) else ""
 
     def pods_made(self, owner: int, ordinal: int = -1) -> int:
-        """How many pods *owner* has had so far for *ordinal* (of a DaemonSet: for that node), as new ones count."""
+        """Return how many pods the simulation has created for *owner* and *ordinal*.
+
+        A DaemonSet's ordinal is the node row.
+        """
         return self._made.get((owner, ordinal), -1) + 1
 
     def _next_draw_key(self, name: str, template: PodTemplate, owner: int, ordinal: int) -> int:
-        """The key of the next pod that *owner* makes for *ordinal*, or of one without an owner, by its name."""
+        """Return the random stream key of the next pod of *owner* and *ordinal*. A bare pod is keyed by its name."""
         if owner == NO_OWNER:
             return object_key("", "Pod", template.namespace, name)
         number = self._made[owner, ordinal] = self._made.get((owner, ordinal), -1) + 1
-        of_node = self.owners[owner].kind == "DaemonSet" and 0 <= ordinal < len(self.nodes)  # rows are no keys
-        return part_key(self.owner_draw_key[owner], int(self.node_draw_key[ordinal]) if of_node else ordinal, number)
+        # Node rows depend on the input order, so DaemonSet pods use the node's key instead.
+        is_per_node = self.owners[owner].kind == "DaemonSet" and 0 <= ordinal < len(self.nodes)
+        return part_key(
+            self.owner_draw_key[owner], int(self.node_draw_key[ordinal]) if is_per_node else ordinal, number
+        )
 
     def bind(self, pod: int, node: int) -> None:
-        """Give *pod* to *node*, whose resources it takes from now on."""
+        """Bind *pod* to *node* and charge its requests to the node."""
         self._changing(
             pod, self.pod_node[pod] == PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "is already bound or finished"
         )
@@ -240,7 +262,7 @@ class ClusterState(PodColumns):
         self.journal.append(Binding(pod, node, 1))
 
     def bind_all(self, pods: list[int], nodes: list[int]) -> None:
-        """``bind`` for each of *pods*, which differ, and its node."""
+        """Bind each of the distinct *pods* to the corresponding entry of *nodes*."""
         rows, node_rows = np.array(pods), np.array(nodes)
         waiting = self.pod_exists[rows] & (self.pod_node[rows] == PENDING) & (self.pod_phase[rows] <= PHASE_RUNNING)
         if not (waiting & self.node_exists[node_rows]).all():
@@ -254,7 +276,10 @@ class ClusterState(PodColumns):
         self.journal += [Binding(pod, node, 1) for pod, node in zip(pods, nodes, strict=True)]
 
     def start(self, pod: int, now: float, *, answering: bool = True) -> None:
-        """The containers of *pod* run, and the kubelet has said so; they answer already, or from ``answer`` on."""
+        """Mark the pod's containers as running and its phase as Running.
+
+        If *answering* is False, the application does not serve requests until it has finished starting up.
+        """
         self._changing(pod, self.pod_node[pod] != PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "cannot start")
         self.pod_running[pod] = True
         self.pod_phase[pod] = PHASE_RUNNING
@@ -262,49 +287,49 @@ class ClusterState(PodColumns):
         self.pod_answering[pod] = answering
 
     def answer(self, pod: int) -> None:
-        """The application in the containers of *pod* has started up."""
+        """Mark the pod's application as started up and able to serve requests."""
         self._changing(pod, bool(self.pod_running[pod]), "is not running")
         self.pod_answering[pod] = True
 
     def crash(self, pod: int, exit_code: int = EXIT_ERROR) -> None:
-        """The containers of *pod* are dead; the control plane does not know it yet."""
+        """Stop the pod's containers with *exit_code*, without updating its status in the API server."""
         self._changing(pod, True, "")
         self.pod_running[pod] = False
         self.details.pod_exit_code[pod] = exit_code
 
     def restart(self, pod: int) -> None:
-        """Count a restart of the containers of *pod*; they run again from ``start``."""
+        """Stop the pod's containers and increment its restart count. Call ``start`` to run them again."""
         self._changing(pod, True, "")
         self.pod_running[pod] = False
         self.pod_restarts[pod] += 1
 
     def loop(self, pod: int, after_s: float) -> None:
-        """From now on the containers of *pod* end *after_s* after each start; inf: they run on."""
+        """Make the pod's containers crash *after_s* seconds after each start. Pass inf to end the crash loop."""
         self._changing(pod, True, "")
         self.details.pod_crashes_after_s[pod] = after_s
 
     def count_exits(self, pod: int, exits: int, exited_s: float) -> None:
-        """The containers of *pod* ended *exits* times in a row, last at *exited_s*; CrashLoopBackOff goes by it."""
+        """Set the number of consecutive container exits and the time of the last one, which drive CrashLoopBackOff."""
         self._changing(pod, True, "")
         self.details.pod_exits[pod], self.details.pod_exited_s[pod] = exits, exited_s
 
     def stall(self, pod: int, *, broken: bool = False) -> None:
-        """*pod* stops answering while its containers run (a counter: faults may overlap).
+        """Make *pod* stop responding while its containers keep running.
 
-        A restart of its containers ends that, unless the pod is *broken*.
+        Stalls are counted because faults can overlap. A container restart clears a stall unless it is *broken*.
         """
         self._changing(pod, True, "")
         self.pod_stalled[pod] += 1
         self.details.pod_broken[pod] += broken
 
     def unstall(self, pod: int, *, broken: bool = False) -> None:
-        """End one stall of *pod*; one that a restart has ended already leaves the others as they are."""
+        """End one stall of *pod*. If a restart has already cleared it, the stalls marked *broken* remain."""
         self.details.pod_broken[pod] -= broken
         self.pod_stalled[pod] = max(self.details.pod_broken[pod], self.pod_stalled[pod] - 1)
         self.touched.append(pod)
 
     def lack(self, pod: int, unmet: Unmet, now: float) -> bool:
-        """From now on *pod* lacks what *unmet* says, and nothing else; returns whether that is a change."""
+        """Set the effects of the pod's failed dependencies to *unmet*, and return True if they changed."""
         details = self.details
         before = Unmet(
             int(details.pod_waits[pod]), details.pod_unready_s[pod] < np.inf, details.pod_unalive_s[pod] < np.inf
@@ -320,7 +345,7 @@ class ClusterState(PodColumns):
         return True
 
     def publish(self, pod: int, endpoint: int) -> None:
-        """Set what the EndpointSlices say of *pod*: one of ``ENDPOINTS``."""
+        """Set the pod's state in EndpointSlices to *endpoint*, an index into ``ENDPOINTS``."""
         self.pod_endpoint[pod] = endpoint
         self.published.append(pod)
 
@@ -332,13 +357,16 @@ class ClusterState(PodColumns):
             self.pod_ready_since_s[pod] = now
 
     def mark_pod_not_ready(self, pod: int) -> None:
-        """Clear the pod's Ready condition; its phase stays."""
+        """Clear the pod's Ready condition without changing its phase."""
         self._changing(pod, True, "")
         self.pod_ready[pod] = False
         self.pod_ready_since_s[pod] = np.nan
 
     def terminate(self, pod: int, now: float, grace_s: float | None = None) -> None:
-        """Set the deletion timestamp; the object stays until ``delete``. A shorter grace period may follow."""
+        """Set the pod's deletion timestamp. The object remains until ``delete``.
+
+        *grace_s* defaults to the pod's termination grace period. A later call can only shorten it.
+        """
         self._changing(pod, True, "")
         if grace_s is None:
             grace_s = self.templates[self.pod_template[pod]].termination_grace_period_s
@@ -352,32 +380,32 @@ class ClusterState(PodColumns):
             self.journal.append(Binding(pod, int(self.pod_node[pod]), 0))
 
     def disrupt(self, pod: int) -> None:
-        """Give *pod* the condition DisruptionTarget: it ends for a reason that is not its own."""
+        """Add the DisruptionTarget condition, which marks a pod as evicted or preempted rather than failed."""
         if not self.details.pod_disrupted[pod]:
             self._changing(pod, True, "")
             self.details.pod_disrupted[pod] = True
 
     def release(self, pod: int, now: float) -> None:
-        """Delete *pod* without a grace period while a finalizer keeps it; the object stays until ``delete``."""
+        """Terminate *pod* with no grace period, leaving only a finalizer to keep the object until ``delete``."""
         self.terminate(pod, now, 0.0)
         self.details.pod_released[pod] = True
 
     def report_exit(self, pod: int, exit_code: int, finished_s: float) -> None:
-        """Let the status of *pod* say when and how its containers ended for good."""
+        """Record the final exit code and finish time of the pod's containers in its status."""
         self._changing(pod, True, "")
         self.details.pod_exit_code[pod], self.details.pod_finished_s[pod] = exit_code, finished_s
 
     def finish(self, pod: int, phase: int) -> None:
-        """The containers have ended for good (``PHASE_SUCCEEDED`` or ``PHASE_FAILED``); the resources are free."""
+        """Move *pod* to the terminal *phase* (``PHASE_SUCCEEDED`` or ``PHASE_FAILED``) and free its node resources."""
         self._changing(pod, self.pod_phase[pod] <= PHASE_RUNNING, "is already finished")
         self._release(pod)
         self.pod_phase[pod] = phase
         self.pod_running[pod] = self.pod_ready[pod] = False
 
     def delete(self, pod: int, *, keep_claims: bool = False) -> None:
-        """Remove the object; the row stays, so that a row number means one pod for the whole run.
+        """Delete the pod object. Its row is never reused.
 
-        The claims of its ephemeral volumes go with it, unless *keep_claims*.
+        The PVCs of its ephemeral volumes are deleted too, unless *keep_claims* is set.
         """
         self._changing(pod, True, "")
         if self.pod_phase[pod] <= PHASE_RUNNING:
@@ -395,58 +423,58 @@ class ClusterState(PodColumns):
 
     @property
     def pod_active(self) -> NDArray[np.bool_]:
-        """(pods,) True for objects that exist, are not over and are not being deleted."""
+        """A (pods,) mask of the pods that exist and are neither finished nor terminating."""
         return self.pod_exists & ~self.pod_terminating & (self.pod_phase <= PHASE_RUNNING)
 
     def pending_pods(self) -> list[int]:
-        """The rows of the active pods that wait for a node."""
+        """Return the rows of the active pods that are not bound to a node."""
         return np.flatnonzero(self.pod_active & (self.pod_node == PENDING)).tolist()
 
     @property
     def pod_serving(self) -> NDArray[np.bool_]:
-        """(pods,) True where the containers truly run, have started up and answer, and their node is reachable."""
+        """A (pods,) mask of the pods that are actually running, responsive and reachable."""
         return self.are_serving(slice(None))
 
     def are_serving(self, pods: NDArray[np.intp] | slice) -> NDArray[np.bool_]:
-        """The same of the rows *pods*."""
+        """Return a mask of which of *pods* are actually running, responsive and reachable."""
         serving = self.pod_running[pods] & self.pod_answering[pods] & (self.pod_stalled[pods] == 0)
-        serving[serving] = self.node_down[self.pod_node[pods][serving]] == 0  # what runs has a node
+        serving[serving] = self.node_down[self.pod_node[pods][serving]] == 0  # Running pods are always bound.
         severed = self.degradations.severed
         return serving & ~np.isin(np.arange(len(self.pod_names))[pods], severed) if severed else serving
 
     # ---- nodes
 
     def fail(self, node: int) -> None:
-        """One more fault stops *node* or cuts it off."""
+        """Start a fault that stops or isolates *node*. Overlapping faults are counted."""
         self.node_down[node] += 1
 
     def repair(self, node: int) -> None:
-        """One fault of *node* is over."""
+        """End one fault of *node*. The node is up again when no fault remains."""
         if self.node_down[node] < 1:
             raise InvariantError(f"node {self.nodes[node].name} was repaired but was not down")
         self.node_down[node] -= 1
 
     def stop_kubelet(self, node: int) -> None:
-        """One more fault stops the kubelet of *node*; its containers run on."""
+        """Start a fault that stops the kubelet on *node* but leaves its containers running."""
         self.node_kubelet_down[node] += 1
 
     def start_kubelet(self, node: int) -> None:
-        """One fault of the kubelet of *node* is over."""
+        """End one kubelet fault on *node*. The kubelet runs again when no fault remains."""
         if self.node_kubelet_down[node] < 1:
             raise InvariantError(f"the kubelet on {self.nodes[node].name} was started but was not down")
         self.node_kubelet_down[node] -= 1
 
     @property
     def node_heartbeats(self) -> NDArray[np.bool_]:
-        """(nodes,) True where the kubelet lives and its heartbeats reach the API server's network."""
+        """A (nodes,) mask of the nodes whose kubelet is running and can reach the API server's network."""
         return (self.node_down == 0) & (self.node_kubelet_down == 0) & self.node_exists & ~self.degradations.silent
 
     def mark_ready(self, node: int, condition: int) -> None:
-        """Set what the control plane believes: ``READY``, ``NOT_READY`` or ``UNKNOWN``."""
+        """Set the node's Ready condition in the API server to ``READY``, ``NOT_READY`` or ``UNKNOWN``."""
         self.node_ready[node] = condition
 
     def report_ready(self, node: int, condition: int) -> None:
-        """Let the kubelet of *node* say from its next status on that it is ``READY``, or ``NOT_READY``."""
+        """Set the condition (``READY`` or ``NOT_READY``) that the kubelet posts from its next status update on."""
         self.node_reports[node] = condition
 
     def cordon(self, node: int) -> None:
@@ -459,7 +487,7 @@ class ClusterState(PodColumns):
         self._revise_node(node)
 
     def taint(self, node: int, taint: Taint, now: float = 0.0) -> None:
-        """Put *taint* on *node*, since *now*, in place of one with the same key and effect."""
+        """Add *taint* to *node* at time *now*, replacing any taint with the same key and effect."""
         self.untaint(node, taint.key, taint.effect)
         self.taint_times_s[node, taint.key, taint.effect] = now
         self.taints[node] = (*self.taints[node], taint)
@@ -475,23 +503,23 @@ class ClusterState(PodColumns):
             self._revise_node(node)
 
     def tainted_s(self, node: int, taint: Taint) -> float:
-        """Since when *node* has *taint*; 0 for one of the input without a time."""
+        """Return when *taint* was added to *node*, or 0 if the input gives no time."""
         return self.taint_times_s.get((node, taint.key, taint.effect), 0.0)
 
     def relabel(self, node: int, labels: Mapping[str, str]) -> None:
-        """Give *node* these labels."""
+        """Replace all labels of *node*."""
         self.nodes[node] = dataclasses.replace(self.nodes[node], labels=labels)
         self.node_lookup = NodeLookup(self.nodes)
         self.label_revision += 1
         self._revise_node(node)
 
     def remove_node(self, node: int) -> None:
-        """Delete the Node object; its pods stay until pod GC finds them."""
+        """Delete the Node object. Its pods remain until pod GC collects them."""
         self.node_exists[node] = False
         self._revise_node(node)
 
     def restore_node(self, node: int) -> None:
-        """Register a deleted Node object again, with the taints it was given in the input and without a cordon."""
+        """Register a deleted Node object again, uncordoned and with the taints it had in the input."""
         self.uncordon(node)
         self.node_exists[node] = True
         self.taints[node] = self.nodes[node].taints
@@ -500,22 +528,23 @@ class ClusterState(PodColumns):
     # ---- links, disks, processors, clocks
 
     def degrade(self, degradation: Degradation) -> None:
-        """A fault begins that slows its targets, or their links, down."""
+        """Start a network, disk, CPU or clock degradation."""
         self.degradations.begin(degradation)
         self.touched.extend(degradation.near.pods)
 
     def recover(self, fault: str, near: Ends, now: float) -> Degradation:
-        """The oldest such *fault* at *near* is over; returns it."""
+        """End the oldest active degradation that *fault* caused at *near*, and return it."""
         self.touched.extend(near.pods)
         return self.degradations.end(fault, near, now)
 
     # ---- owners, events
 
     def own(self, owner: Owner) -> int:
-        """Take in a controller object; returns its index."""
+        """Add a controller object, such as a Deployment or ReplicaSet, and return its owner row."""
         self.owners.append(owner)
-        same = (owner.workload.kind, owner.workload.name) == (owner.kind, owner.name)  # not the Deployment of a set
-        uid = owner.workload.uid if same else ""
+        # False for the ReplicaSet of a Deployment.
+        is_workload = (owner.workload.kind, owner.workload.name) == (owner.kind, owner.name)
+        uid = owner.workload.uid if is_workload else ""
         self.owner_draw_key.append(object_key(uid, owner.kind, owner.namespace, owner.name))
         self.revised.append(len(self.owners) - 1)
         return len(self.owners) - 1
@@ -526,7 +555,7 @@ class ClusterState(PodColumns):
         self.revised.append(owner)
 
     def roll(self, owner: int, template: PodTemplate) -> None:
-        """Give *owner* another pod template, as a new revision."""
+        """Replace the pod template of *owner*, creating a new revision."""
         controller = self.owners[owner]
         controller.current_template = controller.current_template or controller.template
         controller.template = template
@@ -534,7 +563,7 @@ class ClusterState(PodColumns):
         self.revised.append(owner)
 
     def apply(self, owner: int, workload: Workload) -> None:
-        """Let the controller object *owner* be as *workload* says; another template is a new revision."""
+        """Update *owner* to match *workload*. A changed pod template creates a new revision."""
         controller = self.owners[owner]
         controller.workload = workload
         if controller.template != workload.template:
@@ -542,40 +571,40 @@ class ClusterState(PodColumns):
         self.scale(owner, workload.replicas)
 
     def revise(self, owner: int) -> None:
-        """Let those who follow *owner* know that its status has changed."""
+        """Log a status change of *owner* so that controllers sync it."""
         self.revised.append(owner)
 
     def disown(self, owner: int) -> None:
-        """Remove a controller object; its pods are left to its controller."""
+        """Mark a controller object as deleted. Its controller then deletes its pods."""
         self.owners[owner].deleted = True
         self.revised.append(owner)
 
     def emit(self, event: Event) -> None:
-        """Record an Event for users; nothing is ever decided on one. Equal ones of failed tries are counted."""
+        """Record an Event, aggregating identical Events from retries. Events never influence the simulation."""
         record(self.events, self._tries, event)
         self.last_event = event
 
     def copy(self, *, same_owners: bool = False) -> "ClusterState":
-        """An independent state with the same rows, for trying something out; nouns are shared.
+        """Return an independent copy with the same rows. Immutable objects are shared.
 
-        With *same_owners* the owners are shared, too: for a trial that may add some, and changes none.
+        With *same_owners*, the Owner objects are shared too. The caller may then add owners but must not modify any.
         """
-        twin = copy.copy(self)
+        clone = copy.copy(self)
         for name, value in vars(self).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
-                setattr(twin, name, copy.copy(value))  # an array keeps its order in memory
+                setattr(clone, name, copy.copy(value))  # copy.copy preserves an array's memory order.
         if not same_owners:
-            twin.owners = [owner.copy() for owner in self.owners]
-        twin._templates = self._templates.copy()
-        twin.storage, twin.degradations = self.storage.copy(), self.degradations.copy()
-        twin.records = self.records.copy()
-        twin._columns = {name: column.copy() for name, column in self._columns.items()}
-        twin.details = twin._details()
-        twin._show(len(self.pod_names))
-        return twin
+            clone.owners = [owner.copy() for owner in self.owners]
+        clone._templates = self._templates.copy()
+        clone.storage, clone.degradations = self.storage.copy(), self.degradations.copy()
+        clone.records = self.records.copy()
+        clone._columns = {name: column.copy() for name, column in self._columns.items()}
+        clone.details = clone._details()
+        clone._show(len(self.pod_names))
+        return clone
 
     def check(self) -> None:
-        """Raise InvariantError unless the columns agree with one another."""
+        """Raise InvariantError if the columns are inconsistent."""
         bound = self.pod_exists & (self.pod_node != PENDING) & (self.pod_phase <= PHASE_RUNNING)
         rows = self.pod_template[bound]
         for name, column, per_template in (
@@ -593,16 +622,19 @@ class ClusterState(PodColumns):
         if (self.node_down < 0).any() or (self.node_kubelet_down < 0).any():
             raise InvariantError("a node has a negative count of faults")
 
-    def _never(self, wrong: NDArray[np.bool_], what: str) -> None:
-        if wrong.any():
-            raise InvariantError(f"pod {self.pod_key(int(np.flatnonzero(wrong)[0]))} {what}")
+    def _never(self, violating: NDArray[np.bool_], problem: str) -> None:
+        if violating.any():
+            raise InvariantError(f"pod {self.pod_key(int(np.flatnonzero(violating)[0]))} {problem}")
 
     def pod_key(self, pod: int) -> str:
-        """``namespace/name`` of a pod, as texts name it."""
+        """Return the pod's ``namespace/name``."""
         return f"{self.templates[self.pod_template[pod]].namespace}/{self.pod_names[pod]}"
 
     def _changing(self, pod: int, allowed: bool, problem: str) -> None:
-        """Refuse what is not allowed; otherwise note that the row changes."""
+        """Log a change to *pod*.
+
+        Raise InvariantError with *problem* if the pod is deleted or the change is not *allowed*.
+        """
         if not self.pod_exists[pod]:
             raise InvariantError(f"pod {self.pod_key(pod)} no longer exists")
         if not allowed:
@@ -623,19 +655,19 @@ class ClusterState(PodColumns):
         self.journal.append(Binding(pod, node, -1))
 
     def _show(self, count: int) -> None:
-        """Let the attribute of each column in ``POD_COLUMNS`` be its first *count* rows."""
+        """Point each ``POD_COLUMNS`` attribute at the first *count* rows of its backing array."""
         for name in POD_COLUMNS:
             setattr(self, name, self._columns[name][:count])
 
     def _details(self) -> DetailColumns:
-        """The other columns, with room for more pods: what changes with each new pod would cost too much."""
+        """Return the detail columns at full capacity, because re-slicing them for every new pod would be too slow."""
         details = DetailColumns()
         for name in DETAIL_COLUMNS:
             setattr(details, name, self._columns[name])
         return details
 
     def __getattr__(self, name: str) -> NDArray:
-        """A column of ``DETAIL_COLUMNS`` (pods,); ``details`` has them for those who read single pods."""
+        """Return a ``DETAIL_COLUMNS`` column with shape (pods,). ``details`` is faster for reading single pods."""
         if name not in DETAIL_COLUMNS:
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
         return self._columns[name][: len(self.pod_names)]

@@ -1,4 +1,4 @@
-"""What the state is made of: codes, the declared pod columns, and the small records beside them."""
+"""Column declarations, integer codes and small record types used by ClusterState."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -13,31 +13,31 @@ from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.names import NamespacedName
 from gxsim.model.k8s.pod import PodTemplate
 
-PENDING = -1  # pod_node of a pod that is bound nowhere
+PENDING = -1  # Value of pod_node for an unscheduled pod.
 NO_OWNER = -1
-LONG_AGO_S = -86_400.0  # when everything that has no time of its own was started
+LONG_AGO_S = -86_400.0  # Start time of objects whose real start time is unknown.
 
 PHASES = ("Pending", "Running", "Succeeded", "Failed")
 PHASE_PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, PHASE_FAILED = range(4)
 
-CONDITIONS = ("Unknown", "False", "True")  # of a node's Ready condition
+CONDITIONS = ("Unknown", "False", "True")  # Values of a node's Ready condition.
 UNKNOWN, NOT_READY, READY = range(3)
 
-CPU, MEMORY, STORAGE, PODS = range(4)  # the first resources; extended ones follow in name order
+CPU, MEMORY, STORAGE, PODS = range(4)  # Extended resources follow these, sorted by name.
 RESOURCES = ("cpu", "memory", "ephemeral-storage", "pods")
 
-# What the EndpointSlices say of a pod: the pair ready/serving, and whether it is terminating.
+# A pod's state in EndpointSlices, combining the ready, serving and terminating conditions.
 ENDPOINTS = ("absent", "notReady", "ready", "notReady terminating", "notReady serving terminating")
 NO_ENDPOINT, ENDPOINT_NOT_READY, ENDPOINT_READY, ENDPOINT_TERMINATING, ENDPOINT_SERVING = range(5)
 
-# Why a pod is on its node at t = 0; those of a run are made later.
+# How a pod got its node at t = 0. ORIGIN_RUN marks pods created later.
 ORIGINS = ("made in the run", "where it runs now", "given placement", "placed by gxsim")
 ORIGIN_RUN, ORIGIN_SNAPSHOT, ORIGIN_PLACEMENT, ORIGIN_SCHEDULER = range(4)
 
-# Where a pod waits for what it needs: init containers run at its first start and after a reboot only.
+# When a pod blocks on its dependencies. Init containers run only at the first start and after a reboot.
 NO_WAIT, IN_INIT_CONTAINER, AT_EACH_START = range(3)
 
-# Exit codes of containers: any error, 128 + SIGKILL, 128 + SIGTERM, and what containerd reports after a reboot.
+# Container exit codes: generic error, 128 + SIGKILL, 128 + SIGTERM, and containerd's code after a reboot.
 EXIT_ERROR, EXIT_KILLED, EXIT_TERMINATED, EXIT_UNKNOWN = 1, 137, 143, 255
 
 POD_COLUMNS: dict[str, tuple[type, object]] = {
@@ -59,42 +59,42 @@ POD_COLUMNS: dict[str, tuple[type, object]] = {
     "pod_deleted_s": (np.float64, np.nan),
     "pod_grace_s": (np.float64, np.nan),
     "pod_endpoint": (np.int8, NO_ENDPOINT),
-    "pod_draw_key": (np.uint64, 0),  # what keyed draws know the pod by
+    "pod_draw_key": (np.uint64, 0),  # Identifies the pod in random streams.
 }
 
-# Columns that few read. What the kubelet of the pod's node knows of its containers comes first: it goes on from here,
-# whether a run or a snapshot filled it.
+# Rarely read columns. The first ones are the kubelet's view of the pod's containers. The kubelet resumes from them,
+# whether they were filled by a run or from a snapshot.
 DETAIL_COLUMNS: dict[str, tuple[type, object]] = {
-    "pod_seen_s": (np.float64, np.nan),  # since when it knows the pod
+    "pod_seen_s": (np.float64, np.nan),  # When the kubelet first saw the pod.
     "pod_seen_running": (np.bool_, False),
     "pod_seen_ready": (np.bool_, False),
-    "pod_exits": (np.int32, 0),  # in a row, for CrashLoopBackOff
-    "pod_exited_s": (np.float64, np.nan),  # the last exit
-    "pod_exit_code": (np.int32, EXIT_ERROR),  # of the last exit
-    "pod_finished_s": (np.float64, np.nan),  # when containers ended for good, once the API has that and their code
-    "pod_disrupted": (np.bool_, False),  # has the condition DisruptionTarget
-    "pod_released": (np.bool_, False),  # nothing but a finalizer keeps the object
-    "pod_crashes_after_s": (np.float64, np.inf),  # the containers end so long after each start
-    "pod_gone_s": (np.float64, np.inf),  # when containers ended whose end the kubelet has not seen yet
-    "pod_killed_s": (np.float64, np.inf),  # when containers end that the kubelet kills
-    "pod_silent_s": (np.float64, np.inf),  # since when the pod does not answer
-    "pod_answers_s": (np.float64, -np.inf),  # since when it answers again
-    "pod_broken": (np.int16, 0),  # how many of its stalls no restart ends
-    "pod_rebooted": (np.bool_, False),  # its containers ended with its node
-    "pod_tolerates_s": (np.float64, np.nan),  # since when a timer of taint eviction runs for it
-    "pod_evicted_s": (np.float64, np.inf),  # when that timer deletes it
-    "pod_stuck": (np.bool_, False),  # stays Pending or not ready, for a reason that the snapshot does not tell
-    "pod_static": (np.bool_, False),  # belongs to the kubelet of its node: no controller, no eviction
+    "pod_exits": (np.int32, 0),  # Consecutive exits, for CrashLoopBackOff.
+    "pod_exited_s": (np.float64, np.nan),  # Time of the last exit.
+    "pod_exit_code": (np.int32, EXIT_ERROR),  # Code of the last exit.
+    "pod_finished_s": (np.float64, np.nan),  # Final exit time, once reported to the API server.
+    "pod_disrupted": (np.bool_, False),  # Has the DisruptionTarget condition.
+    "pod_released": (np.bool_, False),  # Only a finalizer keeps the object.
+    "pod_crashes_after_s": (np.float64, np.inf),  # The containers crash this long after each start.
+    "pod_gone_s": (np.float64, np.inf),  # Time of an exit that the kubelet has not noticed yet.
+    "pod_killed_s": (np.float64, np.inf),  # When containers that the kubelet is killing will exit.
+    "pod_silent_s": (np.float64, np.inf),  # When the pod stopped responding.
+    "pod_answers_s": (np.float64, -np.inf),  # When it started responding again.
+    "pod_broken": (np.int16, 0),  # Number of stalls that a restart does not clear.
+    "pod_rebooted": (np.bool_, False),  # The containers died in a node reboot.
+    "pod_tolerates_s": (np.float64, np.nan),  # When its taint eviction timer started.
+    "pod_evicted_s": (np.float64, np.inf),  # When that timer expires.
+    "pod_stuck": (np.bool_, False),  # Stays Pending or not Ready for a reason that is not simulated.
+    "pod_static": (np.bool_, False),  # A static pod, which has no controller and cannot be evicted.
     "pod_origin": (np.int8, ORIGIN_RUN),
-    "pod_lacks": (np.bool_, False),  # one of the next three is set
-    "pod_waits": (np.int8, NO_WAIT),  # at which starts it waits for what it needs
-    "pod_unready_s": (np.float64, np.inf),  # since when what its readiness probe asks fails
-    "pod_unalive_s": (np.float64, np.inf),  # the same of its liveness probe
+    "pod_lacks": (np.bool_, False),  # A dependency is unmet, so one of the next three columns is set.
+    "pod_waits": (np.int8, NO_WAIT),  # Which starts block on the unmet dependency.
+    "pod_unready_s": (np.float64, np.inf),  # When a dependency of the readiness probe failed.
+    "pod_unalive_s": (np.float64, np.inf),  # When a dependency of the liveness probe failed.
 }
 
 
 class DetailColumns:
-    """What ``DETAIL_COLUMNS`` declares, as attributes for the type checker; it holds nothing."""
+    """Typed attributes for the columns declared in ``DETAIL_COLUMNS``."""
 
     pod_seen_s: NDArray[np.float64]
     pod_seen_running: NDArray[np.bool_]
@@ -124,7 +124,7 @@ class DetailColumns:
 
 
 class PodColumns(DetailColumns):
-    """What ``POD_COLUMNS`` and ``DETAIL_COLUMNS`` declare, as attributes (pods,)."""
+    """Typed attributes, each with shape (pods,), for the columns in ``POD_COLUMNS`` and ``DETAIL_COLUMNS``."""
 
     pod_template: NDArray[np.int32]
     pod_owner: NDArray[np.int32]
@@ -148,7 +148,7 @@ class PodColumns(DetailColumns):
 
 
 def with_room(columns: Mapping[str, NDArray], rows: int, capacity: int) -> dict[str, NDArray]:
-    """Every column with room for *capacity* pods; the first *rows* are those of *columns*."""
+    """Allocate every pod column for *capacity* pods, copying the first *rows* rows from *columns*."""
     declared = {**POD_COLUMNS, **DETAIL_COLUMNS}
     result: dict[str, NDArray] = {name: np.full(capacity, blank, dtype) for name, (dtype, blank) in declared.items()}
     for name, column in columns.items():
@@ -157,12 +157,15 @@ def with_room(columns: Mapping[str, NDArray], rows: int, capacity: int) -> dict[
 
 
 def differ(column: NDArray, other: NDArray) -> bool:
-    """Whether two columns of one type differ; for those of nodes twenty times as fast as ``np.array_equal``."""
+    """Return True if two arrays of the same dtype differ.
+
+    For node columns this is 20 times faster than ``np.array_equal``.
+    """
     return column.tobytes() != other.tobytes()
 
 
 class ReadyPod(NamedTuple):
-    """A pod that runs and is Ready, as its values for the columns of these names."""
+    """Column values of a running, Ready pod. The field names match the column names."""
 
     pod_template: int
     pod_owner: int
@@ -177,7 +180,7 @@ class ReadyPod(NamedTuple):
 
 
 class Unmet(NamedTuple):
-    """What a pod lacks: where it *waits* to start, and whether what its probes ask fails."""
+    """Effects of a pod's failed dependencies: which starts it ``waits`` at, and which of its probes fail."""
 
     waits: int
     readiness: bool
@@ -185,7 +188,10 @@ class Unmet(NamedTuple):
 
 
 class Binding(NamedTuple):
-    """One line of the journal: *pod* was bound to *node* (+1), left it (-1), or began to terminate there (0)."""
+    """A journal entry.
+
+    ``sign`` is +1 if the pod was bound to the node, -1 if it left, and 0 if it started terminating.
+    """
 
     pod: int
     node: int
@@ -193,13 +199,13 @@ class Binding(NamedTuple):
 
 
 class Event(NamedTuple):
-    """What an operator would see in ``kubectl get events``; *kind* and *name* are the object's.
+    """A Kubernetes Event, as shown by ``kubectl get events``. ``kind`` and ``name`` identify the involved object.
 
-    One that came again and again is one Event with its *count*, from *time_s* to *last_s* (None: it came once).
-    *denial* is why the API server refused the pod of a FailedCreate, *related* the pod that preempted this one, and
-    *resource* what its node had too little of when it was evicted. Of a Job's FailureTarget or SuccessCriteriaMet,
-    *related* is the reason of that condition. *fit_error* is the last attempt behind a FailedScheduling, and *probe*
-    the kind of probe whose failure caused a Killing.
+    A repeated Event is stored once, with its ``count`` and the time of its last occurrence in ``last_s`` (None if it
+    occurred once). Some reasons have extra fields. ``denial`` is the admission error behind a FailedCreate. ``related``
+    is the preemptor of a preempted pod, or the condition's reason for a Job's FailureTarget or SuccessCriteriaMet.
+    ``resource`` is the starved resource behind a node-pressure eviction. ``fit_error`` is the last attempt behind a
+    FailedScheduling. ``probe`` is the kind of probe whose failure caused a Killing.
     """
 
     time_s: float
@@ -207,7 +213,7 @@ class Event(NamedTuple):
     name: str
     reason: str
     message: str
-    count: int = 1  # type: ignore[assignment]  # the API's word; tuple.count is not missed
+    count: int = 1  # type: ignore[assignment]  # Named as in the API; tuple.count is not needed.
     last_s: float | None = None
     denial: Denial | None = None
     related: str = ""
@@ -217,12 +223,15 @@ class Event(NamedTuple):
 
     @property
     def repeats(self) -> bool:
-        """Whether it is of a sort that comes with every try."""
+        """True if this kind of Event is emitted on every retry."""
         return self.reason in TRIED
 
 
 def record(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
-    """Append *event*, or count it where a failed try said the same before; *tries* holds the rows of those."""
+    """Append *event* to *events*, or increment the count of an identical earlier retry Event.
+
+    *retry_rows* maps the identity of each retry Event to its index in *events*.
+    """
     key = event[1:5]
     if event.repeats and key in tries:
         before = events[tries[key]]
@@ -236,20 +245,24 @@ def record(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
 
 
 SET_REFUSED = "ReplicaSetCreateError"  # FailedRSCreateReason in kubernetes pkg/controller/deployment/util
-NOT_CREATED = ("FailedCreate", SET_REFUSED)  # reasons of a controller whose new object is refused
+NOT_CREATED = ("FailedCreate", SET_REFUSED)  # Event reasons of a controller whose new object was rejected.
 TRIED = frozenset({*NOT_CREATED, "FailedScheduling", "EvictionRefused", "FailedAttachVolume", "Unhealthy"})
 
 
 @dataclass(kw_only=True)
 class Owner(NamespacedName):
-    """A live controller object. A Deployment's ReplicaSets are owners of their own whose *parent* is its index.
+    """A live controller object, such as a Deployment, ReplicaSet or Job.
 
-    ``revision_name`` is what a snapshot's pods of ``named_template`` carry in their label for the revision.
-    ``current_template`` is that of a StatefulSet's current revision while its pods are updated to ``template``.
-    ``pod_templates`` are those of an assumed StatefulSet by ordinal, as each of its pods showed its own, ``pod_names``
-    their names where these do not end in the ordinal.
-    ``role_labels`` has the labels that something set on running pods of a StatefulSet, by ordinal, as ``role=primary``;
-    ``role_templates`` the template with such labels, and how many pods of a ReplicaSet have them.
+    ``parent`` is the row of the owner that created it, such as a ReplicaSet's Deployment. ``revision_name`` is the
+    revision label that a snapshot's pods of ``named_template`` carry. ``current_template`` is the template of a
+    StatefulSet's current revision during a rollout to ``template``.
+
+    For a StatefulSet inferred from its pods, ``pod_templates`` holds each ordinal's template, and ``pod_names`` holds
+    the pod names if they do not end in the ordinal.
+
+    Role labels, such as ``role=primary``, are set on running pods by something other than the controller.
+    ``role_labels`` holds them by StatefulSet ordinal. For a ReplicaSet, ``role_templates`` maps each template with role
+    labels to its number of pods.
     """
 
     kind: str
@@ -271,51 +284,54 @@ class Owner(NamespacedName):
     role_templates: Mapping[PodTemplate, int] = field(default_factory=dict)
 
     def copy(self) -> "Owner":
-        """An independent owner with the same fields; ten times as fast as ``dataclasses.replace``."""
-        twin = object.__new__(Owner)
-        twin.__dict__ = self.__dict__.copy()
-        return twin
+        """Return a shallow copy. This is ten times faster than ``dataclasses.replace``."""
+        clone = object.__new__(Owner)
+        clone.__dict__ = self.__dict__.copy()
+        return clone
 
     @property
     def full_key(self) -> tuple[str, str, str]:
-        """Kind, namespace and name, which no other owner shares."""
+        """The unique (kind, namespace, name) of the object."""
         return self.kind, self.namespace, self.name
 
     @property
     def kind_in_cluster(self) -> str:
-        """The kind that its object has; a ReplicationController is kept as a ReplicaSet."""
+        """The object's real kind.
+
+        It differs from ``kind`` for a ReplicationController, which is simulated as a ReplicaSet.
+        """
         return "ReplicationController" if self.workload.kind == "ReplicationController" else self.kind
 
     @property
     def subject(self) -> str:
-        """``Deployment shop/cart``: how notes name it."""
+        """The name used in notes, such as ``Deployment shop/cart``."""
         return f"{self.kind_in_cluster} {self.key}"
 
     @property
     def ordinals(self) -> list[int]:
-        """The numbers of the pods that a StatefulSet wants, lowest first: those known, and from there on."""
+        """The ordinals of a StatefulSet's desired pods in ascending order, starting with those in ``pod_templates``."""
         known = sorted(self.pod_templates)[: self.replicas]
         first = known[-1] + 1 if known else self.workload.first_ordinal
         return known + list(range(first, first + self.replicas - len(known)))
 
     def pod_name(self, ordinal: int) -> str:
-        """The name of the pod with this *ordinal* of a StatefulSet."""
+        """Return the name of the StatefulSet's pod with this *ordinal*."""
         return self.pod_names.get(ordinal, f"{self.name}-{ordinal}")
 
     def ordinal_of(self, pod_name: str) -> int:
-        """The ordinal of the StatefulSet's pod *pod_name*; -1 for a name that it gives to no pod."""
+        """Return the ordinal of the StatefulSet's pod named *pod_name*, or -1 if the name has none."""
         if self.pod_names:
             return next((ordinal for ordinal, name in self.pod_names.items() if name == pod_name), -1)
-        end = pod_name.rpartition("-")[2]
-        return int(end) if end.isdecimal() else -1
+        suffix = pod_name.rpartition("-")[2]
+        return int(suffix) if suffix.isdecimal() else -1
 
     def name_revision(self, name: str) -> None:
-        """Let *name* stand for the present template in the labels of its pods, instead of gxsim's own hash."""
+        """Use *name* instead of gxsim's hash as the revision label of the current template."""
         self.revision_name, self.named_template = name, self.template
 
     @classmethod
     def of(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> "Owner":
-        """The controller object that *workload* describes."""
+        """Create the controller object for *workload*."""
         return cls(
             kind=workload.kind,
             namespace=workload.namespace,

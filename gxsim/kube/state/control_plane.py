@@ -1,4 +1,4 @@
-"""What the processes of a control plane remember: records of ``ClusterState.records``."""
+"""State records of the control plane: process status, controller and scheduler memory, and objects in etcd."""
 
 import math
 from collections import Counter
@@ -12,53 +12,56 @@ from gxsim.kube.state.columns import Event
 from gxsim.kube.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, Log, NodeLog
 from gxsim.model.k8s.node import Taint
 
-Attachment = tuple[str, int]  # a volume, and the row of a node
-Cut = tuple[frozenset[int], frozenset[int]]  # two sides, rows of nodes, that do not reach one another
+Attachment = tuple[str, int]  # (PV name, node row)
+Cut = tuple[frozenset[int], frozenset[int]]  # Two sets of node rows that cannot reach each other.
 
 
 @dataclass(slots=True, kw_only=True)
 class Processes:
-    """Which processes run, which faults stop them, and how the network is torn; it outlives every process."""
+    """Status of the control-plane processes and of network partitions. It survives process restarts."""
 
     running: set[str] = field(default_factory=lambda: {CONTROLLERS, SCHEDULER})
-    starts_s: dict[str, float] = field(default_factory=dict)  # of processes that are to start
-    down: Counter[str] = field(default_factory=Counter)  # open faults of each component
-    levels: dict[tuple[str, ...], float] = field(default_factory=dict)  # of the Timeline, that faults set
-    cuts: list[Cut] = field(default_factory=list)  # open partitions
-    cut_off: frozenset[int] = frozenset()  # nodes on the side without the control plane
-    parted: frozenset[int] = frozenset()  # those that ever were
-    ended: set[int] = field(default_factory=set)  # nodes whose server has ever ended while its host ran on
-    stopped: frozenset[int] = frozenset()  # nodes whose server does not run now, whatever its host does
-    without_log: set[int] = field(default_factory=set)  # nodes whose member of etcd has lost its log
-    leader: int = -1  # node whose controllers lead; -1: on none of the nodes
-    has_leader: bool = True  # whether a side has the majority of etcd's members
+    starts_s: dict[str, float] = field(default_factory=dict)  # Scheduled start time by process.
+    down: Counter[str] = field(default_factory=Counter)  # Number of active faults by component.
+    levels: dict[tuple[str, ...], float] = field(default_factory=dict)  # Timeline levels set by faults.
+    cuts: list[Cut] = field(default_factory=list)  # Active network partitions.
+    cut_off: frozenset[int] = frozenset()  # Nodes partitioned from the control plane.
+    parted: frozenset[int] = frozenset()  # Nodes that have ever been cut off.
+    ended: set[int] = field(default_factory=set)  # Nodes whose control-plane process ever exited on a live host.
+    stopped: frozenset[int] = frozenset()  # Nodes whose control-plane process is not running now.
+    without_log: set[int] = field(default_factory=set)  # Nodes whose etcd member has lost its log.
+    leader: int = -1  # Node that holds the leader lease, or -1 if it is not a cluster node.
+    has_leader: bool = True  # True if some partition has an etcd quorum.
     api_up: bool = True
-    lost_s: float = 0.0  # when the API was last lost
+    lost_s: float = 0.0  # When the API server last became unavailable.
     lost_watches: bool = False
-    lost_servers: bool = False  # whether all their hosts were stopped since the API server last answered
-    booted_s: float | None = None  # when an API server answers after all servers had ended; None: one has started
-    commit_s: float = 0.0  # of a write to etcd while slow disks hold it up; else 0
-    write_s: float = 0.0  # of each write that creates or binds a pod, on sound disks too
-    unrenewed_s: float = math.inf  # since when that is longer than leaders wait for a renewal of their lease
+    lost_servers: bool = False  # True if all control-plane hosts stopped since the API last responded.
+    booted_s: float | None = None  # When a restarting API server will respond, or None if one is running.
+    commit_s: float = 0.0  # etcd commit latency caused by slow disks, otherwise 0.
+    write_s: float = 0.0  # Latency of creating or binding a pod on healthy disks.
+    unrenewed_s: float = math.inf  # Since when commits have been too slow to renew leader leases.
 
     @property
     def written_s(self) -> float:
-        """How long a write of a controller or of the scheduler takes now."""
+        """The current latency of an API write by a controller or the scheduler."""
         return max(self.commit_s, self.write_s)
 
 
 @dataclass(slots=True)
 class GoneInstances:
-    """Nodes whose instance the cloud no longer has, and whose Node objects it therefore deletes."""
+    """Nodes whose cloud instance was terminated, so that the cloud controller deletes their Node objects."""
 
     nodes: set[int] = field(default_factory=set)
 
 
-# ---- kube-controller-manager: forgotten with the process ------------------------------------------------------------
+# ---- kube-controller-manager: lost when the process restarts --------------------------------------------------------
 
 
 class HeldLease(NamedTuple):
-    """The last renewal that counted before a node's clock was set, its renewTime, and until when none is newer."""
+    """The last accepted Lease renewal before a node's clock was set back.
+
+    ``renewed_s`` is its true time and ``stamp_s`` its renewTime. Renewals until ``until_s`` do not look newer.
+    """
 
     renewed_s: float
     stamp_s: float
@@ -67,33 +70,37 @@ class HeldLease(NamedTuple):
 
 @dataclass(slots=True)
 class Zone:
-    """One zone's disruption state, its nodes waiting for NoExecute, and their token bucket (burst 1)."""
+    """A zone's disruption state and its queue of nodes to taint NoExecute, rate-limited by a token bucket of size 1."""
 
     rate: float
     state: str = "Initial"
-    waiting: dict[int, float] = field(default_factory=dict)  # node: when the worker looks at it
+    waiting: dict[int, float] = field(default_factory=dict)  # node -> time the worker processes it
     tokens: float = 1.0
     filled_s: float = -math.inf
 
     def fill(self, now: float) -> None:
+        """Add the tokens accrued since the last call."""
         if self.rate > 0 and now > self.filled_s:
             self.tokens = min(1.0, self.tokens + (now - self.filled_s) * self.rate)
         self.filled_s = now
 
     def set_rate(self, now: float, rate: float) -> None:
-        """Swap the limiter; a new one is empty when the old one would refuse (SwapLimiter)."""
+        """Change the rate in nodes per second.
+
+        The new bucket starts empty if the old one had no token (SwapLimiter).
+        """
         if rate == self.rate:
             return
         accepted = self.accepts(now)
         self.rate, self.tokens = rate, 1.0 if accepted else 0.0
 
     def accepts(self, now: float) -> bool:
-        """Whether a token is there now."""
+        """Return True if a token is available."""
         self.fill(now)
         return self.rate > 0 and self.tokens >= 1 - TOLERANCE_S
 
     def next_s(self, now: float) -> float:
-        """When the next waiting node gets its taint; inf at rate 0."""
+        """Return when the next queued node will be tainted, or inf if the queue is empty or the rate is 0."""
         if not self.waiting or self.rate <= 0:
             return math.inf
         self.fill(now)
@@ -103,70 +110,73 @@ class Zone:
 
 @dataclass(slots=True, kw_only=True)
 class MonitoredNodes:
-    """Nodes as the node lifecycle controller last saw them, (nodes,) each, its next pass, and its zones."""
+    """Memory of the node lifecycle controller. All arrays have shape (nodes,)."""
 
     process: ClassVar[str] = CONTROLLERS
-    first_pass_s: float  # passes follow from here, period by period
+    first_pass_s: float  # Monitor passes run at this time plus a multiple of the period.
     next_pass_s: float
-    seen_floor_s: NDArray[np.float64]  # before which no grace period begins
-    passed: NDArray[np.int8]  # condition in the last pass
-    tainted: NDArray[np.int8]  # condition as the NoSchedule worker last saw it
+    seen_floor_s: NDArray[np.float64]  # Earliest start of each node's grace period.
+    passed: NDArray[np.int8]  # Ready condition at the last pass.
+    tainted: NDArray[np.int8]  # Ready condition as the NoSchedule worker last saw it.
     exists: NDArray[np.bool_]
-    unschedulable: NDArray[np.bool_]  # as the NoSchedule worker last saw it
-    before: tuple[NDArray[np.float64], NDArray[np.float64]]  # renewals, and when passes saw them in old ticks
-    clock_offsets_s: NDArray[np.float64]  # how far the clock of each node is ahead
-    held: dict[int, HeldLease] = field(default_factory=dict)  # of nodes whose clock has gone back
+    unschedulable: NDArray[np.bool_]  # As the NoSchedule worker last saw it.
+    # Renewal times, and when they were observed, before the passes were last delayed.
+    before: tuple[NDArray[np.float64], NDArray[np.float64]]
+    clock_offsets_s: NDArray[np.float64]  # How far each node's clock is ahead.
+    held: dict[int, HeldLease] = field(default_factory=dict)  # For nodes whose clock was set back.
     marked_blind: set[int] = field(default_factory=set)
-    unmarked: dict[int, float] = field(default_factory=dict)  # pod of a lost node: when a slow pass gets to it
+    unmarked: dict[int, float] = field(default_factory=dict)  # Pod on a failed node -> when it is marked not Ready
     zones: dict[str, Zone] = field(default_factory=dict)
 
 
 @dataclass(slots=True, kw_only=True)
 class SeenTaints:
-    """NoExecute taints of each node as taint eviction last saw them; the timers are columns of the pods."""
+    """Each node's NoExecute taints as the taint eviction controller last saw them. Its timers are pod columns."""
 
     process: ClassVar[str] = CONTROLLERS
     taints: list[tuple[Taint, ...]]
     pods: Log = field(default_factory=Log)
     nodes: NodeLog = field(default_factory=NodeLog)
-    was_there: bool  # until its first look: it has seen each taint when it was put, those of a snapshot too
+    was_there: bool  # True until the first sync, unless restarted: existing taints count from when they were added.
 
 
 @dataclass(slots=True, kw_only=True)
 class CollectedPods:
-    """The next pass of pod GC, and the pass that noticed each missing node."""
+    """Memory of the pod GC controller: its next pass, and when it first noticed each missing node."""
 
     process: ClassVar[str] = CONTROLLERS
-    first_pass_s: float  # passes follow from here, period by period
+    first_pass_s: float  # Passes run at this time plus a multiple of the period.
     next_pass_s: float
     missing_s: dict[int, float] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class VolumeWork:
-    """Volumes that the attach/detach controller works on."""
+    """Memory of the attach/detach controller."""
 
     process: ClassVar[str] = CONTROLLERS
     pods: Log = field(default_factory=Log)
-    wants: dict[int, tuple[int, list[str]]] = field(default_factory=dict)  # pod: its node and volumes
-    unwanted_s: dict[Attachment, float] = field(default_factory=dict)  # since when no pod on that node needs it
-    under_way: dict[Attachment, tuple[float, bool]] = field(default_factory=dict)  # when it is attached, or detached
+    wants: dict[int, tuple[int, list[str]]] = field(default_factory=dict)  # pod -> (node, PV names)
+    # When the last pod on the node stopped using the PV.
+    unwanted_s: dict[Attachment, float] = field(default_factory=dict)
+    # (completion time, True if attaching)
+    under_way: dict[Attachment, tuple[float, bool]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class ProvisionedClaims:
-    """When the volume of each claim is made, if its node lives then."""
+    """The time at which each PVC's volume will be provisioned, provided its node is up."""
 
     process: ClassVar[str] = CONTROLLERS
     ready_s: dict[str, float] = field(default_factory=dict)
 
 
-# ---- kube-scheduler: forgotten with the process ---------------------------------------------------------------------
+# ---- kube-scheduler: lost when the process restarts -----------------------------------------------------------------
 
 
 @dataclass(slots=True)
 class Aside:
-    """A pod that fits nowhere: when it was last tried, what would help, and what the try said."""
+    """An unschedulable pod's last attempt, the cluster events that trigger a retry, and its FailedScheduling Event."""
 
     tried_s: float
     helps: frozenset[str]
@@ -175,7 +185,7 @@ class Aside:
 
 @dataclass(slots=True)
 class Waiting:
-    """A pod whose node is chosen but whose volumes are not there yet."""
+    """A pod that has been assigned a node and is waiting for its volumes to be provisioned."""
 
     node: int
     since_s: float
@@ -184,7 +194,7 @@ class Waiting:
 
 @dataclass(slots=True)
 class SchedulingQueue:
-    """Pods to try, pods put aside, and pods that wait for volumes; and how far the state's logs are read."""
+    """The scheduler's active, unschedulable and waiting pods, and its positions in the state's change logs."""
 
     process: ClassVar[str] = SCHEDULER
     pods_seen: int = 0
@@ -197,12 +207,12 @@ class SchedulingQueue:
     waiting: dict[int, Waiting] = field(default_factory=dict)
 
 
-# ---- what the API server holds --------------------------------------------------------------------------------------
+# ---- stored in the API server ---------------------------------------------------------------------------------------
 
 
 @dataclass(slots=True)
 class Promises:
-    """Nodes promised to pods: by a preemption (``nominatedNodeName``), and while volumes are being bound."""
+    """Nodes reserved for pods, by pod row: ``nominated`` after preemption, or ``assumed`` while volumes are bound."""
 
     nominated: dict[int, int] = field(default_factory=dict)
     assumed: dict[int, int] = field(default_factory=dict)
@@ -210,7 +220,7 @@ class Promises:
 
 @dataclass(slots=True)
 class Attachments:
-    """The VolumeAttachment objects: to which nodes each volume is attached, and since when."""
+    """The VolumeAttachment objects, as PV name -> node row -> time attached."""
 
     since_s: dict[str, dict[int, float]] = field(default_factory=dict)
     revision: int = 0
@@ -218,13 +228,13 @@ class Attachments:
 
 @dataclass(slots=True)
 class QuotaBounds:
-    """ResourceQuotas whose bounds were written in the run, by namespace and name."""
+    """The ``spec.hard`` of each ResourceQuota changed during the run, by (namespace, name)."""
 
     hard: dict[tuple[str, str], dict[str, object]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class FailingServices:
-    """``namespace/name`` of the Services of webhooks that fail now, by the dependency graph; a record of the state."""
+    """The ``namespace/name`` of each webhook Service that is currently failing, according to the dependency graph."""
 
     names: set[str] = field(default_factory=set)

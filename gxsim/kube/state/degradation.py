@@ -1,4 +1,4 @@
-"""What faults take from links, disks, processors and clocks of nodes and pods without stopping anything."""
+"""Faults that degrade the network, disk, CPU or clock of nodes and pods without stopping them."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -11,19 +11,23 @@ from gxsim.errors import InvariantError
 PARTITION, DELAY, LOSS, BANDWIDTH = "partition", "delay", "loss", "bandwidth"
 DISK_SLOW, CPU_STRESS, CLOCK_SKEW = "disk-slow", "cpu-stress", "clock-skew"
 LINK_ACTIONS = (PARTITION, DELAY, LOSS, BANDWIDTH)
-OUTSIDE = -1  # node of users and of whatever else is not in the cluster; pod of a process that is in none
-FEW_PAIRS = 2048  # up to which comparing all takes less time than the preparations of np.isin; chosen
+OUTSIDE = -1  # As a node: outside the cluster. As a pod: a process that is not in a pod.
+FEW_PAIRS = 2048  # Assumed size up to which comparing all pairs is faster than np.isin.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ends:
-    """Rows of nodes and of pods; a node stands for itself and for every pod that runs on it."""
+    """The nodes and pods that a fault targets, as rows. A node includes every pod on it."""
 
     nodes: tuple[int, ...] = ()
     pods: tuple[int, ...] = ()
 
     def has(self, node: NDArray, pod: NDArray) -> NDArray[np.bool_]:
-        """Where the process in *pod* (``OUTSIDE``: in none) on *node* is one of these; arrays of one shape."""
+        """Return a mask of the processes that are targeted.
+
+        Each process is given by its *node* and *pod* rows, in arrays of the same shape. *pod* is ``OUTSIDE`` for a host
+        process.
+        """
         return _among(node, self.nodes) | _among(pod, self.pods)
 
 
@@ -35,13 +39,17 @@ def _among(values: NDArray, rows: tuple[int, ...]) -> NDArray[np.bool_]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Degradation:
-    """One fault from ``begin_s`` to ``end_s`` at ``near``, or on the links between ``near`` and ``far``.
+    """A fault from ``begin_s`` to ``end_s`` that affects ``near``, or the links between ``near`` and ``far``.
 
-    ``far`` None: everything that is not near, users included. ``direction``: packets from near to far (``to``), the
-    other ones (``from``), or ``both``. ``amount`` is in the unit of its action: seconds for delay (one way),
-    disk-slow (per write) and clock-skew (ahead), a share of packets for loss, bytes per second for bandwidth, busy
-    cores for cpu-stress; 0 for partition. ``spread`` is the jitter of a delay in seconds, or the number of threads of
-    a stress.
+    If ``far`` is None, it means everything else, including users. ``direction`` is ``to`` (packets from near to far),
+    ``from`` or ``both``.
+
+    ``amount`` depends on the action: seconds for delay (one way), disk-slow (per write) and clock-skew (ahead), a
+    fraction of packets for loss, bytes per second for bandwidth, busy cores for cpu-stress, and 0 for partition.
+    ``spread`` is the jitter of a delay in seconds, or the thread count of a CPU stress.
+
+    Faults are stored as intervals with targets rather than as (nodes, nodes) matrices, which would be large and could
+    not isolate a single pod.
     """
 
     fault: str
@@ -56,27 +64,27 @@ class Degradation:
 
     @property
     def severs(self) -> bool:
-        """Whether nothing passes while it lasts."""
+        """True if the fault blocks all traffic on the affected links."""
         return self.action == PARTITION or (self.action == LOSS and self.amount >= 1)
 
     @property
     def is_partial(self) -> bool:
-        """Whether it is a partition between some nodes or pods and others, and not between them and everything."""
+        """True if the fault cuts its targets off from specific nodes or pods rather than from everything."""
         return self.severs and self.far is not None
 
     def lasts(self, at_s: NDArray) -> NDArray[np.bool_]:
-        """Where it is open; its begin is part of it, its end is not."""
+        """Return a mask of the times in *at_s* that lie within [begin_s, end_s)."""
         return (self.begin_s <= at_s) & (at_s < self.end_s)
 
     def meets(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
-        """Where packets from (*node*, *pod*) to (*to_node*, *to_pod*) are among those it acts on; shapes broadcast.
+        """Return a mask of the links from (*node*, *pod*) to (*to_node*, *to_pod*) that the fault affects.
 
-        What stays within a node passes no network, unless the fault is in a pod's own network namespace.
+        The arrays are broadcast. Traffic within a node is affected only if the fault is in a pod's network namespace.
         """
         out, back = (self._leads(*ends) for ends in ((node, pod, to_node, to_pod), (to_node, to_pod, node, pod)))
-        met = {"to": out, "from": back, "both": out | back}[self.direction]
+        affected = {"to": out, "from": back, "both": out | back}[self.direction]
         in_pods = self.near.pods or (self.far is not None and self.far.pods)
-        return met if in_pods else met & (node != to_node)
+        return affected if in_pods else affected & (node != to_node)
 
     def _leads(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
         beyond = ~self.near.has(to_node, to_pod) if self.far is None else self.far.has(to_node, to_pod)
@@ -84,9 +92,9 @@ class Degradation:
 
 
 class Degradations:
-    """All of a run, open and over. Faults of one target overlap freely and end by themselves.
+    """All active and finished degradations of a run. Faults on the same target overlap and end independently.
 
-    ``silent`` is (nodes,) True where heartbeats do not get through for now; ``revision`` counts begins and ends.
+    ``silent`` is a (nodes,) mask of the nodes whose heartbeats are being dropped. ``revision`` counts starts and ends.
     """
 
     def __init__(self, nodes: int) -> None:
@@ -100,15 +108,13 @@ class Degradations:
         self.revision += 1
 
     def mute_heartbeats(self, node: int) -> None:
-        """The heartbeats of *node* do not get through from now on."""
         self.silent[node] = True
 
     def unmute_heartbeats(self, node: int) -> None:
-        """The heartbeats of *node* get through again."""
         self.silent[node] = False
 
     def end(self, fault: str, near: Ends, now: float) -> Degradation:
-        """The oldest open degradation of *fault* at *near* is over; returns it."""
+        """End the oldest active degradation that *fault* caused at *near*, and return it."""
         oldest = next(
             (degradation for degradation in self.open if (degradation.fault, degradation.near) == (fault, near)), None
         )
@@ -120,7 +126,7 @@ class Degradations:
         return self.over[-1]
 
     def clock_offsets_s(self) -> NDArray[np.float64]:
-        """(nodes,) how far each clock is ahead."""
+        """Return how far each node's clock is ahead, with shape (nodes,)."""
         offsets_s = np.zeros(len(self.silent))
         for degradation in self.open:
             if degradation.action == CLOCK_SKEW:
@@ -129,7 +135,7 @@ class Degradations:
 
     @property
     def severed(self) -> list[int]:
-        """Rows of the pods that nothing reaches: cut off from everything else, not from something in particular."""
+        """The rows of the pods that are cut off from everything."""
         if not self.open:
             return []
         severing = (degradation for degradation in self.open if degradation.severs and degradation.far is None)
@@ -137,18 +143,18 @@ class Degradations:
 
     @property
     def all(self) -> tuple[Degradation, ...]:
-        """Those that are over and those that are not, by their begin."""
+        """The finished and active degradations, sorted by start time."""
         return tuple(sorted((*self.over, *self.open), key=lambda degradation: degradation.begin_s))
 
     def copy(self) -> "Degradations":
-        twin = Degradations(len(self.silent))
-        twin.open, twin.over = self.open.copy(), self.over.copy()
-        twin.silent, twin.revision = self.silent.copy(), self.revision
-        return twin
+        clone = Degradations(len(self.silent))
+        clone.open, clone.over = self.open.copy(), self.over.copy()
+        clone.silent, clone.revision = self.silent.copy(), self.revision
+        return clone
 
 
 def change_times(degradations: Iterable[Degradation]) -> NDArray[np.float64]:
-    """Every distinct time at which one of *degradations* begins or ends, in order."""
+    """Return the sorted, distinct times at which any of *degradations* starts or ends."""
     edges = [
         edge for degradation in degradations for edge in (degradation.begin_s, degradation.end_s) if np.isfinite(edge)
     ]

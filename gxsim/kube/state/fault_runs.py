@@ -1,19 +1,20 @@
-"""The faults that are open or due: what decides how a run goes on, as a record of the state."""
+"""State record of the faults that are active or scheduled."""
 
 import math
 from dataclasses import dataclass, field
 
-Key = tuple[str | int, ...]  # a fault's name; then the row of a target that fails by itself, or the steps of a workflow
+# The fault name, followed by the row of an independently failing target or by workflow steps.
+Key = tuple[str | int, ...]
 
 
 @dataclass(slots=True, kw_only=True)
 class FaultRun:
-    """One fault, or one step of a workflow.
+    """Progress of one fault or workflow step.
 
-    It begins at ``due_s``, and once it is ``open`` it ends then; inf where it lasts for ever, or until its steps are
-    over. ``count`` occurrences came before. ``targets`` are the rows at which it began, ``steps_over`` the steps of a
-    workflow that are done. ``turn`` orders what is due at the same time. ``refused_s`` is since when the API
-    server refuses the request that begins or ends it; inf where it does not.
+    ``due_s`` is its start time or, once it is ``open``, its end time. The end is inf if the fault is permanent or waits
+    for its steps. ``count`` is the number of earlier occurrences, ``targets`` holds the affected rows, and
+    ``steps_over`` counts finished workflow steps. ``turn`` breaks ties between faults due at the same time.
+    ``refused_s`` is when the API server first rejected the request that starts or ends the fault, or inf.
     """
 
     due_s: float = math.inf
@@ -28,7 +29,7 @@ class FaultRun:
 
 @dataclass(slots=True)
 class FaultRuns:
-    """All of them by key, and the names of the faults whose first occurrence has been entered."""
+    """Progress of all faults by key. ``planned`` names the faults whose first occurrence has been scheduled."""
 
     by_key: dict[Key, FaultRun] = field(default_factory=dict)
     turns: int = 0

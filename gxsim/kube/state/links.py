@@ -1,4 +1,4 @@
-"""Links between processes at one moment: what faults add to their delay, lose of their packets, or let not pass."""
+"""Network and disk conditions that faults cause between processes at one instant."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,9 +11,10 @@ from gxsim.kube.state.degradation import DELAY, DISK_SLOW, LINK_ACTIONS, LOSS, D
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Links:
-    """(ends, ends) from row to column: ``delay_s`` of faults (mean) and ``jitter_s`` (more or less than that, evenly).
+    """Link conditions as (processes, processes) arrays, with the sender as the row.
 
-    ``loss`` is the share of packets that are lost, ``passes`` False where nothing passes.
+    ``delay_s`` is the mean added delay, which varies uniformly by up to ``jitter_s`` either way. ``loss`` is the
+    fraction of packets lost. ``passes`` is False where all traffic is blocked.
     """
 
     delay_s: NDArray
@@ -23,9 +24,10 @@ class Links:
 
 
 def links_at(degradations: Sequence[Degradation], time_s: float, node: NDArray, pod: NDArray) -> Links:
-    """The links among processes in *pod* on *node*, (ends,) each; ``OUTSIDE`` where there is none.
+    """Compute the link conditions at *time_s* between all pairs of processes.
 
-    Delays of several faults add up; packets have to survive the losses of all.
+    *node* and *pod* hold each process's rows, or ``OUTSIDE``. The delays of overlapping faults add up, and their packet
+    losses are independent.
     """
     ends = (node[:, None], pod[:, None], node[None, :], pod[None, :])
     shape = (len(node), len(node))
@@ -34,19 +36,19 @@ def links_at(degradations: Sequence[Degradation], time_s: float, node: NDArray, 
     for degradation in degradations:
         if degradation.action not in LINK_ACTIONS or not degradation.begin_s <= time_s < degradation.end_s:
             continue
-        met = degradation.meets(*ends) & ~np.eye(len(node), dtype=bool)
+        affected = degradation.meets(*ends) & ~np.eye(len(node), dtype=bool)
         if degradation.severs:
-            passes &= ~met
+            passes &= ~affected
         elif degradation.action == DELAY:
-            delay_s += degradation.amount * met
-            jitter_s += degradation.spread * met
+            delay_s += degradation.amount * affected
+            jitter_s += degradation.spread * affected
         elif degradation.action == LOSS:
-            survive *= 1 - degradation.amount * met
+            survive *= 1 - degradation.amount * affected
     return Links(delay_s=delay_s, jitter_s=jitter_s, loss=1 - survive, passes=passes)
 
 
 def write_delays(degradations: Sequence[Degradation], time_s: float, node: NDArray, pod: NDArray) -> NDArray:
-    """(ends,) what slow disks add to each synchronous write of a process in *pod* on *node*."""
+    """Return the seconds that slow disks add to a synchronous write at *time_s*, for each (*node*, *pod*) pair."""
     delay_s = np.zeros(len(node))
     for degradation in degradations:
         if degradation.action == DISK_SLOW and degradation.begin_s <= time_s < degradation.end_s:

@@ -1,4 +1,4 @@
-"""Disks that are lost with their node, or erased when it is installed anew, and the volumes that were on them."""
+"""Volumes whose data was lost because their node's disk was destroyed or erased by a reinstall."""
 
 import math
 from collections import Counter
@@ -6,15 +6,15 @@ from dataclasses import dataclass, field, replace
 
 from gxsim.kube.state.cluster_state import ClusterState
 
-DISK_LOST, DIRECTORY_LOST = "DiskLost", "DirectoryLost"  # reasons of Events: of a volume, and of a pod
+DISK_LOST, DIRECTORY_LOST = "DiskLost", "DirectoryLost"  # Event reasons for a PV and for a pod.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LostVolume:
-    """The volume of *claim* lost its data on *node* at *lost_s*; the claim is made anew at *replaced_s*.
+    """A volume that lost its data on ``node`` at ``lost_s``. Its PVC ``claim`` is recreated at ``replaced_s``.
 
-    One that *starts_empty* is mounted as an empty directory, any other is not mounted at all. That *is_assumed* where
-    the input does not show its type.
+    If ``starts_empty`` is True, the volume mounts as an empty directory; otherwise the mount fails. ``is_assumed`` is
+    True if the input does not show the volume type that decides this.
     """
 
     claim: str
@@ -27,20 +27,20 @@ class LostVolume:
 
 @dataclass(slots=True)
 class LostDisks:
-    """A record of the state."""
+    """State record of lost volumes and node reinstalls."""
 
-    volumes: dict[str, LostVolume] = field(default_factory=dict)  # by name, oldest first
-    reinstalls: Counter[int] = field(default_factory=Counter)  # how often each node was installed anew
+    volumes: dict[str, LostVolume] = field(default_factory=dict)  # By PV name, oldest first.
+    reinstalls: Counter[int] = field(default_factory=Counter)  # Number of reinstalls by node row.
 
     def replace_claim(self, key: str, now: float) -> None:
-        """The claim *key* is deleted and made anew."""
+        """Record that the PVC *key* was deleted and recreated."""
         for name, lost in self.volumes.items():
             if lost.claim == key and math.isinf(lost.replaced_s):
                 self.volumes[name] = replace(lost, replaced_s=now)
 
 
 def lost_volumes_of(state: ClusterState, pod: int) -> dict[str, LostVolume]:
-    """By the name of the claim, the volumes of *pod* whose data is lost."""
+    """Return the pod's volumes that have lost their data, by PVC name."""
     lost = state.records.take(LostDisks).volumes
     if not lost:
         return {}

@@ -1,4 +1,4 @@
-"""Names of what the rows of the state stand for."""
+"""Resolve pods to their top-level workload by following owner references."""
 
 from collections import defaultdict
 
@@ -10,27 +10,33 @@ from gxsim.kube.state.columns import NO_OWNER
 
 
 def root_of(state: ClusterState, pod: int) -> int:
-    """The topmost owner of a pod, the Deployment above its ReplicaSet; NO_OWNER for a bare pod."""
+    """Return the row of the pod's top-level owner, such as its Deployment, or NO_OWNER for a bare pod."""
     return top_owner(state, int(state.pod_owner[pod]))
 
 
 def top_owner(state: ClusterState, owner: int) -> int:
-    """The Deployment of a ReplicaSet, the CronJob of a Job; others, and NO_OWNER, are their own."""
+    """Return the row of the top-level owner of *owner*, such as a ReplicaSet's Deployment or a Job's CronJob.
+
+    An owner without a parent, or NO_OWNER, is returned unchanged.
+    """
     while owner != NO_OWNER and state.owners[owner].parent != NO_OWNER:
         owner = state.owners[owner].parent
     return owner
 
 
 def roots(state: ClusterState) -> NDArray[np.int64]:
-    """(pods,) the topmost owner of each pod, or NO_OWNER."""
+    """Return the row of each pod's top-level owner, or NO_OWNER, with shape (pods,)."""
     top: list[int] = []
     for index, owner in enumerate(state.owners):
-        top.append(index if owner.parent == NO_OWNER else top[owner.parent] if owner.parent < index else owner.parent)
+        if owner.parent == NO_OWNER:
+            top.append(index)
+        else:
+            top.append(top[owner.parent] if owner.parent < index else owner.parent)
     return np.array([*top, NO_OWNER], np.int64)[state.pod_owner]
 
 
 def pods_by_root(state: ClusterState) -> defaultdict[int, list[int]]:
-    """Rows of all pods by their topmost owner, or NO_OWNER."""
+    """Group all pod rows by the row of their top-level owner, with bare pods under NO_OWNER."""
     pods = defaultdict[int, list[int]](list)
     for pod, root in enumerate(roots(state).tolist()):
         pods[root].append(pod)
@@ -38,17 +44,17 @@ def pods_by_root(state: ClusterState) -> defaultdict[int, list[int]]:
 
 
 def owner_name(state: ClusterState, pod: int) -> str:
-    """The workload a pod belongs to: the Deployment above its ReplicaSet; its own name for a bare pod."""
+    """Return the name of the pod's top-level workload, or the pod's own name for a bare pod."""
     owner = root_of(state, pod)
     return state.pod_names[pod] if owner == NO_OWNER else state.owners[owner].name
 
 
 def workload_of(state: ClusterState, pod: int) -> str:
-    """``namespace/name`` of the workload a pod belongs to."""
+    """Return the ``namespace/name`` of the pod's top-level workload, or of the pod itself if it has none."""
     return f"{state.templates[state.pod_template[pod]].namespace}/{owner_name(state, pod)}"
 
 
 def kind_of(state: ClusterState, pod: int) -> str:
-    """The kind of the workload a pod belongs to; Pod for a bare one."""
+    """Return the kind of the pod's top-level workload, or ``Pod`` for a bare pod."""
     owner = root_of(state, pod)
     return "Pod" if owner == NO_OWNER else state.owners[owner].kind

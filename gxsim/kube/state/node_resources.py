@@ -1,7 +1,4 @@
-"""What the disks and the memory of nodes hold, and what their kubelets found: records of the state.
-
-Arrays are (nodes,) and change in place.
-"""
+"""State records of disk usage and node pressure. Arrays have shape (nodes,) and are modified in place."""
 
 import math
 from dataclasses import dataclass, field
@@ -15,7 +12,7 @@ from gxsim.util.kernels.levels import Levels
 
 @dataclass(slots=True)
 class Written:
-    """What one writer has on a node's disk: an amount at some reading of the disk's clock, and a rate from then on."""
+    """The data that one writer has on a disk: ``amount_bytes`` at the disk clock time ``clock_s``, plus a rate."""
 
     node: int
     amount_bytes: float
@@ -29,23 +26,23 @@ class Written:
 
 @dataclass(slots=True, kw_only=True)
 class DiskUse:
-    """How full the disks are, and who wrote what."""
+    """The fill level of each disk, and each writer's contribution to it."""
 
     levels: Levels
     unused_image_bytes: NDArray[np.float64]
-    inodes_used: NDArray[np.float64]  # share of the inodes that faults took
-    pods: dict[int, Written] = field(default_factory=dict)  # what they wrote outside volumes
-    claim_rates: dict[int, float] = field(default_factory=dict)  # pods: what they write to their claims, per second
-    fills: dict[tuple[str, int, int], Written] = field(default_factory=dict)  # by fault, node, and writing pod or HOST
+    inodes_used: NDArray[np.float64]  # Fraction of the inodes used by faults.
+    pods: dict[int, Written] = field(default_factory=dict)  # Data outside PVCs, by pod.
+    claim_rates: dict[int, float] = field(default_factory=dict)  # pod -> bytes per second written to its PVCs
+    fills: dict[tuple[str, int, int], Written] = field(default_factory=dict)  # Keyed by (fault, node, pod or HOST).
     touched: Log = field(default_factory=Log)
     began: bool = False
 
 
 @dataclass(slots=True, kw_only=True)
 class FullDisks:
-    """Which disks can be written, since when, and the servers that ended because theirs could not."""
+    """Which disks are writable and since when. ``exited`` holds the nodes whose control plane died of a full disk."""
 
-    watched: bool  # whether disks matter
+    watched: bool  # True if disks are simulated.
     writable: NDArray[np.bool_]
     since_s: NDArray[np.float64]
     exited: set[int] = field(default_factory=set)
@@ -53,21 +50,21 @@ class FullDisks:
 
 @dataclass(slots=True, kw_only=True)
 class Pressures:
-    """One pressure condition of every node, and when its kubelet looks again."""
+    """One pressure condition of every node, and the schedule of the kubelets' eviction managers."""
 
-    starved: NDArray[np.bool_]  # at the last look
-    says: NDArray[np.bool_]  # what its kubelet says
-    reported: NDArray[np.bool_]  # what the API server knows
-    starved_s: NDArray[np.float64]  # when each node was last starved
-    said_s: NDArray[np.float64]  # when what its kubelet says last changed
-    next_s: NDArray[np.float64]  # before which no kubelet looks again
-    next_gc_s: NDArray[np.float64]  # before which none looks for images to remove
+    starved: NDArray[np.bool_]  # A threshold was met at the last check.
+    says: NDArray[np.bool_]  # The condition according to the kubelet.
+    reported: NDArray[np.bool_]  # The condition according to the API server.
+    starved_s: NDArray[np.float64]  # When a threshold was last met.
+    said_s: NDArray[np.float64]  # When the kubelet's condition last changed.
+    next_s: NDArray[np.float64]  # Earliest time of the next eviction check.
+    next_gc_s: NDArray[np.float64]  # Earliest time of the next image garbage collection.
     pods: Log = field(default_factory=Log)
-    arrived: dict[int, float] = field(default_factory=dict)  # pods to turn away, and when that will have happened
+    arrived: dict[int, float] = field(default_factory=dict)  # Pod that the kubelet will reject -> time of the rejection
 
     @classmethod
     def none(cls, nodes: int) -> "Pressures":
-        """No pressure anywhere, and never any."""
+        """Create the state of *nodes* nodes that have never been under pressure."""
         starved, says, reported = np.zeros((3, nodes), bool)
         starved_s, said_s, next_s, next_gc_s = np.full((4, nodes), -math.inf)
         return cls(

@@ -1,4 +1,4 @@
-"""What the objects without columns were in a run, and from when on: controllers, claims, volumes and policies."""
+"""History of the objects that have no columns: controller objects, PVCs, PVs and policies."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -8,21 +8,21 @@ from gxsim.kube.state.control_plane import QuotaBounds
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
 from gxsim.model.k8s.pod import PodTemplate
 
-OwnerSpec = tuple[int, PodTemplate, Workload, bool]  # replicas, template, workload, and whether it is deleted
+OwnerSpec = tuple[int, PodTemplate, Workload, bool]  # (replicas, template, workload, is deleted)
 
 
 class Policies(NamedTuple):
-    """The *cluster* with what was applied to it, and the *quota_bounds* that were written, by namespace and name."""
+    """The cluster's current objects, and the changed ResourceQuota limits by (namespace, name)."""
 
     cluster: Cluster
     quota_bounds: Mapping[tuple[str, str], Mapping[str, object]]
 
 
 class ObjectHistory:
-    """Each log has times with the objects that may have changed then; its first entry has all.
+    """Logs of (time, objects that may have changed). The first entry of each log holds all objects.
 
-    ``owners`` are by row, ``claims`` by key, None for one that is deleted, and ``volumes`` by name. A change of a
-    volume is seen with one of its claim.
+    ``owners`` is keyed by row, ``claims`` by ``namespace/name`` (None if deleted), and ``volumes`` by name. A PV change
+    is logged only when its PVC changes.
     """
 
     def __init__(self) -> None:
@@ -30,16 +30,18 @@ class ObjectHistory:
         self.claims: list[tuple[float, Mapping[str, Claim | None]]] = []
         self.volumes: list[tuple[float, dict[str, Volume]]] = []
         self.policies: list[tuple[float, Policies]] = []
-        self._revised = self._touched_claims = 0  # how far the state's logs are read
+        self._revised = self._touched_claims = 0  # Positions in the state's change logs.
 
     def record(self, state: ClusterState, now: float) -> None:
-        """Log the objects that were touched since the last time."""
+        """Log the objects that changed since the last call."""
         storage, is_first = state.storage, not self.policies
         if is_first or self._revised < len(state.revised):
-            owners = (
-                enumerate(state.owners) if is_first else ((r, state.owners[r]) for r in state.revised[self._revised :])
-            )
-            self.owners.append((now, {row: (o.replicas, o.template, o.workload, o.deleted) for row, o in owners}))
+            rows = range(len(state.owners)) if is_first else state.revised[self._revised :]
+            specs: dict[int, OwnerSpec] = {}
+            for row in rows:
+                owner = state.owners[row]
+                specs[row] = (owner.replicas, owner.template, owner.workload, owner.deleted)
+            self.owners.append((now, specs))
         if is_first:
             self.claims.append((now, storage.claims.copy()))
             self.volumes.append((now, storage.volumes.copy()))

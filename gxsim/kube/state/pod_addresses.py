@@ -1,4 +1,8 @@
-"""How many pods the pod network of a node has addresses for, where these are fewer than the pods that it may have."""
+"""Pod IP capacity of nodes whose ``podCIDR`` holds fewer addresses than their pod limit.
+
+gxsim counts addresses as a node resource. The real scheduler ignores them, so a real pod can be bound to a node with no
+free address and stay in ContainerCreating.
+"""
 
 from collections.abc import Mapping
 from ipaddress import ip_address, ip_network
@@ -6,37 +10,38 @@ from ipaddress import ip_address, ip_network
 from gxsim.kube.apiserver.syntax import is_address
 from gxsim.model.k8s.cluster import Cluster
 
-ADDRESSES = "pod addresses"  # counted like a resource, of which each pod without the host's network takes one
-UNLIMITED = 2**40  # of nodes with an address for every pod that they may have
+ADDRESSES = "pod addresses"  # Pseudo-resource; each pod that is not on the host network uses one.
+UNLIMITED = 2**40  # Capacity of nodes that have an address for every pod slot.
 
 
 def pod_addresses(cluster: Cluster) -> Mapping[str, int]:
-    """Addresses by node, of those nodes alone whose ``spec.podCIDR`` is too small for their pods.
+    """Return the number of pod IPs by node name, only for nodes whose ``spec.podCIDR`` is too small.
 
-    None where pods show that their addresses come from elsewhere, as with Calico's own pools or a cloud's.
+    The result is empty if running pods have addresses outside their node's CIDR, as with Calico IP pools or a cloud
+    CNI.
     """
-    fewer = {}
+    limited = {}
     for node in cluster.nodes:
         usable = min(map(_usable, node.pod_networks), default=UNLIMITED)
         if usable < node.allocatable.get("pods", 0):
-            fewer[node.name] = usable
-    if not fewer:
+            limited[node.name] = usable
+    if not limited:
         return {}
-    networks = {node.name: node.pod_networks for node in cluster.nodes if node.name in fewer}
-    seen = (pod for pod in cluster.pods if pod.node_name in fewer and pod.ips and not pod.template.host_network)
-    if all(any(_is_in(address, network) for address in pod.ips for network in networks[pod.node_name]) for pod in seen):
-        return fewer
+    networks = {node.name: node.pod_networks for node in cluster.nodes if node.name in limited}
+    pods = (pod for pod in cluster.pods if pod.node_name in limited and pod.ips and not pod.template.host_network)
+    if all(any(_is_in(address, network) for address in pod.ips for network in networks[pod.node_name]) for pod in pods):
+        return limited
     return {}
 
 
 def _usable(network: str) -> int:
-    """Addresses for pods: all but that of the network, the gateway's, and the broadcast address of IPv4.
+    """Count the pod IPs in a CIDR, excluding the network, gateway and IPv4 broadcast addresses.
 
     See Canonicalize in containernetworking/plugins plugins/ipam/host-local/backend/allocator/range.go.
     """
     address, _, length = network.partition("/")
-    bits, taken = (128, 2) if ":" in address else (32, 3)
-    return max(0, 2 ** (bits - int(length)) - taken)
+    bits, reserved = (128, 2) if ":" in address else (32, 3)
+    return max(0, 2 ** (bits - int(length)) - reserved)
 
 
 def _is_in(address: str, network: str) -> bool:

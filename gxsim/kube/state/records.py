@@ -1,8 +1,9 @@
-"""What components of a cluster remember beside the columns: one typed record each, copied with the state.
+"""Typed records in which components keep the state that does not fit in columns.
 
-A record is a dataclass that holds no component. A component takes its own from the state when it is made, so that it
-goes on where its predecessor stopped. What dies with a process names it in the class variable ``process``. One
-with an entry for each pod has a method ``copy`` that shares the entries.
+A record is a dataclass that holds no reference to a component, and it is copied with the ClusterState. A component
+fetches its record when it is constructed, so it resumes where its predecessor stopped. A record that is lost when a
+process restarts names that process in the class variable ``process``. A record with an entry for every pod defines a
+``copy`` method that shares the entries.
 """
 
 import copy
@@ -13,53 +14,53 @@ from typing import Any, ClassVar, TypeVar
 
 from gxsim.kube.state.columns import Event
 
-TOLERANCE_S = 1e-6  # what rounding on a clock of floats may lose
-CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # processes that can end
+TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times.
+CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processes that can restart.
 Record = TypeVar("Record")
 Entry = TypeVar("Entry")
 UNCHANGING = frozenset({int, float, bool, str, tuple, type(None)})
 
 
 class Records:
-    """Records by class, and by name where there are several of one class."""
+    """A store of records, keyed by class and an optional name."""
 
     def __init__(self) -> None:
         self._records: dict[tuple[type, str], Any] = {}
 
     def take(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
-        """The record of *kind*; the first time *make* makes it, or *kind* itself."""
+        """Return the record of class *kind*, creating it on first use with *make* or the class's constructor."""
         record = self._records.get((kind, name))
         if record is None:
             record = self._records[kind, name] = (make or kind)()
         return record
 
     def read(self, kind: type[Record]) -> Record:
-        """The record of *kind*, or a blank one that is not kept: its owner may yet make another."""
+        """Return the record of class *kind*, or an unstored default so that its owner can still create it."""
         return self._records.get((kind, "")) or kind()
 
     def forget(self, process: str) -> None:
-        """Drop what *process* remembers, which has ended."""
+        """Drop the records of *process*, which has exited."""
         self._records = {
             key: record for key, record in self._records.items() if getattr(record, "process", "") != process
         }
 
     def copy(self) -> "Records":
-        twin = Records()
-        twin._records = {key: copied(record) for key, record in self._records.items()}
-        return twin
+        clone = Records()
+        clone._records = {key: copied(record) for key, record in self._records.items()}
+        return clone
 
 
 def copied(value: Any) -> Any:
-    """An independent copy of a record, or of what is in one; what cannot change is shared."""
+    """Deep-copy a record or a value inside one, sharing immutable parts."""
     if isinstance(value, list):
         return [item if type(item) in UNCHANGING else copied(item) for item in value]
     if isinstance(value, dict):
-        twin = value.copy() if type(value) is dict else copy.copy(value)  # of its own class
+        clone = value.copy() if type(value) is dict else copy.copy(value)  # Preserves dict subclasses.
         if not UNCHANGING.issuperset(map(type, value.values())):
             for key, item in value.items():
-                twin[key] = copied(item)
-        return twin
-    if hasattr(value, "copy"):  # arrays and sets, too
+                clone[key] = copied(item)
+        return clone
+    if hasattr(value, "copy"):  # Includes arrays and sets.
         return value.copy()
     kind: type = type(value)
     if names := _changing_fields(kind):
@@ -72,18 +73,18 @@ def copied(value: Any) -> Any:
 
 @cache
 def _changing_fields(kind: type) -> tuple[str, ...]:
-    """The names of the fields of a dataclass that can change; none of any other class."""
+    """Return the field names of a mutable dataclass, or an empty tuple for any other class."""
     return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
 
 
 @dataclass(slots=True)
 class Log:
-    """How far one of the state's logs is read."""
+    """A reader's position in one of the state's change logs."""
 
     seen: int = 0
 
     def news(self, entries: list[Entry]) -> list[Entry]:
-        """Entries not seen before, each once, in order."""
+        """Return the distinct entries added since the last call, in order."""
         if self.seen == len(entries):
             return []
         fresh = list(dict.fromkeys(entries[self.seen :]))
@@ -93,27 +94,33 @@ class Log:
 
 @dataclass(slots=True)
 class NodeLog:
-    """How far the state's log of revised nodes is read; at the first look all nodes are news."""
+    """A reader's position in the change log of nodes."""
 
     seen: int = -1
 
-    def news(self, entries: list[int], nodes: int) -> Sequence[int]:
-        """Which of so many *nodes* are among the entries not seen before, lowest first."""
+    def news(self, entries: list[int], node_count: int) -> Sequence[int]:
+        """Return the sorted rows of the nodes changed since the last call.
+
+        The first call returns all *node_count* rows.
+        """
         seen, self.seen = self.seen, len(entries)
         if seen == len(entries):
             return ()
-        return range(nodes) if seen < 0 else sorted(set(entries[seen:]))
+        return range(node_count) if seen < 0 else sorted(set(entries[seen:]))
 
 
 @dataclass(slots=True)
 class Queue:
-    """The work queue of one controller: what it has read, failures in a row, and who is due when."""
+    """State of one controller's work queue.
+
+    ``failures`` counts consecutive failed syncs, and ``later`` is a heap of (time, owner).
+    """
 
     process: ClassVar[str] = CONTROLLERS
     pods: Log = field(default_factory=Log)
     owners: Log = field(default_factory=Log)
     failures: dict[int, int] = field(default_factory=dict)
     later: list[tuple[float, int]] = field(default_factory=list)
-    retry_s: dict[int, float] = field(default_factory=dict)  # owner: when its pause after a failure ends
-    refused: dict[int, tuple[Event, ...]] = field(default_factory=dict)  # owner: the Events of its last failed sync
-    busy_s: dict[int, float] = field(default_factory=dict)  # owner: when the writes of its last sync are through
+    retry_s: dict[int, float] = field(default_factory=dict)  # owner -> end of its back-off
+    refused: dict[int, tuple[Event, ...]] = field(default_factory=dict)  # owner -> Events of its last failed sync
+    busy_s: dict[int, float] = field(default_factory=dict)  # owner -> when the writes of its last sync complete

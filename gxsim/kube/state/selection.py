@@ -1,4 +1,4 @@
-"""Which pods of a state an object of the API selects."""
+"""Find the pods that belong to a Service or workload."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -15,27 +15,29 @@ from gxsim.kube.state.names import pods_by_root, roots
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 
-NO_ENDPOINTS = "it has no selector, so its pods are unknown"  # a Service whose endpoints nothing gives
-ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # kinds that need a ready pod only behind a Service
-Periods = list[tuple[float, list[int]]]  # from when on which pods belong to a set
+# Reason for a Service that has neither a selector nor endpoints.
+NO_ENDPOINTS = "it has no selector, so its pods are unknown"
+ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # Kinds that can have an outage only if a Service selects them.
+Periods = list[tuple[float, list[int]]]  # (start time, member pod rows) for each period
 
 
 @dataclass(slots=True)
 class ServiceIndex:
-    """Which of the *services* of a cluster reach which templates; a record of the state."""
+    """State record that maps pod templates to the Services that route to them, and back."""
 
     services: tuple[Service, ...] = ()
-    in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)  # by their keys
+    # namespace -> Service key -> Service
+    in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)
     selectors: LabelIndex = field(default_factory=LabelIndex)
-    services_of: list[tuple[str, ...]] = field(default_factory=list)  # by template: the keys of its Services
-    templates_of: dict[str, tuple[int, ...]] = field(default_factory=dict)  # by the key of the Service
+    services_of: list[tuple[str, ...]] = field(default_factory=list)  # template row -> Service keys
+    templates_of: dict[str, tuple[int, ...]] = field(default_factory=dict)  # Service key -> template rows
 
     def copy(self) -> "ServiceIndex":
         return replace(self, services_of=self.services_of.copy(), templates_of=self.templates_of.copy())
 
 
 def service_index(state: ClusterState) -> ServiceIndex:
-    """The index of all Services and templates that *state* has now."""
+    """Return the Service index, updated for the state's current Services and templates."""
     index = state.records.take(ServiceIndex)
     if index.services is not state.cluster.services:
         in_namespace = defaultdict[str, dict[str, Service]](dict)
@@ -46,21 +48,21 @@ def service_index(state: ClusterState) -> ServiceIndex:
         index.services_of, index.templates_of = [], {}
     for row in range(len(index.services_of), len(state.templates)):
         template = state.templates[row]
-        near = [
-            index.services[n] for n in index.selectors.numbers(headings_of_pod(template.namespace, template.labels))
-        ]
-        index.services_of.append(tuple(service.key for service in near if service.reaches(template)))
+        positions = index.selectors.numbers(headings_of_pod(template.namespace, template.labels))
+        candidates = [index.services[position] for position in positions]
+        index.services_of.append(tuple(service.key for service in candidates if service.reaches(template)))
         for key in index.services_of[row]:
             index.templates_of[key] = (*index.templates_of.get(key, ()), row)
     return index
 
 
 def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
-    """(pods,) True for pods that the Service's selector reaches; without one, for those that its endpoints name."""
+    """Return a (pods,) mask of the pods behind *service*, using its endpoints if it has no selector."""
     if service.selector is None:
         return _pods_named(state, set(service.endpoints or ()))
     index = service_index(state)
-    if index.in_namespace.get(service.namespace, {}).get(service.key) is not service:  # as it was, or would be
+    # A past or hypothetical version is not indexed.
+    if index.in_namespace.get(service.namespace, {}).get(service.key) is not service:
         return np.array([service.reaches(template) for template in state.templates], bool)[state.pod_template]
     reached = np.zeros(len(state.templates), bool)
     reached[list(index.templates_of.get(service.key, ()))] = True
@@ -68,40 +70,43 @@ def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
 
 
 def lacking_ports(state: ClusterState, service: Service) -> list[str]:
-    """The names that *service* targets, where it selects pods and reaches none, as none has a port of these names."""
+    """Return the Service's target port names if it selects pods but none has such a port, else an empty list."""
     templates = (state.templates[row] for row in np.unique(state.pod_template).tolist())
-    chosen = [template for template in templates if service.selects(template)]
-    if not chosen or any(map(service.reaches, chosen)):
+    matching = [template for template in templates if service.selects(template)]
+    if not matching or any(map(service.reaches, matching)):
         return []
     return list(dict.fromkeys(str(port.target_port) for port in service.ports))
 
 
 @dataclass(frozen=True, slots=True)
 class Members:
-    """Which pods belong to a set over a run: ``pods`` (periods, pods) from each of ``from_s`` (periods,) on."""
+    """Membership of a set of pods over time.
+
+    Row ``i`` of the (periods, pods) mask ``pods`` applies from ``from_s[i]``.
+    """
 
     from_s: NDArray[np.float64]
     pods: NDArray[np.bool_]
 
     @property
     def ever(self) -> NDArray[np.bool_]:
-        """(pods,) True for those that belong to it at any time."""
+        """A (pods,) mask of the pods that are members at any time."""
         return np.asarray(self.pods.any(axis=0))
 
     def period(self, times_s: NDArray) -> NDArray[np.intp]:
-        """(times,) the row of ``pods`` that holds at each of *times_s*."""
+        """Return the row of ``pods`` that applies at each of *times_s*."""
         return np.searchsorted(self.from_s, times_s, side="right") - 1
 
 
 def members_of(state: ClusterState, service: Service) -> Members:
-    """The pods that *service* has had in the run, in which a manifest may have added or changed it."""
+    """Return the pods behind *service* over the run, during which the Service may have been created or changed."""
     times_s, versions = zip(*versions_of(state, service), strict=True)
     masks = [selected(state, version) if version else np.zeros(len(state.pod_names), bool) for version in versions]
     return Members(np.array(times_s), np.array(masks))
 
 
 def member_rows(state: ClusterState, services: Iterable[Service]) -> dict[str, Periods]:
-    """The same for many *services* at once, by their keys, with rows in place of masks."""
+    """Return the pod rows behind each of *services* over the run, by Service key."""
     index, selected_rows = service_index(state), defaultdict[str, list[int]](list)
     for pod, template in enumerate(state.pod_template.tolist()):
         for key in index.services_of[template]:
@@ -120,15 +125,15 @@ def member_rows(state: ClusterState, services: Iterable[Service]) -> dict[str, P
 
 
 def ever(periods: Periods) -> list[int]:
-    """The pods of any of the *periods*, lowest first."""
+    """Return the sorted rows of the pods that are members in any of *periods*."""
     return periods[0][1] if len(periods) == 1 else sorted({pod for _, pods in periods for pod in pods})
 
 
 def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
-    """(pods,) True for pods that run to completion, that nothing replaces and no Service selects, as a build's.
+    """Return a (pods,) mask of bare pods that run to completion and back no Service, such as CI builds.
 
-    Like the pods of Jobs they are missing nowhere once they are over. A Service that has a controller itself, as that
-    of a Spark driver, comes and goes with such work.
+    As with Job pods, their end is not an outage. Services that have an owner, such as a Spark driver's, are ignored
+    because they exist only as long as the work.
     """
     one_off = (state.pod_owner == NO_OWNER) & ~state.pod_static
     one_off[one_off] = [state.templates[template].runs_to_completion for template in state.pod_template[one_off]]
@@ -139,9 +144,10 @@ def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
 
 
 def shown_namespaces(cluster: Cluster) -> frozenset[str]:
-    """The namespaces of which a snapshot has all pods: some of them, or none as no controller has any.
+    """Return the namespaces whose pods are all in the snapshot.
 
-    So it is where manifests beside the snapshot have replaced them since.
+    A namespace qualifies if the snapshot has some of its pods, or if none of its controllers reports any. It still
+    qualifies after manifests applied on top of the snapshot have replaced those pods.
     """
     shown = {pod.template.namespace for pod in cluster.pods if pod.created_unix_s is not None and not pod.placed}
     counts = defaultdict[str, list[int | None]](list)
@@ -153,10 +159,10 @@ def shown_namespaces(cluster: Cluster) -> frozenset[str]:
 
 
 def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
-    """(pods,) True for those of running workloads whose pods the snapshot lacks.
+    """Return a (pods,) mask of the pods of live workloads whose real placement is missing from the snapshot.
 
-    They take room, but on nodes that gxsim chose. A DaemonSet has its pods on all nodes that it fits, and a pod with
-    a volume on the disk of a node runs there.
+    These pods use capacity, but on nodes that gxsim picked. DaemonSet pods and pods with a node-local volume are
+    excluded because their nodes can be inferred.
     """
     shown = shown_namespaces(state.cluster)
     is_partial = shown or state.cluster.lacks("Pod")
@@ -170,8 +176,8 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
         and state.owners[owner].namespace not in shown
     ]
     is_unknown = np.isin(roots(state), unknown)
-    free = [pod for pod in np.flatnonzero(is_unknown).tolist() if not _has_local_volume(state, pod)]
-    return np.isin(roots(state), roots(state)[free]) if unknown else is_unknown
+    unpinned = [pod for pod in np.flatnonzero(is_unknown).tolist() if not _has_local_volume(state, pod)]
+    return np.isin(roots(state), roots(state)[unpinned]) if unknown else is_unknown
 
 
 def _has_local_volume(state: ClusterState, pod: int) -> bool:
@@ -179,41 +185,41 @@ def _has_local_volume(state: ClusterState, pod: int) -> bool:
 
 
 def lasting_services(state: ClusterState) -> dict[str, Periods]:
-    """The pods that each Service has had, by ``namespace/name``, without Services that are part of one-off work."""
+    """Return each Service's pod rows over the run by ``namespace/name``, excluding Services of one-off work."""
     members = member_rows(state, state.cluster.services)
     owned = [service.key for service in state.cluster.services if service.owner is not None]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
-    passing = {name for name in owned if (pods := ever(members[name])) and one_off[pods].all()}
-    return {name: periods for name, periods in members.items() if name not in passing}
+    temporary = {name for name in owned if (pods := ever(members[name])) and one_off[pods].all()}
+    return {name: periods for name, periods in members.items() if name not in temporary}
 
 
 def lasting_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
-    """Rows of the pods of each workload *but* those of these kinds, and of each lasting bare pod, by name."""
-    of_root, one_off, members = pods_by_root(state), one_off_pods(state), dict[str, list[int]]()
+    """Return the pod rows of each workload and long-running bare pod by key, excluding the kinds in *but*."""
+    pods_by_owner, one_off, members = pods_by_root(state), one_off_pods(state), dict[str, list[int]]()
     for index, owner in enumerate(state.owners):
         if owner.parent == NO_OWNER and owner.kind not in but:
-            members.setdefault(owner.key, []).extend(of_root[index])
-    for pod in of_root[NO_OWNER]:
+            members.setdefault(owner.key, []).extend(pods_by_owner[index])
+    for pod in pods_by_owner[NO_OWNER]:
         if not (state.pod_static[pod] or one_off[pod]):
             members.setdefault(state.pod_key(pod), []).append(pod)
     return members
 
 
 def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
-    """Those of them that no Service selects; a DaemonSet has no need of a ready pod then."""
+    """Return the pod rows of each long-running workload that no Service selects, excluding DaemonSets."""
     served = set[int]().union(*map(ever, lasting_services(state).values()))
     workloads = lasting_workloads(state, but=ONLY_WITH_SERVICE)
     return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
 
 
 def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:
-    """The lasting Services that have had one of *pods*, a mask."""
+    """Return the keys of the long-running Services that ever included a pod in the mask *pods*."""
     members = lasting_services(state) if pods.any() else {}
     return {name for name, periods in members.items() if pods[ever(periods)].any()}
 
 
 def _pods_named(state: ClusterState, names: Collection[str]) -> NDArray[np.bool_]:
-    """(pods,) True for pods of these *names* (``namespace/name``) and those that replace them under other names."""
+    """Return a (pods,) mask of the pods with these ``namespace/name`` keys and of their replacement pods."""
     mask = np.zeros(len(state.pod_names), bool)
     if names:
         mask[[pod for pod in range(len(mask)) if state.pod_key(pod) in names]] = True
@@ -224,7 +230,7 @@ def _pods_named(state: ClusterState, names: Collection[str]) -> NDArray[np.bool_
 
 
 def with_unknown_pods(state: ClusterState) -> dict[str, str]:
-    """Why it is not known which pods a Service without a selector has, by ``namespace/name`` of the Service."""
+    """Return the selectorless Services whose pods are unknown, as ``namespace/name`` -> reason."""
     reasons = {}
     for service in state.cluster.services:
         name = service.key

@@ -1,4 +1,4 @@
-"""Claims and volumes of a cluster, and the verbs that change them."""
+"""The PVCs and PVs of a simulated cluster."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -10,19 +10,19 @@ RELEASED = "Released"
 
 
 class Storage:
-    """``claims`` by namespace/name and ``volumes`` by name; ``revision`` counts their changes.
+    """PVCs by ``namespace/name`` in ``claims``, and PVs by name in ``volumes``.
 
-    ``touched_claims`` logs the keys of claims as they come, change or go.
+    ``revision`` counts changes to either. ``touched_claims`` is the change log of PVC keys.
     """
 
     def __init__(self, claims: Iterable[Claim], volumes: Iterable[Volume]):
         self.claims = {claim.key: claim for claim in claims}
         self.volumes: dict[str, Volume] = {}
-        self.unclaimed: dict[str, Volume] = {}  # the volumes that name no claim
-        self._claimed: dict[str, tuple[Volume, ...]] = {}  # the others, by the key of their claim
+        self.unclaimed: dict[str, Volume] = {}  # PVs without a claimRef.
+        self._claimed: dict[str, tuple[Volume, ...]] = {}  # PVs by the PVC key in their claimRef.
         for volume in volumes:
             self._file(volume)
-        self.deletions: Counter[str] = Counter()  # how often the claim of each key has been deleted
+        self.deletions: Counter[str] = Counter()  # Number of deletions by PVC key.
         self.revision = 0
         self.touched_claims = list(self.claims)
 
@@ -36,7 +36,7 @@ class Storage:
         self.revision += 1
 
     def volumes_of(self, key: str) -> tuple[Volume, ...]:
-        """The volumes that name the claim *key*, whether it is bound to them or not."""
+        """Return the PVs whose claimRef names the PVC *key*, whether or not the PVC is bound to them."""
         return self._claimed.get(key, ())
 
     def delete_claim(self, key: str) -> None:
@@ -46,7 +46,7 @@ class Storage:
         self.revision += 1
 
     def release_claim(self, key: str) -> None:
-        """Delete the claim *key*; its volume is Released: bound to an object that is gone, not to one of its name."""
+        """Delete the PVC *key* and mark its PV as Released, so that a new PVC with the same name cannot bind to it."""
         for volume in self.volumes_of(key):
             self.put_volume(replace(volume, phase=RELEASED, claim_uid=RELEASED))
         self.delete_claim(key)
@@ -71,10 +71,10 @@ class Storage:
             del self.unclaimed[volume.name]
 
     def copy(self) -> "Storage":
-        """Independent mappings of the same nouns."""
-        twin = Storage((), ())
-        twin.claims, twin.volumes = self.claims.copy(), self.volumes.copy()
-        twin.unclaimed, twin._claimed = self.unclaimed.copy(), self._claimed.copy()
-        twin.revision, twin.deletions = self.revision, self.deletions.copy()
-        twin.touched_claims = self.touched_claims.copy()
-        return twin
+        """Return an independent copy that shares the immutable PVC and PV objects."""
+        clone = Storage((), ())
+        clone.claims, clone.volumes = self.claims.copy(), self.volumes.copy()
+        clone.unclaimed, clone._claimed = self.unclaimed.copy(), self._claimed.copy()
+        clone.revision, clone.deletions = self.revision, self.deletions.copy()
+        clone.touched_claims = self.touched_claims.copy()
+        return clone

@@ -1,4 +1,4 @@
-"""The pod templates of a run: each taken in once, with its amounts as rows."""
+"""Registry of the pod templates in a run and their resource requests."""
 
 from collections.abc import Callable, Sequence
 
@@ -12,7 +12,10 @@ from gxsim.model.k8s.pod import PodTemplate
 
 
 class Templates:
-    """Nouns in the order they came; ``requests`` (capacity, resources) and ``scored`` (capacity, 2) can grow."""
+    """Pod templates in registration order, with their requests as array rows.
+
+    ``requests`` has shape (capacity, resources) and ``scored`` has shape (capacity, 2). Both grow on demand.
+    """
 
     def __init__(self, resources: int):
         self.nouns: list[PodTemplate] = []
@@ -21,8 +24,8 @@ class Templates:
         self.in_namespace: dict[str, list[int]] = {}
         self._index: dict[PodTemplate, int] = {}
 
-    def index(self, template: PodTemplate, requests_of: Callable[[PodTemplate], NDArray[np.int64]]) -> int:
-        """The row of *template*, which is taken in when it is new; *requests_of* gives what it requests as a row."""
+    def index(self, template: PodTemplate, request_vector: Callable[[PodTemplate], NDArray[np.int64]]) -> int:
+        """Return the row of *template*, registering it if it is new. *request_vector* computes its requests."""
         known = self._index.get(template)
         if known is not None:
             return known
@@ -31,17 +34,17 @@ class Templates:
         self.in_namespace.setdefault(template.namespace, []).append(row)
         if row >= len(self.requests):
             self.requests, self.scored = _doubled(self.requests), _doubled(self.scored)
-        self.requests[row] = requests_of(template)
+        self.requests[row] = request_vector(template)
         self.scored[row] = template.scored_requests
         return row
 
     def copy(self) -> "Templates":
-        """An independent registry of the same templates."""
-        twin = Templates(self.requests.shape[1])
-        twin.nouns, twin._index = self.nouns.copy(), self._index.copy()
-        twin.in_namespace = {namespace: rows.copy() for namespace, rows in self.in_namespace.items()}
-        twin.requests, twin.scored = self.requests.copy(), self.scored.copy()
-        return twin
+        """Return an independent copy that shares the immutable templates."""
+        clone = Templates(self.requests.shape[1])
+        clone.nouns, clone._index = self.nouns.copy(), self._index.copy()
+        clone.in_namespace = {namespace: rows.copy() for namespace, rows in self.in_namespace.items()}
+        clone.requests, clone.scored = self.requests.copy(), self.scored.copy()
+        return clone
 
 
 def _doubled(rows: NDArray[np.int64]) -> NDArray[np.int64]:
@@ -49,7 +52,7 @@ def _doubled(rows: NDArray[np.int64]) -> NDArray[np.int64]:
 
 
 def extended_resources(cluster: Cluster) -> Sequence[str]:
-    """Names beyond the first four that any node offers or any pod wants, sorted."""
+    """Return the sorted names of the extended resources that any node offers or any pod requests."""
     names = {name for node in cluster.nodes for name in node.allocatable}
     for part in (cluster, *cluster.later_manifests.values()):
         for template in part.templates:

@@ -1,4 +1,8 @@
-"""What a run leaves behind: for each quantity, when it changed and to what."""
+"""The history of a run: when each column of the state changed, and to which value.
+
+The Timeline stores raw columns rather than metrics. Every metric is computed from it afterwards, so a new report needs
+no change to the engine.
+"""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -29,18 +33,19 @@ POD_QUANTITIES = (
     "pod_endpoint",
 )
 QUANTITIES = (*NODE_QUANTITIES, *POD_QUANTITIES)
-BLANKS = {"pod_node": -1}  # a pod's value before its row exists; 0 or False elsewhere
+BLANKS = {"pod_node": -1}  # Value before a pod's row exists. Other columns use 0 or False.
 
 
-LevelKey = tuple[str, ...]  # what a level is of, such as ("control_plane",) or ("writable", node)
-RATES = {"disk_used": "disk_rate"}  # levels that grow between their records, and the level that says how fast
+LevelKey = tuple[str, ...]  # Identifies a time series, such as ("control_plane",) or ("writable", node).
+RATES = {"disk_used": "disk_rate"}  # Levels that grow linearly between samples, and the level that holds their rate.
 
 
 class FaultEvent(NamedTuple):
-    """A fault, or an operator's action, begins or ends at its *targets* (names; none where it has none of its own).
+    """The start or end of a fault or operator action. ``targets`` holds object names and may be empty.
 
-    What there is to know of its kind comes with it: the ``effect``, whether it is done ``by_operator``, and the
-    ``phrase`` that reports say (see ``begins`` and ``ends`` of engine.fault_kind.FaultKind).
+    ``effect``, ``by_operator`` and the report ``phrase`` are copied from ``engine.fault_kind.FaultKind``, because
+    readers of a Timeline must not import the engine. Fault events are recorded because the columns cannot show them: a
+    manual cordon and a drain set the same flag.
     """
 
     time_s: float
@@ -51,40 +56,42 @@ class FaultEvent(NamedTuple):
     phrase: str
     targets: tuple[str, ...]
     begins: bool
-    domain: str = ""  # the failure domain that it selects
+    domain: str = ""  # The selected failure domain, if any.
 
 
 class Changes:
-    """One quantity's change-points: at ``times_s[i]`` entity ``rows[i]`` became ``values[i]``; sorted by time."""
+    """The changes of one column, sorted by time. At ``times_s[i]``, row ``rows[i]`` became ``values[i]``."""
 
     def __init__(self, times_s: NDArray, rows: NDArray, values: NDArray):
         self.times_s = times_s  # (changes,) float64
         self.rows = rows  # (changes,) int64
         self.values = values  # (changes,)
-        self._order = np.argsort(rows, kind="stable")  # by row, then time
+        self._order = np.argsort(rows, kind="stable")  # Sorted by row, then by time.
         self._sorted = rows[self._order]
 
     def at(self, time_s: float, count: int, blank: float = 0) -> NDArray:
-        """(count,) values that hold at *time_s*, changes at that very time included."""
+        """Return the values of all *count* rows at *time_s*, including changes at that instant.
+
+        Unset rows are *blank*.
+        """
         values = np.full(count, blank, self.values.dtype)
         until = np.searchsorted(self.times_s, time_s, side="right")
-        values[self.rows[:until]] = self.values[:until]  # later changes of a row overwrite earlier ones
+        values[self.rows[:until]] = self.values[:until]  # Later changes to a row overwrite earlier ones.
         return values
 
     def of(self, row: int) -> tuple[NDArray, NDArray]:
-        """Times and values of one entity's changes."""
+        """Return the times and values of the changes to *row*."""
         first, past = self._sorted.searchsorted((row, row + 1)).tolist()
         points = self._order[first:past]
         return self.times_s[points], self.values[points]
 
 
 class Timeline:
-    """Change-points of every quantity of one run, from 0 to ``horizon_s``.
+    """Every change during one run, from 0 to ``horizon_s``.
 
-    A quantity is a column of ClusterState (``QUANTITIES``), or a level that ``level`` records under its own key.
-    ``state`` is the cluster of the run: afterwards as it was at the end, with all that ever existed in it. It tells
-    what does not change: names, templates, owners and the objects of the input. ``objects`` has what became of
-    those that have no columns.
+    A quantity is a column of ClusterState (``QUANTITIES``). A level is any other time series, recorded with ``level``
+    under its own key. ``state`` is the final state of the run. It includes deleted pods and provides names, templates,
+    owners and the input objects. ``objects`` holds the history of the objects that have no columns.
     """
 
     def __init__(self, state: ClusterState):
@@ -92,23 +99,23 @@ class Timeline:
         self.node_names = tuple(node.name for node in state.nodes)
         self.pod_names: tuple[str, ...] = ()
         self.events: tuple[Event, ...] = ()
-        self.degradations: tuple[Degradation, ...] = ()  # by their begin, with all that is known of each
+        self.degradations: tuple[Degradation, ...] = ()  # Sorted by start time.
         self.fault_events: list[FaultEvent] = []
         self.objects = ObjectHistory()
-        self.taints: dict[int, set[Taint]] = {}  # by node, all that it has had
+        self.taints: dict[int, set[Taint]] = {}  # Every taint that each node has ever had.
         self.horizon_s = 0.0
         self._log: dict[str, tuple[list[float], list[NDArray], list[NDArray]]] = {q: ([], [], []) for q in QUANTITIES}
         self._last: dict[str, NDArray] = {}
-        self._touched = self._published = 0  # how far the state's logs are read
+        self._touched = self._published = 0  # Positions in the state's change logs.
         self._levels: dict[LevelKey, tuple[list[float], list[float]]] = {}
         self._changes: dict[str, Changes] = {}
 
     # ---- written while the clock runs ---------------------------------------------------------------------------
 
     def record(self, now: float) -> bool:
-        """Log what differs from the last record; returns whether anything did.
+        """Log the column values that changed since the last call, and return True if any did.
 
-        Only pods that verbs touched since then are looked at, and those of nodes that went away or came back.
+        Only pods in the change logs and pods on nodes that failed or recovered are compared.
         """
         state = self.state
         is_first = not self._last
@@ -120,8 +127,8 @@ class Timeline:
             column = getattr(state, quantity)
             if is_first or differ(self._last[quantity], column):
                 if quantity == "node_down" and not is_first:
-                    turned = np.append(column != self._last[quantity], False)  # index -1: bound nowhere
-                    touched += turned[state.pod_node].nonzero()[0].tolist()
+                    flipped = np.append(column != self._last[quantity], False)  # The extra entry is for PENDING (-1).
+                    touched += flipped[state.pod_node].nonzero()[0].tolist()
                 changed |= self._record(now, quantity, np.arange(len(column)), column)
         if is_first or touched or published:
             pods = np.arange(len(state.pod_names)) if is_first else np.array(sorted({*touched, *published}), np.intp)
@@ -131,7 +138,7 @@ class Timeline:
         return changed
 
     def _record(self, now: float, quantity: str, rows: NDArray[np.intp], values: NDArray) -> bool:
-        """Log those of the *values* of *rows*, lowest first, that differ from the last ones."""
+        """Log the *values* that differ from the last logged ones, and return True if any did. *rows* must be sorted."""
         last = self._last.get(quantity)
         if last is None or (len(rows) and len(last) <= rows[-1]):
             last = self._last[quantity] = self._extended(quantity, last, values.dtype)
@@ -147,7 +154,7 @@ class Timeline:
         return True
 
     def level(self, key: LevelKey, now: float, value: float) -> None:
-        """Record that the level *key* is *value* from *now* on; equal values in a row are kept once."""
+        """Record that the time series *key* has *value* from *now* on. Consecutive equal values are stored once."""
         times, values = self._levels.setdefault(key, ([], []))
         if values and values[-1] == value and not self._grows(key):
             return
@@ -158,7 +165,7 @@ class Timeline:
         values.append(value)
 
     def _grows(self, key: LevelKey) -> bool:
-        """Whether the level *key* has left its last value, so that the same value again is a change."""
+        """Return True if the level *key* has a nonzero rate, so that repeating its last value is a change."""
         rates = self._levels.get((RATES[key[0]], *key[1:])) if key[0] in RATES else None
         return bool(rates and rates[1][-1])
 
@@ -167,7 +174,7 @@ class Timeline:
         self.fault_events.append(event)
 
     def close(self, horizon_s: float) -> None:
-        """End the record at *horizon_s* and take over names, events and degradations."""
+        """Finish recording at *horizon_s*, and copy the pod names, Events and degradations from the state."""
         self.horizon_s = horizon_s
         self.pod_names = tuple(self.state.pod_names)
         self.events = tuple(self.state.events)
@@ -176,38 +183,41 @@ class Timeline:
     # ---- read afterwards ----------------------------------------------------------------------------------------
 
     def changes(self, quantity: str) -> Changes:
-        """All change-points of a column of ClusterState; its values at time 0 are change-points too."""
+        """Return all changes to the column *quantity*, including its initial values at time 0."""
         if quantity not in self._changes:
             times, rows, values = self._log[quantity]
             dtype = self._last[quantity].dtype if quantity in self._last else np.dtype(float)
             self._changes[quantity] = Changes(
-                np.repeat(np.array(times, float), np.array([len(each) for each in rows], np.intp)),
+                np.repeat(np.array(times, float), np.array([len(batch) for batch in rows], np.intp)),
                 np.concatenate([*rows, np.empty(0, np.int64)]).astype(np.int64),
                 np.concatenate([*values, np.empty(0, dtype)]).astype(dtype),
             )
         return self._changes[quantity]
 
     def at(self, quantity: str, time_s: float) -> NDArray:
-        """(nodes,) or (pods,) values of *quantity* at *time_s*."""
+        """Return the column *quantity* at *time_s*, with shape (nodes,) or (pods,)."""
         count = len(self.node_names) if quantity in NODE_QUANTITIES else len(self.pod_names)
         return self.changes(quantity).at(time_s, count, BLANKS.get(quantity, 0))
 
     def written_endpoints(self, pods: NDArray[np.bool_]) -> Changes:
-        """``pod_endpoint`` of *pods*, a mask, in Services without a selector: ready until their deletion begins.
+        """Return the endpoint changes of the masked *pods* in a Service without a selector.
 
-        No controller withdraws them for being NotReady (syncService in kubernetes pkg/controller/endpointslice/
-        endpointslice_controller.go).
+        Such endpoints stay ready until the pod starts terminating, because no controller removes them when it is not
+        Ready (syncService in kubernetes pkg/controller/endpointslice/endpointslice_controller.go).
         """
         columns = [self.changes(quantity) for quantity in ("pod_exists", "pod_terminating")]
         masks = [pods[column.rows] for column in columns]
-        points = [(c.times_s[mask], c.rows[mask], c.values[mask]) for c, mask in zip(columns, masks, strict=True)]
+        points = [
+            (column.times_s[mask], column.rows[mask], column.values[mask])
+            for column, mask in zip(columns, masks, strict=True)
+        ]
         times_s, rows, values = combine(points, [0, 0])
         order = np.argsort(times_s, kind="stable")
         listed = (values[:, 0] > 0) & (values[:, 1] == 0)
         return Changes(times_s[order], rows[order], np.where(listed, ENDPOINT_READY, NO_ENDPOINT)[order])
 
     def levels(self, *key: str) -> tuple[NDArray, NDArray]:
-        """(changes,) times and values of the level *key*; empty when it was never recorded."""
+        """Return the times and values of the time series *key*. Both are empty if it was never recorded."""
         times, values = self._levels.get(key, ([], []))
         return np.array(times), np.array(values)
 
@@ -216,12 +226,12 @@ class Timeline:
         return tuple(self._levels)
 
     def times_s(self, quantities: Sequence[str] = QUANTITIES) -> NDArray:
-        """Every distinct time at which one of *quantities* changed, 0 and the horizon included."""
+        """Return the sorted, distinct times at which any of *quantities* changed, plus 0 and the horizon."""
         logged = [self.changes(q).times_s for q in quantities]
         return np.unique(np.concatenate([*logged, [0.0, self.horizon_s]]))
 
     def _extended(self, quantity: str, last: NDArray | None, dtype: np.dtype) -> NDArray:
-        """The last values with blanks for rows that are new, and room for more."""
+        """Return *last* padded with blank values, leaving spare capacity for new pods."""
         capacity = len(self.node_names) if quantity in NODE_QUANTITIES else 2 * len(self.state.pod_names)
         grown = np.full(capacity, BLANKS.get(quantity, 0), dtype)
         if last is not None:

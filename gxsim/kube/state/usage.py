@@ -1,4 +1,4 @@
-"""What pods and hosts use: what the Model says, else what was measured for the snapshot."""
+"""CPU and memory usage of pods and hosts. Values in the Model take precedence over the snapshot's measurements."""
 
 import math
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from gxsim.model.spec.model import host_usage_of, usage_of
 
 
 class UsageCoverage(NamedTuple):
-    """Of how many of the *pods* the usage is *known*; *has_hosts*: whether that of nodes outside pods counts, too."""
+    """How many of the ``pods`` have ``known`` usage. ``has_hosts`` is True if any usage outside pods is known."""
 
     known: int = 0
     pods: int = 0
@@ -24,28 +24,32 @@ class UsageCoverage(NamedTuple):
 
     @property
     def is_unknown(self) -> bool:
-        """Whether there is no usage to count."""
+        """True if no usage is known at all."""
         return not (self.known or self.has_hosts)
 
     @property
     def is_partial(self) -> bool:
-        """Whether there are pods of which the usage is not known."""
+        """True if the usage of some pods is unknown."""
         return self.known < self.pods
 
 
 class PodUsage:
-    """Looks up what pods use; the entries *stated* in a Model hold before measurements."""
+    """Looks up pod usage, preferring the entries configured in the Model to measurements."""
 
-    def __init__(self, stated: Sequence[Usage]):
-        self._entries = stated
+    def __init__(self, configured: Sequence[Usage]):
+        self._entries = configured
         self._stated: dict[str, Usage | None] = {}
 
     def of_workload(self, state: ClusterState, workload: str) -> Usage | None:
-        """What a new pod of *workload*, written ``namespace/name``, uses; None where that is unknown."""
+        """Return the usage of a new pod of *workload* (``namespace/name``), or None if it is unknown."""
         return self._in_model(workload) or state.cluster.measured.workloads.get(workload)
 
     def of_pod(self, state: ClusterState, pod: int) -> Usage | None:
-        """What *pod* uses; one that has the name of a measured pod, as in a StatefulSet, takes its place."""
+        """Return the usage of *pod*, or None if it is unknown.
+
+        Measurements are per pod because a primary and its standby can differ tenfold. A replacement pod with the same
+        name, as in a StatefulSet, inherits the measurement.
+        """
         measured = state.cluster.measured
         if not (self._entries or measured.pods or measured.workloads):
             return None
@@ -53,11 +57,11 @@ class PodUsage:
         return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
 
     def p95_of(self, state: ClusterState, workload: str) -> Usage | None:
-        """The 95th percentile of what a pod of *workload* uses; None without a history, or where a Model holds."""
+        """Return the measured p95 usage per pod of *workload*, or None if unknown or overridden by the Model."""
         return None if self._in_model(workload) else state.cluster.measured.p95.get(workload)
 
     def exceeds_limit(self, state: ClusterState, pod: int) -> bool:
-        """Whether a container of *pod* may use less memory than one of that name was measured to use."""
+        """Return True if a container's measured memory usage exceeds its limit in *pod*."""
         if not state.cluster.measured.containers:
             return False
         workload = workload_of(state, pod)
@@ -72,42 +76,45 @@ class PodUsage:
         return self._stated[workload]
 
 
-def pod_usage(state: ClusterState, stated: Sequence[Usage], pods: Sequence[int] | None = None) -> NDArray[np.int64]:
+def pod_usage(state: ClusterState, configured: Sequence[Usage], pods: Sequence[int] | None = None) -> NDArray[np.int64]:
     """Return the CPU and memory usage of *pods* (by default all) with shape (pods, 2); 0 where it is unknown."""
     pods = range(len(state.pod_names)) if pods is None else pods
-    if not (stated or state.cluster.measured.pods or state.cluster.measured.workloads):
+    if not (configured or state.cluster.measured.pods or state.cluster.measured.workloads):
         return np.zeros((len(pods), 2), np.int64)
-    usage = PodUsage(stated)
+    usage = PodUsage(configured)
     return _columns([usage.of_pod(state, pod) for pod in pods])
 
 
-def has_pod_usage(state: ClusterState, stated: Sequence[Usage]) -> NDArray[np.bool_]:
-    """(pods,) True where the usage of a pod is stated or measured."""
-    if not (stated or state.cluster.measured.pods or state.cluster.measured.workloads):
+def has_pod_usage(state: ClusterState, configured: Sequence[Usage]) -> NDArray[np.bool_]:
+    """Return a (pods,) mask of the pods whose usage is configured or measured."""
+    if not (configured or state.cluster.measured.pods or state.cluster.measured.workloads):
         return np.zeros(len(state.pod_names), bool)
-    usage = PodUsage(stated)
+    usage = PodUsage(configured)
     return np.array([usage.of_pod(state, pod) is not None for pod in range(len(state.pod_names))], bool)
 
 
-def host_usage(state: ClusterState, stated: Sequence[HostUsage]) -> NDArray[np.int64]:
-    """(nodes, 2) cpu and memory each node uses outside pods; 0 where that is unknown."""
-    return _columns(_host_entries(state, stated))
+def host_usage(state: ClusterState, configured: Sequence[HostUsage]) -> NDArray[np.int64]:
+    """Return each node's CPU and memory usage outside pods, with shape (nodes, 2); 0 where it is unknown."""
+    return _columns(_host_entries(state, configured))
 
 
-def has_host_usage(state: ClusterState, stated: Sequence[HostUsage]) -> NDArray[np.bool_]:
-    """(nodes,) True where the usage of a node outside pods is stated or measured."""
-    return np.array([entry is not None for entry in _host_entries(state, stated)], bool)
+def has_host_usage(state: ClusterState, configured: Sequence[HostUsage]) -> NDArray[np.bool_]:
+    """Return a (nodes,) mask of the nodes whose usage outside pods is configured or measured."""
+    return np.array([entry is not None for entry in _host_entries(state, configured)], bool)
 
 
-def usage_coverage(state: ClusterState, stated: Sequence[Usage], hosts: Sequence[HostUsage] = ()) -> UsageCoverage:
-    """Of how many of the pods that have a node the usage is known."""
+def usage_coverage(state: ClusterState, configured: Sequence[Usage], hosts: Sequence[HostUsage] = ()) -> UsageCoverage:
+    """Count the active, bound pods and how many of them have known usage."""
     bound = state.pod_active & (state.pod_node != PENDING)
-    known = int(np.count_nonzero(bound & has_pod_usage(state, stated)))
+    known = int(np.count_nonzero(bound & has_pod_usage(state, configured)))
     return UsageCoverage(known, int(np.count_nonzero(bound)), bool(has_host_usage(state, hosts).any()))
 
 
 class Overuse(NamedTuple):
-    """The pods of *node* use this *share* of its ``cpu`` or ``memory``, the *resource*; *nodes* are overused in all."""
+    """The most overloaded ``node``, whose pods use ``share`` times its allocatable ``resource``.
+
+    ``nodes`` counts all overloaded nodes.
+    """
 
     node: str
     resource: str
@@ -115,11 +122,16 @@ class Overuse(NamedTuple):
     nodes: int
 
 
-def overuse(state: ClusterState, stated: Sequence[Usage], nodes: NDArray[np.integer] | None = None) -> Overuse | None:
-    """The worst node whose pods use more than it can give them, memory first; *nodes* (pods,) are other places."""
+def overuse(
+    state: ClusterState, configured: Sequence[Usage], nodes: NDArray[np.integer] | None = None
+) -> Overuse | None:
+    """Find the node whose pods' usage most exceeds its allocatable memory or, failing that, CPU.
+
+    Return None if no node is overloaded. *nodes* optionally overrides each pod's node row.
+    """
     nodes, used = state.pod_node if nodes is None else nodes, np.zeros((len(state.nodes), 2))
     pods = np.flatnonzero(state.pod_active & (nodes != PENDING))
-    np.add.at(used, nodes[pods], pod_usage(state, stated)[pods])
+    np.add.at(used, nodes[pods], pod_usage(state, configured)[pods])
     shares = used / np.maximum(state.allocatable[:, [CPU, MEMORY]], 1)
     for column, resource in ((1, "memory"), (0, "cpu")):
         if count := int(np.count_nonzero(shares[:, column] > 1)):
@@ -127,9 +139,9 @@ def overuse(state: ClusterState, stated: Sequence[Usage], nodes: NDArray[np.inte
     return None
 
 
-def _host_entries(state: ClusterState, stated: Sequence[HostUsage]) -> list[HostUsage | None]:
+def _host_entries(state: ClusterState, configured: Sequence[HostUsage]) -> list[HostUsage | None]:
     measured = state.cluster.measured.hosts
-    return [host_usage_of(stated, node.labels) or measured.get(node.name) for node in state.nodes]
+    return [host_usage_of(configured, node.labels) or measured.get(node.name) for node in state.nodes]
 
 
 def _columns(entries: Sequence[Usage | HostUsage | None]) -> NDArray[np.int64]:

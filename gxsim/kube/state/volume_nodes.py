@@ -1,4 +1,4 @@
-"""Which nodes reach a PersistentVolume, and which have its data on a disk of their own."""
+"""Find the nodes that can access a PV, and the nodes that store its data on a local disk."""
 
 from collections.abc import Mapping
 
@@ -7,22 +7,21 @@ from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.selectors import NodeSelectorTerm
 
-LOCAL_SOURCES = frozenset({"local", "hostPath"})  # of a PersistentVolume: a directory or disk of a node
-AREAS = ("zone", "location", "region")  # last words of label keys, the smallest area first
+LOCAL_SOURCES = frozenset({"local", "hostPath"})  # PV sources that are a directory or disk on a node.
+AREAS = ("zone", "location", "region")  # Suffixes of topology label keys, from the smallest scope to the largest.
 
 
 def volume_nodes(state: ClusterState, volume: Volume) -> list[int]:
-    """Positions of the nodes that can reach *volume*; every node for one without node affinity."""
+    """Return the rows of the nodes that can access *volume*, which is all nodes if it has no node affinity."""
     affinity = volume.node_affinity
     return list(range(len(state.nodes)) if affinity is None else state.node_lookup.selected(affinity))
 
 
 def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
-    """Positions of the nodes whose own disks have the data of *volume*; none for network disks.
+    """Return the rows of the nodes that store *volume* on a local disk, or an empty list for a network disk.
 
-    A network disk may have a single node in its zone today: its data is not on that node all the same. Volumes on the
-    disk of a node name it, with a label that differs from driver to driver: kubernetes.io/hostname (local-path),
-    topology.topolvm.io/node, openebs.io/nodename.
+    A network disk is not local even if its zone has only one node. A local volume names its host, using a label that
+    depends on the driver: kubernetes.io/hostname (local-path), topology.topolvm.io/node or openebs.io/nodename.
     """
     if volume.node_affinity is None:
         return []
@@ -32,7 +31,7 @@ def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
 
 
 def pinning_volumes(state: ClusterState, pod: int) -> list[Volume]:
-    """The volumes of the input that *pod* has and that not every node reaches."""
+    """Return the pod's PVs from the input that have a node affinity, excluding ephemeral volumes."""
     template = state.templates[state.pod_template[pod]]
     claims = map(state.storage.claims.get, template.lasting_claim_keys)
     volumes = (state.storage.volumes.get(claim.volume) for claim in claims if claim)
@@ -40,7 +39,10 @@ def pinning_volumes(state: ClusterState, pod: int) -> list[Volume]:
 
 
 def area_of(volume: Volume) -> str:
-    """Where a network disk is, such as ``zone eu-west-1b``; empty where its node affinity does not say."""
+    """Describe the location of a network disk, such as ``zone eu-west-1b``.
+
+    It is empty if the node affinity does not show it.
+    """
     terms = volume.node_affinity.terms if volume.node_affinity else ()
     values: dict[str, dict[str, None]] = {}
     for expression in (expression for term in terms for expression in term.expressions):
@@ -51,7 +53,7 @@ def area_of(volume: Volume) -> str:
 
 
 def _names_host(term: NodeSelectorTerm, name: str, labels: Mapping[str, str]) -> bool:
-    """Whether *term* selects the host with this *name* and these *labels* itself, not an area that it is in."""
+    """Return True if *term* selects this node by its host name rather than by its zone or region."""
     hosts = (name, labels.get(HOSTNAME, name))
     keys = [expression.key for expression in term.expressions if _last_word(expression.key) not in AREAS]
     return term.matches(name, labels) and (bool(term.fields) or any(labels.get(key) in hosts for key in keys))

@@ -1,4 +1,4 @@
-"""What is known of workloads beside their owners' fields: records of ``ClusterState.records``."""
+"""State records of the workload controllers. Dictionaries are keyed by owner row unless noted."""
 
 import math
 from dataclasses import dataclass, field
@@ -9,38 +9,38 @@ from gxsim.model.k8s.job import JobEnd
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate
 
-Progress = tuple[int, int, int, int]  # revision, old replicas, new ones, and how many of those are available
+Progress = tuple[int, int, int, int]  # (revision, old replicas, new replicas, available new replicas)
 
 
-# ---- what the API holds: it outlives the controllers' process -------------------------------------------------------
+# ---- stored in the API server, so it survives controller restarts ---------------------------------------------------
 
 
 @dataclass(slots=True)
 class Rollouts:
-    """Of each Deployment: replicas when its ReplicaSets were last scaled, how far its rollout is, and its last end."""
+    """Rollout status of each Deployment. ``desired`` is its replica count when its ReplicaSets were last scaled."""
 
     desired: dict[int, int] = field(default_factory=dict)
-    progress: dict[int, tuple[Progress, float]] = field(default_factory=dict)  # and since when
-    complete: dict[int, int] = field(default_factory=dict)  # the ReplicaSet that the last rollout ended with
-    revisions: dict[int, int] = field(default_factory=dict)  # of a ReplicaSet: the last one in which it was the new one
+    progress: dict[int, tuple[Progress, float]] = field(default_factory=dict)  # Last progress and its time.
+    complete: dict[int, int] = field(default_factory=dict)  # ReplicaSet of the last completed rollout.
+    revisions: dict[int, int] = field(default_factory=dict)  # ReplicaSet -> last revision that used it
 
 
 @dataclass(slots=True)
 class ReplicaSetStatuses:
-    """Pods of each ReplicaSet and the ready ones of them, as last written after a refusal."""
+    """The (replicas, ready replicas) that each ReplicaSet last wrote to its status after a rejected pod."""
 
     counts: dict[int, tuple[int, int]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class ScaledDown:
-    """Of each StatefulSet the ordinals whose pods are being deleted as surplus, and whose claims go with them."""
+    """Each StatefulSet's ordinals that are being scaled down and whose PVCs are deleted with their pods."""
 
     ordinals: dict[int, set[int]] = field(default_factory=dict)
 
 
 class Resize(NamedTuple):
-    """An operator changed the replicas of the workload *owner*."""
+    """A manual change to the replica count of the workload ``owner``."""
 
     time_s: float
     owner: int
@@ -50,76 +50,78 @@ class Resize(NamedTuple):
 
 @dataclass(slots=True)
 class Resized:
-    """What operators did to the replicas of workloads, in the order of time."""
+    """Manual changes to replica counts, oldest first."""
 
     resizes: list[Resize] = field(default_factory=list)
 
 
 @dataclass(slots=True)
 class EarlierTemplates:
-    """Of each StatefulSet and DaemonSet the template before its last rollout, as its ControllerRevisions have it."""
+    """The template of each StatefulSet and DaemonSet before its last rollout, as kept in ControllerRevisions."""
 
     templates: dict[int, PodTemplate] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class JobStatus:
-    """Status of a Job; times on the clock of the run."""
+    """Status of a Job, with times in simulation seconds."""
 
     started_s: float | None = None
-    pods: dict[int, float] = field(default_factory=dict)  # made and not counted yet; since when each is not Ready
-    counted: set[int] = field(default_factory=set)  # pods without the finalizer of the Job controller
+    pods: dict[int, float] = field(default_factory=dict)  # Uncounted pod -> when it became not Ready
+    counted: set[int] = field(default_factory=set)  # Pods whose job-tracking finalizer was removed.
     succeeded: int = 0
     failed: int = 0
-    failures: int = 0  # since the last success
+    failures: int = 0  # Failures since the last success.
     last_failure_s: float = -math.inf
-    disrupted: bool = False  # a pod was, for which its podFailurePolicy ends the Job
+    disrupted: bool = False  # A disrupted pod matched a FailJob rule of the podFailurePolicy.
     suspended: bool = False
     completed_indexes: set[int] = field(default_factory=set)
     failed_indexes: set[int] = field(default_factory=set)
-    # By index, with backoffLimitPerIndex: failed pods that count and that are ignored; when the last one failed; and
-    # that pod, which keeps its finalizer until it is replaced.
+    # The next three are keyed by completion index and used with backoffLimitPerIndex: (counted, ignored) failures, the
+    # time of the last failure, and the failed pod, which keeps its finalizer until it is replaced.
     index_failures: dict[int, tuple[int, int]] = field(default_factory=dict)
     index_failure_s: dict[int, float] = field(default_factory=dict)
     awaiting_successor: dict[int, int] = field(default_factory=dict)
-    end: JobEnd | None = None  # from the condition FailureTarget or SuccessCriteriaMet on
-    ended_s: float | None = None  # of the condition Complete or Failed
+    end: JobEnd | None = None  # Set with the FailureTarget or SuccessCriteriaMet condition.
+    ended_s: float | None = None  # Time of the Complete or Failed condition.
     complete: bool = False
 
 
 @dataclass(slots=True)
 class Jobs:
-    """Status of every Job, and when each CronJob last started one and last left one out, in seconds since 1970."""
+    """The status of every Job, and the Unix times of each CronJob's last started and last skipped run."""
 
     statuses: dict[int, JobStatus] = field(default_factory=dict)
     scheduled_unix_s: dict[int, float] = field(default_factory=dict)
     left_out_unix_s: dict[int, float] = field(default_factory=dict)
 
     def is_over(self, job: int) -> bool:
-        """Whether *job* is complete or has failed."""
+        """Return True if *job* has completed or failed."""
         return job in self.statuses and self.statuses[job].ended_s is not None
 
     def is_decided(self, job: int) -> bool:
-        """Whether *job* makes no more pods: it is over, or only waits for the end of those it has."""
+        """Return True if *job* will create no more pods because its outcome is decided."""
         return self.is_over(job) or (job in self.statuses and self.statuses[job].end is not None)
 
 
-# ---- what the DaemonSet controller remembers ------------------------------------------------------------------------
+# ---- memory of the DaemonSet controller -----------------------------------------------------------------------------
 
 
 @dataclass(slots=True)
 class DaemonNodes:
-    """Nodes as last seen, and for each DaemonSet and node the pause after failed pods, and since when it lasts.
+    """Memory of the DaemonSet controller.
 
-    ``open_nodes`` has the DaemonSets whose pods are all up to date, each with the nodes where a sync may find work.
+    ``pauses`` maps (DaemonSet, node) to the length and start of the back-off after a failed pod. ``open_nodes`` maps
+    each DaemonSet to the nodes that its next sync must examine; a DaemonSet without an entry examines all nodes.
     """
 
     process: ClassVar[str] = CONTROLLERS
     pauses: dict[tuple[int, int], tuple[float, float]] = field(default_factory=dict)
-    seen: dict[int, tuple[tuple[Taint, ...], bool]] = field(default_factory=dict)  # taints, and whether it exists
+    # node -> (taints, exists) as last seen
+    seen: dict[int, tuple[tuple[Taint, ...], bool]] = field(default_factory=dict)
     label_revision: int = 0
     open_nodes: dict[int, set[int]] = field(default_factory=dict)
-    daemon_sets: list[int] = field(default_factory=list)  # rows of owners
+    daemon_sets: list[int] = field(default_factory=list)  # Owner rows.
     nodes: NodeLog = field(default_factory=NodeLog)
     owners: Log = field(default_factory=Log)
     pods: Log = field(default_factory=Log)
