@@ -1,4 +1,4 @@
-"""The ephemeral volume controller's further tries to create the claims that were refused."""
+"""The ephemeral volume controller, which retries the creation of rejected PVCs."""
 
 import math
 
@@ -8,7 +8,7 @@ from gxsim.kube.state import ClusterState
 
 
 class EphemeralVolume:
-    """Creates a refused claim as soon as it is let in; the back-off between tries is left out."""
+    """Creates a rejected PVC as soon as admission allows it. The real controller's back-off is not modeled."""
 
     def __init__(self, admission: Admission, awaited: AwaitedClaims):
         self.admission, self.awaited = admission, awaited

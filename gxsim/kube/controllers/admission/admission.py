@@ -1,4 +1,4 @@
-"""Admission of pods and claims: what classes, LimitRanges, Pod Security, webhooks and quotas let in, and why not."""
+"""Admission control for new pods and PVCs: PriorityClasses, LimitRanges, Pod Security, webhooks and ResourceQuotas."""
 
 import math
 from collections import defaultdict
@@ -51,15 +51,15 @@ from gxsim.model.k8s.denial import (
 )
 from gxsim.model.k8s.pod import PodTemplate
 
-Demands = Mapping[str, Quantities]  # by quota
-Combine = Callable[[Demands, Demands], dict[str, Quantities]]  # adds to what is used, or subtracts from it
+Demands = Mapping[str, Quantities]  # Quota usage by ResourceQuota name.
+Combine = Callable[[Demands, Demands], dict[str, Quantities]]  # add_usage or subtract_usage
 
 POD_OBJECTS = "count/pods"
 MOST_IN_LABEL = 63  # LabelValueMaxLength in apimachinery pkg/util/validation
 
 
 class Refused(Exception):
-    """The API server refuses a request, as *denial* says."""
+    """Raised when the API server rejects a request. ``denial`` holds the reason."""
 
     def __init__(self, denial: Denial):
         super().__init__(str(denial))
@@ -68,7 +68,7 @@ class Refused(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """What admission says of every pod of one template: a refusal whatever is used, or what it demands of quotas."""
+    """The part of an admission decision that is independent of quota usage: any denial, and the quota requested."""
 
     refusal: Denial | None
     demands: Demands
@@ -76,7 +76,7 @@ class Judgement:
 
 @dataclass(slots=True)
 class Judgements:
-    """Those made so far; a record of the state, whose copies share them until one gets other policies."""
+    """State record that caches admission verdicts by template. Copies share the cache until their policies change."""
 
     of_template: dict[PodTemplate, Judgement] = field(default_factory=dict)
 
@@ -85,10 +85,10 @@ class Judgements:
 
 
 class Admission:
-    """PriorityClasses, LimitRanges, ResourceQuotas, and what the pods and claims that exist use of the quotas.
+    """Admits pods and PVCs, and tracks ResourceQuota usage.
 
-    With *binds_named* a pod that names its node is bound there at once, as in a cluster; without it the scheduler can
-    be asked about the pod.
+    With *binds_named*, a pod that sets ``nodeName`` is bound immediately, as in a real cluster. Otherwise it stays
+    unbound so that the caller can ask the scheduler about it.
     """
 
     def __init__(
@@ -107,35 +107,37 @@ class Admission:
         self._refused = state.records.take(RefusedTemplates)
         self._applied = state.records.take(AppliedObjects)
         self._read_policies(state.cluster)
-        self._counted: dict[int, int] = {}  # pod: its template while it is charged
-        self._stored: dict[int, int] = {}  # the same for one that is charged as an object only
-        self._stuck_s: dict[int, float] = {}  # charged pod that terminates: when it stops to count
-        self._claims: dict[str, Claim] = {}  # charged claims by key
+        self._counted: dict[int, int] = {}  # Pod charged to quotas -> its template row
+        self._stored: dict[int, int] = {}  # Pod charged only to count/pods -> its template row
+        self._stuck_s: dict[int, float] = {}  # Terminating pod -> when it stops being charged
+        self._claims: dict[str, Claim] = {}  # Charged PVCs by key.
         self._pods, self._claim_keys = Log(), Log()
-        self._new_pods: dict[str, dict[int, None]] = defaultdict(dict)  # by namespace: changed, and not yet looked at
-        self._new_claims: dict[str, list[tuple[Claim, Combine]]] = defaultdict(list)  # the same, come or gone
+        self._new_pods: dict[str, dict[int, None]] = defaultdict(dict)  # Unprocessed pod changes by namespace.
+        # Unprocessed PVC creations and deletions by namespace.
+        self._new_claims: dict[str, list[tuple[Claim, Combine]]] = defaultdict(list)
 
     def _read_policies(self, cluster: Cluster) -> None:
         self.quotas: dict[str, dict[str, Quota]] = defaultdict(dict)
-        for written in cluster.quotas:
-            self.quotas[namespace_of(written)][name_of(written)] = quota_of(dict(written))
+        for manifest in cluster.quotas:
+            self.quotas[namespace_of(manifest)][name_of(manifest)] = quota_of(dict(manifest))
         for (namespace, name), hard in self._bounds.hard.items():
             self._write_bounds(namespace, name, hard)
         self.limit_ranges: dict[str, list[dict[str, Any]]] = defaultdict(list)
-        for written in sorted(cluster.limit_ranges, key=name_of):
-            self.limit_ranges[namespace_of(written)].append(dict(written))
+        for manifest in sorted(cluster.limit_ranges, key=name_of):
+            self.limit_ranges[namespace_of(manifest)].append(dict(manifest))
         self.priority_classes = {priority_class.name for priority_class in cluster.priority_classes}
         self.runtime_classes, self._has_new_defaults = cluster.runtime_classes, cluster.has_new_defaults
         self.context = defaults_of(cluster)
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
         self._namespaces, self._without_account = cluster.namespaces, partial(without_account, cluster)
         self._terminating = cluster.terminating_namespaces
-        self._insecure: dict[tuple[PodTemplate, int, Standard], Denial | None] = {}  # by template, owner and level
+        # Pod Security denials by (template, owner, level).
+        self._insecure: dict[tuple[PodTemplate, int, Standard], Denial | None] = {}
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
-        """Let the quotas, LimitRanges, classes and levels of *applied* hold, which the cluster of *state* now has.
+        """Reload the policies after the objects in *applied* were added to ``state.cluster``.
 
-        A controller of a snapshot that one of them refused is judged anew.
+        Denials observed in the snapshot are dropped if an applied object could have caused them.
         """
         before = {name: standard_of(self._namespaces.get(name, {})) for name in applied.namespaces}
         relabelled = {name for name, standard in before.items() if standard != enforced_in(state.cluster, name)}
@@ -146,20 +148,20 @@ class Admission:
         limited = set(map(namespace_of, applied.limit_ranges))
         classes = {priority_class.name for priority_class in applied.priority_classes}
         self._refused.owners = {
-            owner: refused
-            for owner, refused in self._refused.owners.items()
-            if not (refused.namespace in limited and refused.denial.rule in (LIMIT_RANGE, INVALID, QUOTA_UNSTATED))
-            and not (refused.namespace in relabelled and refused.denial.rule == POD_SECURITY)
-            and refused.denial.missing_priority_class not in classes
+            owner: observed
+            for owner, observed in self._refused.owners.items()
+            if not (observed.namespace in limited and observed.denial.rule in (LIMIT_RANGE, INVALID, QUOTA_UNSTATED))
+            and not (observed.namespace in relabelled and observed.denial.rule == POD_SECURITY)
+            and observed.denial.missing_priority_class not in classes
         }
 
     def set_quota(self, namespace: str, name: str, hard: Mapping[str, object]) -> None:
-        """Write a ResourceQuota's bounds; its scopes stay, and what is used already may be more."""
+        """Replace a ResourceQuota's ``spec.hard``, keeping its scopes. Existing usage may exceed the new limits."""
         self._bounds.hard[namespace, name] = dict(hard)
         self._refused.owners = {
-            owner: refused
-            for owner, refused in self._refused.owners.items()
-            if (refused.namespace, refused.denial.exceeded_quota) != (namespace, name)
+            owner: observed
+            for owner, observed in self._refused.owners.items()
+            if (observed.namespace, observed.denial.exceeded_quota) != (namespace, name)
         }
         self._write_bounds(namespace, name, hard)
         self._judgements.of_template = {}
@@ -169,7 +171,7 @@ class Admission:
         self._stuck_s.clear()
         self._claims.clear()
         self._new_claims.clear()
-        self._pods, self._claim_keys = Log(), Log()  # count anew
+        self._pods, self._claim_keys = Log(), Log()  # Recount everything from the start of the logs.
 
     def _write_bounds(self, namespace: str, name: str, hard: Mapping[str, object]) -> None:
         bounds = quota_of({"metadata": {"name": name}, "spec": {"hard": dict(hard)}}).hard
@@ -186,17 +188,21 @@ class Admission:
         owner: int = NO_OWNER,
         ordinal: int = -1,
     ) -> int:
-        """Create a pod and return its row; raises Refused when a quota is spent, a limit broken or a webhook away."""
+        """Admit and create a pod, and return its row.
+
+        Raise AdmissionError if a policy or an unavailable webhook rejects it.
+        """
         template = self.stored(state, template, owner)
-        judgement = self._judge_new(state, template, owner)
-        refused = refused_template(state, owner)
-        if judgement.refusal is None and (unanswered := failed_call(state, template)):
-            if refused is not None and refused.denial.rule == WEBHOOK:
-                del self._refused.owners[owner]  # the run explains what the snapshot says, and knows when it ends
-            raise Refused(unanswered)
-        self._admit(state, template.namespace, judgement, now, plural="pods", name=name)
-        if refused is not None and (refused.share is None or self.charged_pods(state, owner, now) >= refused.share):
-            raise Refused(refused.denial)
+        verdict = self._judge_new(state, template, owner)
+        observed = refused_template(state, owner)
+        if verdict.refusal is None and (webhook_denial := failed_call(state, template)):
+            if observed is not None and observed.denial.rule == WEBHOOK:
+                # The simulated webhook failure explains the observed denial and determines when it ends.
+                del self._refused.owners[owner]
+            raise Refused(webhook_denial)
+        self._admit(state, template.namespace, verdict, now, plural="pods", name=name)
+        if observed is not None and (observed.share is None or self.charged_pods(state, owner, now) >= observed.share):
+            raise Refused(observed.denial)
         pod = state.create(name, template, now=now, owner=owner, ordinal=ordinal)
         node = state.node_index.get(template.node_name, PENDING)
         if self.binds_named and node != PENDING and state.node_exists[node]:
@@ -209,114 +215,128 @@ class Admission:
         return pod
 
     def check_pod(self, state: ClusterState, name: str, template: PodTemplate, *, now: float, owner: int) -> None:
-        """Raise Refused where the policies of the input would keep a pod out now; nothing is created."""
-        judgement = self._judge_new(state, self.stored(state, template, owner), owner)
-        self._admit(state, template.namespace, judgement, now, plural="pods", name=name)
+        """Raise AdmissionError if the input's policies would reject the pod now. Nothing is created."""
+        verdict = self._judge_new(state, self.stored(state, template, owner), owner)
+        self._admit(state, template.namespace, verdict, now, plural="pods", name=name)
 
     def room(
         self, state: ClusterState, owner: int, *, now: float, claims: Iterable[Claim] = ()
     ) -> tuple[int, Denial | None]:
-        """How many more pods of *owner*, each with such *claims*, are let in, and why no more; None: no bound."""
+        """Return how many more pods of *owner* would be admitted, each with *claims*, and the denial for the next one.
+
+        The denial is None if there is no limit.
+        """
         template = state.owners[owner].template
-        judgement = self._judge_new(state, self.stored(state, template, owner), owner)
-        if judgement.refusal:
-            return 0, judgement.refusal
+        verdict = self._judge_new(state, self.stored(state, template, owner), owner)
+        if verdict.refusal:
+            return 0, verdict.refusal
         self._follow(state, template.namespace, now)
-        request = reduce(add_usage, map(self._claim_demands, claims), dict(judgement.demands))
+        request = reduce(add_usage, map(self._claim_demands, claims), dict(verdict.demands))
         return room([*self.quotas[template.namespace].values()], self.used[template.namespace], request)
 
     def stored(self, state: ClusterState, template: PodTemplate, owner: int) -> PodTemplate:
-        """What admission makes of a new pod that *owner* creates from *template*."""
+        """Return *template* as mutating admission would store it for a new pod of *owner*."""
         return self._with_defaults(template, admitted(state, owner, template))
 
     def refusal_in_place_of(self, state: ClusterState, pod: int, stored: PodTemplate) -> Denial | None:
-        """Why a pod like *stored* is refused at the start, once *pod* of the same owner has freed its quota."""
-        judgement, namespace = self._judge_new(state, stored, int(state.pod_owner[pod])), stored.namespace
-        if judgement.refusal or not any(judgement.demands.values()):
-            return judgement.refusal
+        """Return the denial for a replacement of *pod* at t = 0, or None if it is admitted.
+
+        *pod* is assumed to have released its quota. *stored* is the replacement's template after mutation.
+        """
+        verdict, namespace = self._judge_new(state, stored, int(state.pod_owner[pod])), stored.namespace
+        if verdict.refusal or not any(verdict.demands.values()):
+            return verdict.refusal
         self._follow(state, namespace, 0.0)
         used = subtract_usage(self.used[namespace], self._judge(state.templates[state.pod_template[pod]]).demands)
-        return exceeded(self.quotas[namespace].values(), used, judgement.demands)
+        return exceeded(self.quotas[namespace].values(), used, verdict.demands)
 
     def create_ephemeral_claims(self, state: ClusterState, pod: int, now: float) -> None:
-        """Create the claims of the ephemeral volumes of *pod*; it waits for one that is refused, as an Event says."""
-        if refused := self.try_claims(state, pod, now):
+        """Create the PVCs of the pod's ephemeral volumes.
+
+        If one is rejected, emit an Event and queue the pod for a retry.
+        """
+        if rejected := self.try_claims(state, pod, now):
             state.records.take(AwaitedClaims).pods.append(pod)
-            claim, denial = refused
+            claim, denial = rejected
             message = f"ephemeral volume {claim.name.removeprefix(f'{claim.pod}-')}: create PVC {claim.name}: {denial}"
             state.emit(Event(max(now, 0.0), "Pod", state.pod_key(pod), "FailedBinding", message))
 
     def try_claims(self, state: ClusterState, pod: int, now: float) -> tuple[Claim, Denial] | None:
-        """Create the claims that *pod* lacks for its ephemeral volumes; returns the first that is refused, and why."""
+        """Create the missing PVCs of the pod's ephemeral volumes.
+
+        Return the first rejected PVC and its denial, or None.
+        """
         for claim in lacking_claims(state, pod):
             try:
                 self.create_claim(state, claim, now=now)
-            except Refused as refusal:
-                return claim, refusal.denial
+            except Refused as error:
+                return claim, error.denial
         return None
 
     def check_claim(self, state: ClusterState, claim: Claim, *, now: float = 0.0) -> None:
-        """Raise Refused where *claim* would be kept out now."""
-        refusal = limit_range.refusal(dict(claim.manifest), self.limit_ranges.get(claim.namespace, ()))
-        judgement = Judgement(refusal, self._claim_demands(claim))
-        self._admit(state, claim.namespace, judgement, now, plural="persistentvolumeclaims", name=claim.name)
+        """Raise AdmissionError if a LimitRange or ResourceQuota would reject the PVC now."""
+        denial = limit_range.refusal(dict(claim.manifest), self.limit_ranges.get(claim.namespace, ()))
+        verdict = Judgement(denial, self._claim_demands(claim))
+        self._admit(state, claim.namespace, verdict, now, plural="persistentvolumeclaims", name=claim.name)
 
     def create_claim(self, state: ClusterState, claim: Claim, *, now: float = 0.0) -> None:
-        """Create a claim; raises Refused like ``create_pod``."""
+        """Admit and create a PVC. Raise AdmissionError if it is rejected."""
         self.check_claim(state, claim, now=now)
         state.storage.put_claim(claim)
 
     def charged_pods(self, state: ClusterState, owner: int, now: float) -> int:
-        """How many pods of *owner* count against quotas."""
+        """Return how many pods of *owner* count against quotas."""
         self._follow(state, state.owners[owner].namespace, now)
         return sum(int(state.pod_owner[pod]) == owner for pod in self._counted)
 
     @property
     def steady_s(self) -> float:
-        """From when on time alone frees nothing of a quota."""
+        """The time after which no more quota is freed merely by time passing."""
         return max(self._stuck_s.values(), default=-math.inf)
 
     def refusal(self, state: ClusterState, template: PodTemplate, owner: int = NO_OWNER) -> Denial | None:
-        """Why no pod of *template* is ever let in, whatever is used of quotas; None if some are."""
+        """Return the denial that applies to every pod of *template* regardless of quota usage, or None."""
         return self._judge_new(state, template, owner).refusal
 
-    def _with_defaults(self, made: PodTemplate, stored: PodTemplate) -> PodTemplate:
+    def _with_defaults(self, original: PodTemplate, stored: PodTemplate) -> PodTemplate:
         if not (self._applied.has_defaults or self._has_new_defaults):
             return stored
         if stored not in self._defaulted:
-            self._defaulted[stored] = with_defaults(made, stored, self.context)
+            self._defaulted[stored] = with_defaults(original, stored, self.context)
         return self._defaulted[stored]
 
     def _admit(
-        self, state: ClusterState, namespace: str, judgement: Judgement, now: float, *, plural: str, name: str
+        self, state: ClusterState, namespace: str, verdict: Judgement, now: float, *, plural: str, name: str
     ) -> None:
-        denial = judgement.refusal
-        if denial is None and any(judgement.demands.values()):
+        """Raise AdmissionError for the object *plural*/*name* if *verdict* has a denial or would exceed a quota."""
+        denial = verdict.refusal
+        if denial is None and any(verdict.demands.values()):
             self._follow(state, namespace, now)
-            denial = exceeded(self.quotas[namespace].values(), self.used[namespace], judgement.demands)
+            denial = exceeded(self.quotas[namespace].values(), self.used[namespace], verdict.demands)
         if denial is not None:
             raise Refused(replace(denial, plural=plural, name=name))
 
     def _judge_new(self, state: ClusterState, template: PodTemplate, owner: int) -> Judgement:
-        """The judgement of a new pod of *owner* with that of Pod Security, which of all plugins only quotas follow."""
-        judgement = self._judge(template)
-        is_refused = judgement.refusal is not None and judgement.refusal.rule != QUOTA_UNSTATED
-        if is_refused or template.namespace not in state.cluster.pod_security:
-            return judgement
-        question = template, owner, enforced_in(state.cluster, template.namespace)
-        if question not in self._insecure:
+        """Return the verdict for a new pod of *owner*, adding Pod Security, which runs just before quota."""
+        verdict = self._judge(template)
+        is_rejected = verdict.refusal is not None and verdict.refusal.rule != QUOTA_UNSTATED
+        if is_rejected or template.namespace not in state.cluster.pod_security:
+            return verdict
+        cache_key = template, owner, enforced_in(state.cluster, template.namespace)
+        if cache_key not in self._insecure:
             key = None if owner == NO_OWNER else state.owners[top_owner(state, owner)].full_key
-            self._insecure[question] = pod_security_denial(state.cluster, template, key)
-        denial = self._insecure[question]
-        return replace(judgement, refusal=denial) if denial else judgement
+            self._insecure[cache_key] = pod_security_denial(state.cluster, template, key)
+        denial = self._insecure[cache_key]
+        return replace(verdict, refusal=denial) if denial else verdict
 
     def _judge(self, template: PodTemplate) -> Judgement:
-        judgements = self._judgements.of_template
-        if template not in judgements:
+        """Return the cached verdict for *template*, excluding Pod Security and webhooks."""
+        verdicts = self._judgements.of_template
+        if template not in verdicts:
             manifest, namespace = dict(template.manifest) or _manifest(template), template.namespace
             quotas = list(self.quotas.get(namespace, {}).values())
             no_account = self._without_account(template)
-            refusal = (
+            denial = (
                 self._in_terminating(namespace)
                 or self._without_priority_class(template.priority_class_name)
                 or template.refusal
@@ -326,11 +346,11 @@ class Admission:
                 or self._against_limits(manifest, namespace)
                 or unstated(quotas, manifest)
             )
-            judgements[template] = Judgement(refusal, demands(quotas, manifest))
-        return judgements[template]
+            verdicts[template] = Judgement(denial, demands(quotas, manifest))
+        return verdicts[template]
 
     def _in_terminating(self, namespace: str) -> Denial | None:
-        """The refusal in a *namespace* that is being deleted (k8s.io/apiserver, plugin namespace/lifecycle)."""
+        """Return a denial if *namespace* is being deleted (k8s.io/apiserver, plugin namespace/lifecycle)."""
         if namespace not in self._terminating:
             return None
         problem = f"unable to create new content in namespace {namespace} because it is being terminated"
@@ -341,16 +361,16 @@ class Admission:
         return Denial(problem=problem, pod_field=PRIORITY_CLASS_NAME, missing_priority_class=name) if problem else None
 
     def _without_runtime_class(self, pod: dict[str, Any]) -> Denial | None:
-        """Why *pod* is refused where the cluster is known to lack its class (plugin/pkg/admission/runtimeclass)."""
+        """Return a denial if the pod's RuntimeClass is known not to exist (plugin/pkg/admission/runtimeclass)."""
         name = pod["spec"].get("runtimeClassName")
         is_missing = name and self.runtime_classes is not None and name not in self.runtime_classes
         problem = f'pod rejected: RuntimeClass "{name}" not found'
         return Denial(problem=problem, pod_field=RUNTIME_CLASS_NAME) if is_missing else None
 
     def _against_limits(self, pod: dict[str, Any], namespace: str) -> Denial | None:
-        """Why the LimitRanges of *namespace* keep *pod* out: by their bounds, or by a default below its requests.
+        """Return a denial if *pod* violates a LimitRange, or if a default limit is below its request.
 
-        The template of a workload is stored without their defaults, and only its pods are checked with them.
+        Workload templates are stored without LimitRange defaults, so only their pods can fail this check.
         """
         limit_ranges = self.limit_ranges.get(namespace, ())
         if not limit_ranges:
@@ -363,10 +383,13 @@ class Admission:
     def _claim_demands(self, claim: Claim) -> Demands:
         return demands(self.quotas.get(claim.namespace, {}).values(), dict(claim.manifest))
 
-    # ---- what is used -------------------------------------------------------------------------------------------
+    # ---- quota usage --------------------------------------------------------------------------------------------
 
     def _follow(self, state: ClusterState, namespace: str, now: float) -> None:
-        """Charge new pods of *namespace*, and no longer those that are over, gone, or stuck in their termination."""
+        """Update the quota usage of *namespace*.
+
+        New objects are charged. Finished, deleted and stuck terminating pods are released.
+        """
         pods, templates = self._pods.news(state.touched), state.templates
         for pod, template in zip(pods, state.pod_template[pods].tolist(), strict=True):
             self._new_pods[templates[template].namespace][pod] = None
@@ -378,7 +401,7 @@ class Admission:
                 continue
             if state.pod_terminating[pod]:
                 self._stuck_s[pod] = self._release_s(state, pod)
-            self._count(state, pod)  # also a pod that is first seen here, in its termination
+            self._count(state, pod)  # Includes pods that are already terminating when first seen.
         for pod in [p for p, release_s in self._stuck_s.items() if release_s <= now + TOLERANCE_S]:
             self._discount(state, pod)
         self._follow_claims(state)
@@ -397,9 +420,9 @@ class Admission:
                 self._new_claims[claim.namespace].append((claim, add_usage))
 
     def _release_s(self, state: ClusterState, pod: int) -> float:
-        """When a pod that never ends stops to count: the first sync after its grace period has passed twice.
+        """Return when a stuck terminating pod stops counting: at the first quota sync after twice its grace period.
 
-        The API's deletion timestamp lies one grace period ahead already, and QuotaV1Pod adds another.
+        The API's deletion timestamp is already one grace period in the future, and QuotaV1Pod adds another.
         """
         over_s = float(state.pod_deleted_s[pod] + 2 * state.pod_grace_s[pod])
         syncs = math.ceil((over_s - self.sync_phase_s - TOLERANCE_S) / self.sync_period_s)
@@ -413,6 +436,7 @@ class Admission:
         self._change(template.namespace, self._judge(template).demands, add_usage)
 
     def _discount(self, state: ClusterState, pod: int) -> None:
+        """Release the pod's quota, except for ``count/pods`` while the object still exists."""
         self._stuck_s.pop(pod, None)
         index = self._counted.pop(pod, None)
         if index is not None:
@@ -423,9 +447,12 @@ class Admission:
             self._change_objects(state.templates[self._stored[pod]], add_usage)
 
     def _change_objects(self, template: PodTemplate, combine: Combine) -> None:
-        """``count/pods`` counts a pod until it is gone (PodUsageFunc in pkg/quota/v1/evaluator/core/pods.go)."""
+        """Add or subtract one pod in ``count/pods``, which counts a pod until it is deleted.
+
+        See PodUsageFunc in pkg/quota/v1/evaluator/core/pods.go.
+        """
         demands = self._judge(template).demands.items()
-        counts = {quota: {POD_OBJECTS: own[POD_OBJECTS]} for quota, own in demands if POD_OBJECTS in own}
+        counts = {quota: {POD_OBJECTS: usage[POD_OBJECTS]} for quota, usage in demands if POD_OBJECTS in usage}
         self._change(template.namespace, counts, combine)
 
     def _change(self, namespace: str, amounts: Demands, combine: Combine) -> None:
@@ -434,9 +461,9 @@ class Admission:
 
 
 def _invalid_as_pod(template: PodTemplate) -> Denial | None:
-    """What validation refuses of a pod, although it takes its workload (pkg/apis/core/validation/validation.go).
+    """Return a denial if the template is valid in a workload but not as a pod (pkg/apis/core/validation/validation.go).
 
-    The revision in the labels of a StatefulSet's pods begins with its name (kubernetes issue 64023).
+    A StatefulSet's revision label starts with its name and can therefore be too long (kubernetes issue 64023).
     """
     revision = template.labels.get(REVISION_LABEL, "")
     if len(revision) > MOST_IN_LABEL:
@@ -451,7 +478,7 @@ def _invalid_as_pod(template: PodTemplate) -> Denial | None:
 
 
 def _manifest(template: PodTemplate) -> dict[str, Any]:
-    """A Pod object for a template that was not read from one: a single container with its amounts."""
+    """Build a single-container Pod manifest for a template that was not loaded from one."""
     resources = {
         part: {name: f"{amount}m" if name == "cpu" else amount for name, amount in amounts.items()}
         for part, amounts in (("requests", template.requests), ("limits", template.limits))

@@ -1,4 +1,4 @@
-"""Quotas on the number of ReplicaSets and Jobs, as they hold for those that Deployments and CronJobs create."""
+"""Object count quotas for the ReplicaSets and Jobs that Deployments and CronJobs create."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -11,8 +11,8 @@ from gxsim.kube.state.columns import SET_REFUSED
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.units import Quantity
 
-# By kind: the resource, and the reason and message of its controller's Event. Sources: getNewReplicaSet in
-# kubernetes pkg/controller/deployment/sync.go, syncCronJob in pkg/controller/cronjob/cronjob_controllerv2.go.
+# kind -> (resource, Event reason, Event message). Sources: getNewReplicaSet in kubernetes
+# pkg/controller/deployment/sync.go, and syncCronJob in pkg/controller/cronjob/cronjob_controllerv2.go.
 COUNTED = {
     "ReplicaSet": ("replicasets.apps", SET_REFUSED, 'Failed to create new replica set "{name}": {denial}'),
     "Job": ("jobs.batch", "FailedCreate", "Error creating job: {denial}"),
@@ -22,9 +22,10 @@ COUNTED = {
 def admit_owner(
     state: ClusterState, new: Owner, admission: Admission, now: float, *, present: int | None = None
 ) -> bool:
-    """Whether quotas let in *new*, a ReplicaSet or Job; if not, an Event of its controller says why.
+    """Return True if quotas admit the *new* ReplicaSet or Job. Otherwise emit an Event on its parent.
 
-    Empty ReplicaSets and finished Jobs count until they are deleted. So many are *present*; None: those of *state*.
+    *present* overrides the number of existing objects. Empty ReplicaSets and finished Jobs count until they are
+    deleted.
     """
     plural, reason, message = COUNTED[new.kind]
     quotas = admission.quotas.get(new.namespace, {}).values()
@@ -42,24 +43,24 @@ def admit_owner(
 
 
 def counting(quotas: Collection[Quota], resource: str) -> list[Quota]:
-    """Those of *quotas* that bound the number of all objects of *resource*, such as ``count/jobs.batch``."""
+    """Return the unscoped *quotas* that limit *resource*, such as ``count/jobs.batch``."""
     return [quota for quota in quotas if resource in quota.hard and not quota.scopes]
 
 
 def one_too_many(quotas: Collection[Quota], resource: str, present: int) -> Denial | None:
-    """Why *quotas* refuse one more object of *resource* beside so many that are *present*; None if they admit it."""
+    """Return the denial for one more object of *resource* when *present* already exist, or None if it is admitted."""
     names = [quota.name for quota in counting(quotas, resource)]
-    used, asked = ({name: {resource: Quantity(Fraction(count))} for name in names} for count in (present, 1))
-    return exceeded(quotas, used, asked)
+    used, requested = ({name: {resource: Quantity(Fraction(count))} for name in names} for count in (present, 1))
+    return exceeded(quotas, used, requested)
 
 
 def counts_as(owner: Owner, kind: str) -> bool:
-    """Whether *owner* is an object of *kind*, and does not just stand for a controller of another kind."""
+    """Return True if *owner* is a real object of *kind* rather than a stand-in for an unknown controller."""
     if owner.deleted or owner.kind != kind:
         return False
     workload = owner.workload
     stands_in = (
         not (workload.source or workload.uid) and workload.owner is not None and workload.owner.name == owner.name
     )
-    made_as = workload.owner.kind if stands_in and workload.owner else workload.kind
-    return made_as in (kind, "Deployment", "CronJob")
+    real_kind = workload.owner.kind if stands_in and workload.owner else workload.kind
+    return real_kind in (kind, "Deployment", "CronJob")

@@ -1,6 +1,7 @@
-"""The defaults of new pods once LimitRanges or PriorityClasses were applied in a run.
+"""Recompute the defaults of new pods after a LimitRange or PriorityClass is applied during a run.
 
-The loader writes those of the start into each template. A server gives them to each pod when it is created.
+The loader writes the initial defaults into each template, whereas a real API server sets them whenever it creates a
+pod.
 """
 
 from collections.abc import Mapping
@@ -24,27 +25,28 @@ PRIORITY_FIELDS = {
 
 
 def defaults_of(cluster: Cluster) -> AdmissionContext:
-    """What gives the new pods of *cluster* their defaults."""
+    """Return the LimitRanges and PriorityClasses that provide defaults for new pods."""
     return AdmissionContext(
         limit_ranges=tuple(map(dict, cluster.limit_ranges)),
         priority_classes=tuple(dict(priority_class.manifest) for priority_class in cluster.priority_classes),
     )
 
 
-def with_defaults(made: PodTemplate, stored: PodTemplate, context: AdmissionContext) -> PodTemplate:
-    """*stored* with the resources and priority that *context* gives, in place of those of the start.
+def with_defaults(original: PodTemplate, stored: PodTemplate, context: AdmissionContext) -> PodTemplate:
+    """Return *stored* with its initial default resources and priority replaced by those from *context*.
 
-    *made* is the template of the controller, *stored* the same with what webhooks add; that stays.
+    *original* is the controller's template. *stored* is the same template after webhook mutations, which are preserved.
     """
-    if not made.manifest:
+    if not original.manifest:
         return stored
     before = stored.manifest["spec"]
-    pod = default({**stored.manifest, "spec": _without_defaults(made, before)}, context)["spec"]
+    pod = default({**stored.manifest, "spec": _without_defaults(original, before)}, context)["spec"]
     spec = dict(before)
     for group in filter(before.get, GROUPS):
         pairs = zip(before[group], pod[group], strict=True)
         spec[group] = [_with_resources(old, new.get("resources")) for old, new in pairs]
-    if not made.priority_class_name or context.priority_class(made.priority_class_name):  # else only pods show it
+    # Otherwise the class is known only from running pods.
+    if not original.priority_class_name or context.priority_class(original.priority_class_name):
         spec = {name: value for name, value in spec.items() if name not in PRIORITY_FIELDS}
         spec |= {name: pod[name] for name in PRIORITY_FIELDS if name in pod}
     if spec == before:
@@ -55,36 +57,38 @@ def with_defaults(made: PodTemplate, stored: PodTemplate, context: AdmissionCont
     return replace(with_containers(stored, stored.manifest["metadata"], spec), **fields)
 
 
-def is_written_alike(one: PodTemplate, other: PodTemplate, context: AdmissionContext) -> bool:
-    """Whether two templates differ at most by the defaults that they got from other LimitRanges or classes."""
+def is_written_alike(left: PodTemplate, right: PodTemplate, context: AdmissionContext) -> bool:
+    """Return True if two templates differ only in the defaults from LimitRanges or PriorityClasses."""
     first, second = (
         replace(
             with_defaults(template, template, context),
             annotations={name: value for name, value in template.annotations.items() if name != ANNOTATION},
         )
-        for template in (one, other)
+        for template in (left, right)
     )
     return first.is_written_like(second)
 
 
-def _without_defaults(made: PodTemplate, spec: Mapping[str, Any]) -> Object:
-    """*spec* with the class and resources that *made* was written with, but for those that a webhook changed."""
-    if not made.written:
+def _without_defaults(original: PodTemplate, spec: Mapping[str, Any]) -> Object:
+    """Reset the priority class and resources in *spec* to those in *original*, keeping webhook changes."""
+    if not original.written:
         return dict(spec)
-    written, defaulted = _resources(made.written), _resources(made.manifest["spec"])
-    result = {**spec, "priorityClassName": made.written.get("priorityClassName")}
+    written, defaulted = _resources(original.written), _resources(original.manifest["spec"])
+    result = {**spec, "priorityClassName": original.written.get("priorityClassName")}
+
+    def reset(container: Object) -> Object:
+        name = container["name"]
+        if name in written and container.get("resources") == defaulted.get(name):
+            return _with_resources(container, written[name])
+        return container
+
     for group in filter(spec.get, GROUPS):
-        result[group] = [
-            _with_resources(c, written[c["name"]])
-            if c["name"] in written and c.get("resources") == defaulted.get(c["name"])
-            else c
-            for c in spec[group]
-        ]
+        result[group] = [reset(container) for container in spec[group]]
     return result
 
 
 def _resources(spec: Mapping[str, Any]) -> dict[str, Object | None]:
-    """The resources of the containers of both groups, by name."""
+    """Return the resources of each container and init container by name."""
     return {container["name"]: container.get("resources") for group in GROUPS for container in spec.get(group) or ()}
 
 

@@ -1,4 +1,4 @@
-"""New pods whose template names their node: no scheduler is asked, so the kubelet alone judges them."""
+"""Admission of pods that set ``nodeName``. They bypass the scheduler, so only the kubelet checks whether they fit."""
 
 from collections.abc import Sequence
 
@@ -14,59 +14,65 @@ NO_SELECTED_NODE = "nodeName bypasses the scheduler, so its WaitForFirstConsumer
 
 
 def bind_to_named(state: ClusterState, pod: int, node: int) -> None:
-    """Bind the new *pod* to *node*, unless the kubelet there rejects it: then it stays Pending until it fits.
+    """Bind the new *pod* to *node*, or leave it Pending if the kubelet there would reject it.
 
-    In a cluster it fails, and its controller makes one after the other until one is admitted.
+    In a real cluster the pod fails, and its controller keeps creating replacements until one is admitted.
     """
     template = state.templates[state.pod_template[pod]]
     if reason := rejection(state, template, node):
         name = state.nodes[node].name
         _note(state, pod, f"the kubelet on {name} (its nodeName) rejects new pods ({reason}); shown as Pending")
         return
-    state.bind(pod, node)  # a cordon does not count
+    state.bind(pod, node)  # Cordons do not apply.
 
 
 def await_consumer(state: ClusterState, pod: int, now: float) -> None:
-    """Keep the bound *pod* from starting where a claim of it is bound for scheduled pods only.
+    """Mark the pod as stuck if it has an unbound WaitForFirstConsumer PVC, which only the scheduler can trigger.
 
     Source: kubernetes.io/docs/concepts/storage/storage-classes/#volume-binding-mode.
     """
     template = state.templates[state.pod_template[pod]]
-    late = {one.name for one in state.cluster.storage_classes if one.binding_mode == "WaitForFirstConsumer"}
+    delayed_classes = {
+        storage_class.name
+        for storage_class in state.cluster.storage_classes
+        if storage_class.binding_mode == "WaitForFirstConsumer"
+    }
     claims = map(state.storage.claims.get, template.claim_keys)
     waiting = (claim for claim in claims if claim and not (claim.bound or claim.volume or claim.selected_node))
-    if any(claim.storage_class in late and not claim.assumed for claim in waiting):
+    if any(claim.storage_class in delayed_classes and not claim.assumed for claim in waiting):
         state.details.pod_stuck[pod] = True
         state.emit(Event(max(now, 0.0), "Pod", state.pod_key(pod), "FailedMount", NO_SELECTED_NODE))
         _note(state, pod, f"new pods cannot start: {NO_SELECTED_NODE}")
 
 
 def rejection(state: ClusterState, template: PodTemplate, node: int) -> str:
-    """The reason with which the kubelet of *node* rejects a pod of *template*; empty where it admits it.
+    """Return the reason why the kubelet on *node* rejects a pod of *template*, or an empty string if it admits it.
 
-    Source: generalFilter in kubernetes pkg/kubelet/lifecycle/predicate.go, AdmissionCheck in pkg/scheduler.
+    Source: generalFilter in kubernetes pkg/kubelet/lifecycle/predicate.go, and AdmissionCheck in pkg/scheduler.
     """
     requests = state.requests_of(template)
-    short = np.flatnonzero((requests > 0) & (requests > state.allocatable[node] - state.requested[node]))
-    if len(short):
-        return f"OutOf{state.resources[short[0]]}"
+    insufficient = np.flatnonzero((requests > 0) & (requests > state.allocatable[node] - state.requested[node]))
+    if len(insufficient):
+        return f"OutOf{state.resources[insufficient[0]]}"
     if not selects_node(template, state.nodes[node]):
         return "NodeAffinity"
     if not template.host_ports:
         return ""
-    there = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
-    taken = [port for index in np.unique(state.pod_template[there]) for port in state.templates[index].host_ports]
-    return "NodePorts" if any(collide(port, other) for port in template.host_ports for other in taken) else ""
+    on_node = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
+    used_ports = [
+        port for index in np.unique(state.pod_template[on_node]) for port in state.templates[index].host_ports
+    ]
+    return "NodePorts" if any(collide(port, other) for port in template.host_ports for other in used_ports) else ""
 
 
 def selects_node(template: PodTemplate, node: Node) -> bool:
-    """Whether the nodeSelector and the required node affinity of *template* allow *node*."""
+    """Return True if *node* matches the template's nodeSelector and required node affinity."""
     is_selected = template.node_selector.items() <= node.labels.items()
     return is_selected and (not template.node_affinity or template.node_affinity.matches(node.name, node.labels))
 
 
 def allowed_nodes(template: PodTemplate, nodes: Sequence[Node]) -> set[int]:
-    """Rows of the *nodes* that the nodeName, the nodeSelector and the required node affinity of *template* allow."""
+    """Return the rows of the *nodes* that match the template's nodeName, nodeSelector and required node affinity."""
     if not (template.node_name or template.node_selector or template.node_affinity):
         return set(range(len(nodes)))
     named = (row for row, node in enumerate(nodes) if template.node_name in ("", node.name))

@@ -1,7 +1,7 @@
-"""Controllers of a snapshot whose new pods the cluster refuses, as its status says and no quota of the input explains.
+"""Admission denials that a snapshot reports in a controller's status and that no quota in the input explains.
 
-Nothing in a run changes the reason, so they go on being refused. A quota is the exception: what a lost pod used of it
-is free for its successor, and an operator may raise it. So is a webhook of the input that does not answer.
+The cause is not simulated, so new pods keep being rejected. There are two exceptions. A lost pod frees its quota for a
+replacement, and an operator can raise the quota. An unavailable webhook from the input can recover.
 """
 
 from dataclasses import dataclass, field
@@ -12,9 +12,9 @@ from gxsim.model.k8s.denial import Denial
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RefusedTemplate:
-    """Why pods of one *revision* of an owner in *namespace* are refused.
+    """The denial observed for the pods of one ``revision`` of an owner.
 
-    ``share`` is how many pods the owner can have at a time, None where a new one is always refused.
+    ``share`` is the number of pods the owner may have at once, or None if every new pod is rejected.
     """
 
     namespace: str
@@ -25,12 +25,12 @@ class RefusedTemplate:
 
 @dataclass(slots=True)
 class RefusedTemplates:
-    """What is refused, by owner; a record of the state."""
+    """State record of the observed denials, by owner row."""
 
     owners: dict[int, RefusedTemplate] = field(default_factory=dict)
 
 
 def refused_template(state: ClusterState, owner: int) -> RefusedTemplate | None:
-    """What keeps *owner* from new pods of its present template; None where nothing is known to."""
-    refused = state.records.take(RefusedTemplates).owners.get(owner)
-    return refused if refused is not None and refused.revision == state.owners[owner].revision else None
+    """Return the observed denial for the current revision of *owner*, or None."""
+    observed = state.records.take(RefusedTemplates).owners.get(owner)
+    return observed if observed is not None and observed.revision == state.owners[owner].revision else None

@@ -1,7 +1,7 @@
-"""What the admission of a running cluster adds to pods, beyond the templates of their controllers.
+"""Infer admission mutations from a snapshot's running pods and apply them to new pods.
 
-Webhooks and plugins that no input has give each new pod the sidecar of a service mesh, the requests that the Vertical
-Pod Autoscaler recommends, or the node selector of its namespace. The running pods of a snapshot show what that is.
+Webhooks and admission plugins that are not in the input can add a service mesh sidecar, VPA-recommended requests or a
+namespace's node selector. Comparing a running pod with its controller's template reveals these changes.
 """
 
 from collections.abc import Mapping
@@ -14,13 +14,13 @@ from gxsim.kube.decode.pods import pod_template
 from gxsim.kube.state import NO_OWNER, ClusterState, top_owner
 from gxsim.model.k8s.pod import Container, PodTemplate
 
-# What else of a pod decides where it runs and how long it stays there.
+# Mutable pod fields, besides containers, that affect scheduling and eviction.
 FIELDS = ("node_selector", "tolerations", "priority", "preemption_policy")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class AdmittedPod:
-    """A pod as its controller makes it, and as the API server stored it."""
+    """A pod as its controller submitted it and as the API server stored it."""
 
     made: PodTemplate
     stored: PodTemplate
@@ -28,30 +28,32 @@ class AdmittedPod:
 
 @dataclass(slots=True)
 class AdmittedPods:
-    """One pod of each workload whose pods got more than their template has; a record of the state."""
+    """State record with one sample pod for each workload whose pods are mutated."""
 
-    workloads: dict[int, AdmittedPod] = field(default_factory=dict)  # by the owner that no other has made
+    workloads: dict[int, AdmittedPod] = field(default_factory=dict)  # By top-level owner row.
 
 
-def learn_admission(state: ClusterState, owner: int, made: PodTemplate, stored: PodTemplate) -> None:
-    """Take note of what admission added to a pod of *owner*, if both templates are of the same revision."""
-    same = all(made.labels.get(label, "") == stored.labels.get(label, "") for label in (HASH_LABEL, REVISION_LABEL))
-    if made.priority_class_name and not stored.priority_class_name:  # the default class is younger than the pod
-        stored = replace(stored, priority=made.priority, preemption_policy=made.preemption_policy)
-    pod = AdmittedPod(made, stored)
-    if same and _as_admitted(made, pod) is not made:
+def learn_admission(state: ClusterState, owner: int, submitted: PodTemplate, stored: PodTemplate) -> None:
+    """Remember how admission mutated a pod of *owner*, provided both templates have the same revision."""
+    same_revision = all(
+        submitted.labels.get(label, "") == stored.labels.get(label, "") for label in (HASH_LABEL, REVISION_LABEL)
+    )
+    if submitted.priority_class_name and not stored.priority_class_name:  # The default class was created after the pod.
+        stored = replace(stored, priority=submitted.priority, preemption_policy=submitted.preemption_policy)
+    pod = AdmittedPod(submitted, stored)
+    if same_revision and _as_admitted(submitted, pod) is not submitted:
         state.records.take(AdmittedPods).workloads[top_owner(state, owner)] = pod
 
 
 def admitted(state: ClusterState, owner: int, template: PodTemplate) -> PodTemplate:
-    """What a new pod of *owner* made from *template* becomes, as those show that ran at the start."""
+    """Return *template* with the mutations observed on the initial pods of *owner*."""
     pod = state.records.take(AdmittedPods).workloads.get(top_owner(state, owner)) if owner != NO_OWNER else None
     return template if pod is None else _as_admitted(template, pod)
 
 
-@lru_cache(maxsize=1 << 12)  # templates are compared by identity, and shared by all pods that are alike
+@lru_cache(maxsize=1 << 12)  # Templates are compared by identity and shared by identical pods.
 def _as_admitted(template: PodTemplate, pod: AdmittedPod) -> PodTemplate:
-    """*template* with the containers that *pod* got, and changed as it was where both were made alike."""
+    """Mutate *template* like the sample *pod*: add its injected containers and repeat its field changes."""
     fields = {
         name: getattr(pod.stored, name)
         for name in FIELDS
@@ -64,52 +66,56 @@ def _as_admitted(template: PodTemplate, pod: AdmittedPod) -> PodTemplate:
     spec = {**template.manifest["spec"], **overhead}
     for group in ("initContainers", "containers"):
         stored = {container["name"]: container for container in pod.stored.manifest["spec"].get(group) or ()}
-        own = [_with_resources(container, stored, resized) for container in spec.get(group) or ()]
-        spec[group] = own + [container for name, container in stored.items() if name in added]
+        existing = [_with_resources(container, stored, resized) for container in spec.get(group) or ()]
+        spec[group] = existing + [container for name, container in stored.items() if name in added]
     return replace(with_containers(template, template.manifest["metadata"], spec), **fields)
 
 
 def with_containers(template: PodTemplate, metadata: Mapping[str, Any], spec: Mapping[str, Any]) -> PodTemplate:
-    """*template* with the manifest of *metadata* and *spec*, and all that follows from its containers."""
-    read = pod_template(template.namespace, metadata, spec)
+    """Return *template* with a new manifest, recomputing every field that derives from its containers."""
+    decoded = pod_template(template.namespace, metadata, spec)
     return replace(
         template,
-        containers=read.containers,
-        init_containers=read.init_containers,
-        requests=read.requests,
-        limits=read.limits,
-        scored_requests=read.scored_requests,
-        host_ports=read.host_ports,
-        named_ports=read.named_ports,
-        manifest=read.manifest,
+        containers=decoded.containers,
+        init_containers=decoded.init_containers,
+        requests=decoded.requests,
+        limits=decoded.limits,
+        scored_requests=decoded.scored_requests,
+        host_ports=decoded.host_ports,
+        named_ports=decoded.named_ports,
+        manifest=decoded.manifest,
     )
 
 
 def _containers(template: PodTemplate) -> dict[str, Container]:
-    """Containers of both groups by name; none where the template was not read from an object."""
+    """Return the containers and init containers by name, or nothing if the template has no manifest."""
     return {c.name: c for c in (*template.init_containers, *template.containers)} if template.manifest else {}
 
 
 def _resized(template: PodTemplate, pod: AdmittedPod) -> set[str]:
-    """Names of the containers that got other requests or limits than their template gives them.
+    """Return the names of the containers whose requests or limits admission changed.
 
-    Admission takes none away: what a running pod lacks, a younger LimitRange gives to new ones.
+    Admission never removes a request or limit. If a running pod lacks one, a newer LimitRange added it to the template.
     """
-    own, made, stored = _containers(template), _containers(pod.made), _containers(pod.stored)
+    current, submitted, stored = _containers(template), _containers(pod.made), _containers(pod.stored)
     return {
         name
-        for name in own.keys() & made.keys() & stored.keys()
-        if _resources(own[name]) == _resources(made[name]) != _resources(stored[name])
-        and made[name].requests.keys() <= stored[name].requests.keys()
-        and made[name].limits.keys() <= stored[name].limits.keys()
+        for name in current.keys() & submitted.keys() & stored.keys()
+        if _resources(current[name]) == _resources(submitted[name]) != _resources(stored[name])
+        and submitted[name].requests.keys() <= stored[name].requests.keys()
+        and submitted[name].limits.keys() <= stored[name].limits.keys()
     }
 
 
 def _overhead(template: PodTemplate, pod: AdmittedPod) -> dict[str, Any]:
-    """The ``overhead`` of a RuntimeClass that the input lacks, where *template* names the same one."""
-    own, made, stored = (t.manifest.get("spec") or {} for t in (template, pod.made, pod.stored))
-    same = own.get("runtimeClassName") == made.get("runtimeClassName") and not own.get("overhead")
-    return {"overhead": stored["overhead"]} if same and stored.get("overhead") and not made.get("overhead") else {}
+    """Return the sample pod's ``overhead`` if *template* uses the same RuntimeClass and the input lacks that class."""
+    current, submitted, stored = (t.manifest.get("spec") or {} for t in (template, pod.made, pod.stored))
+    same_class = current.get("runtimeClassName") == submitted.get("runtimeClassName") and not current.get("overhead")
+    return (
+        {"overhead": stored["overhead"]}
+        if same_class and stored.get("overhead") and not submitted.get("overhead")
+        else {}
+    )
 
 
 def _resources(container: Container) -> tuple[Mapping[str, int], Mapping[str, int]]:

@@ -1,4 +1,4 @@
-"""Pods that controllers create: what each is made from, and the Event where the API server refuses one."""
+"""Create pods on behalf of controllers, emitting a FailedCreate Event when admission rejects one."""
 
 from dataclasses import dataclass
 
@@ -10,40 +10,40 @@ from gxsim.model.k8s.pod import PodTemplate
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewPod:
-    """A pod that *owner* is about to create, with the claims that have to be there before it."""
+    """A pod that ``owner`` is about to create, and the PVCs that must be created first."""
 
     owner: int
     name: str
     template: PodTemplate
-    ordinal: int = -1  # of a StatefulSet; the node's row for a DaemonSet
+    ordinal: int = -1  # StatefulSet ordinal, Job completion index, or node row for a DaemonSet.
     claims: tuple[Claim, ...] = ()
 
 
 def create(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> int | None:
-    """Create *pod* and its claims; returns its row, or None with an Event where the API server refuses it."""
+    """Create *pod* and its PVCs, and return its row. If admission rejects it, emit an Event and return None."""
     try:
         for claim in pod.claims:
             admission.create_claim(state, claim)
         return admission.create_pod(state, pod.name, pod.template, now=now, owner=pod.owner, ordinal=pod.ordinal)
-    except Refused as refusal:
-        _report(state, pod, refusal, now)
+    except Refused as error:
+        _report(state, pod, error, now)
         return None
 
 
 def report_if_refused(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> None:
-    """Leave the Event of ``create`` where the policies refuse *pod* or a claim of it; nothing is created."""
+    """Emit a FailedCreate Event if admission would reject *pod* or one of its PVCs. Nothing is created."""
     try:
         for claim in pod.claims:
             admission.check_claim(state, claim)
         admission.check_pod(state, pod.name, pod.template, now=now, owner=pod.owner)
-    except Refused as refusal:
-        _report(state, pod, refusal, now)
+    except Refused as error:
+        _report(state, pod, error, now)
 
 
-def _report(state: ClusterState, pod: NewPod, refusal: Refused, now: float) -> None:
+def _report(state: ClusterState, pod: NewPod, error: Refused, now: float) -> None:
     owner = state.owners[pod.owner]
-    message = f"Error creating: {refusal}"
+    message = f"Error creating: {error}"
     if owner.kind == "StatefulSet":
-        message = f"create Pod {pod.name} in StatefulSet {owner.name} failed error: {refusal}"
+        message = f"create Pod {pod.name} in StatefulSet {owner.name} failed error: {error}"
     name = owner.key
-    state.emit(Event(max(now, 0.0), owner.kind, name, "FailedCreate", message, denial=refusal.denial))
+    state.emit(Event(max(now, 0.0), owner.kind, name, "FailedCreate", message, denial=error.denial))

@@ -1,4 +1,4 @@
-"""The calls of the API server to admission webhooks: one that fails refuses the pod."""
+"""Reject new pods while an admission webhook that matches them is unavailable."""
 
 from gxsim.kube.state import ENDPOINT_READY, ClusterState
 from gxsim.kube.state.control_plane import FailingServices
@@ -10,7 +10,7 @@ from gxsim.model.k8s.webhook import Webhook
 
 
 def failed_call(state: ClusterState, template: PodTemplate) -> Denial | None:
-    """The refusal by the first webhook that matches pods of *template* and does not answer now; None without one."""
+    """Return the denial from the first unavailable webhook that matches pods of *template*, or None."""
     cluster = state.cluster
     for webhook in cluster.webhooks:
         is_failing = webhook.service in state.records.take(FailingServices).names
@@ -20,9 +20,9 @@ def failed_call(state: ClusterState, template: PodTemplate) -> Denial | None:
 
 
 def unanswered(webhook: Webhook, *, has_endpoint: bool) -> Denial:
-    """The refusal by a *webhook* that does not answer; the call times out while its Service *has an endpoint*.
+    """Build the denial for an unavailable *webhook*. It is a timeout if its Service has an endpoint.
 
-    The words are those of k8s.io/apiserver: callHook in pkg/admission/plugin/webhook/validating/dispatcher.go, and
+    The wording follows k8s.io/apiserver: callHook in pkg/admission/plugin/webhook/validating/dispatcher.go, and
     pkg/util/proxy/proxy.go.
     """
     name = name_in(webhook.service)

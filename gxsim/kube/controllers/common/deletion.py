@@ -1,18 +1,18 @@
-"""What comes of delete requests for a pod (CheckGracefulDelete in pkg/registry/core/pod)."""
+"""Pod deletion with grace periods and finalizers (CheckGracefulDelete in pkg/registry/core/pod)."""
 
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.workloads import Jobs
 
-# The condition DisruptionTarget, then the deletion: addConditionAndDeletePod in kubernetes pkg/controller/
-# tainteviction/taint_eviction.go and pkg/registry/core/pod/storage/eviction.go
+# An eviction writes the DisruptionTarget condition and then deletes the pod: addConditionAndDeletePod in kubernetes
+# pkg/controller/tainteviction/taint_eviction.go, and pkg/registry/core/pod/storage/eviction.go.
 EVICTION_WRITES = 2
 
 
 def delete_pod(state: ClusterState, pod: int, now: float, grace_s: float | None = None) -> None:
-    """Delete *pod*: at once if it is bound nowhere, is over or has no grace; else the kubelet has to end it first.
+    """Delete *pod* gracefully, or immediately if it is unscheduled, is finished or *grace_s* is 0.
 
-    Of a static pod that removes the mirror in the API only, which the kubelet makes again at once (``pkg/kubelet``,
-    ``tryReconcileMirrorPods``); the containers run on.
+    Static pods are unaffected: only their mirror pod would be deleted, and the kubelet recreates it at once
+    (``tryReconcileMirrorPods`` in pkg/kubelet).
     """
     if not state.pod_exists[pod] or state.details.pod_static[pod]:
         return
@@ -25,7 +25,7 @@ def delete_pod(state: ClusterState, pod: int, now: float, grace_s: float | None 
 
 
 def remove_pod(state: ClusterState, pod: int, now: float) -> None:
-    """Remove the object of the terminating *pod*, or leave that to its Job, which has not counted it yet."""
+    """Remove the object of a terminating *pod*, unless its Job's finalizer still keeps it."""
     if not has_finalizer(state, pod):
         state.delete(pod)
     elif not state.details.pod_released[pod]:
@@ -33,7 +33,10 @@ def remove_pod(state: ClusterState, pod: int, now: float) -> None:
 
 
 def has_finalizer(state: ClusterState, pod: int) -> bool:
-    """Whether the finalizer ``batch.kubernetes.io/job-tracking`` keeps *pod*; one without a node is not kept."""
+    """Return True if the ``batch.kubernetes.io/job-tracking`` finalizer keeps *pod*.
+
+    Unscheduled pods are never kept.
+    """
     owner = int(state.pod_owner[pod])
     if owner == NO_OWNER or state.owners[owner].kind != "Job" or state.owners[owner].deleted:
         return False

@@ -1,4 +1,4 @@
-"""Which pods a ReplicaSet deletes first when it has too many.
+"""The order in which a ReplicaSet deletes pods when it scales down.
 
 Source: ActivePodsWithRanks.Less in kubernetes pkg/controller/controller_utils.go.
 """
@@ -13,17 +13,17 @@ from functools import cmp_to_key
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
 from gxsim.util.rng import Streams
 
-DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"  # annotation: the cheapest pods go first
-UID_DIGITS = 12  # hexadecimal, of those that an API server draws for each object: enough to tell pods apart
-COST = re.compile(r"0|-\d+|[1-9]\d*")  # all else counts as 0 (GetDeletionCostFromPodAnnotations)
+DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"  # Pods with a lower cost are deleted first.
+UID_DIGITS = 12  # Hex digits of a generated UID; enough to tell pods apart.
+COST = re.compile(r"0|-\d+|[1-9]\d*")  # Other values count as 0 (GetDeletionCostFromPodAnnotations).
 
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A pod as the controller sees it, with its age and how long it has been ready in whole seconds."""
+    """The attributes by which a pod is ranked for deletion. Durations derive from whole-second API timestamps."""
 
-    usefulness: tuple[float, ...]  # bound, running, ready, the cost of its deletion, fewer pods beside it
-    ready_for_s: float | None  # None: not ready
+    usefulness: tuple[float, ...]  # (bound, running, Ready, deletion cost, -related pods on its node)
+    ready_for_s: float | None  # None if not Ready.
     restarts: int
     age_s: float
     uid: str
@@ -32,39 +32,39 @@ class Candidate:
 def deletion_order(
     state: ClusterState, pods: Sequence[int], related: Iterable[int], now: float, new_uid: Callable[[int], str]
 ) -> list[int]:
-    """*pods*, the first to be deleted first; *related* are the active pods that count as neighbours on a node.
+    """Sort *pods* so that the first is deleted first.
 
-    Ages are compared by their power of two, and in the same one the lowest UID goes first. *new_uid* gives that of a
-    pod which the snapshot does not have. Among pods with equal times Kubernetes goes by the order in which its cache
-    lists them, which is chance: here ``new_uid`` decides that, too.
+    Pods that share a node with more of the *related* pods go earlier. Ages are compared on a log2 scale, and within one
+    bucket the lowest UID goes first. *new_uid* provides the UID of a pod that is not in the snapshot. Kubernetes breaks
+    exact ties by the arbitrary order of its cache; here *new_uid* breaks them too.
     """
-    beside = Counter(int(state.pod_node[pod]) for pod in related)
+    pods_per_node = Counter(int(state.pod_node[pod]) for pod in related)
     uids = {pod: new_uid(pod) for pod in pods}
-    candidates = {pod: _candidate(state, pod, beside[int(state.pod_node[pod])], now, uids[pod]) for pod in pods}
+    candidates = {pod: _candidate(state, pod, pods_per_node[int(state.pod_node[pod])], now, uids[pod]) for pod in pods}
     listed = sorted(pods, key=lambda pod: (uids[pod], -pod))
 
-    def compared(pod: int, other: int) -> int:
+    def compare(pod: int, other: int) -> int:
         return _compared(candidates[pod], candidates[other])
 
-    return sorted(listed, key=cmp_to_key(compared))
+    return sorted(listed, key=cmp_to_key(compare))
 
 
 def drawn_uids(streams: Streams, state: ClusterState) -> Callable[[int], str]:
-    """How the UID of each pod would begin if an API server drew it now."""
+    """Return a function that maps a pod row to a random but reproducible UID prefix."""
 
-    def drawn(pod: int) -> str:
+    def generate_uid(pod: int) -> str:
         share = streams.draw_one("replica-set/victims", int(state.pod_draw_key[pod]))
         return f"{int(share * 16**UID_DIGITS):0{UID_DIGITS}x}"
 
-    return drawn
+    return generate_uid
 
 
-def _candidate(state: ClusterState, pod: int, beside: int, now: float, new_uid: str) -> Candidate:
+def _candidate(state: ClusterState, pod: int, colocated: int, now: float, new_uid: str) -> Candidate:
     ready = bool(state.pod_ready[pod])
     cost = _deletion_cost(state.templates[state.pod_template[pod]].annotations)
     bound, running = state.pod_node[pod] != PENDING, state.pod_phase[pod] == PHASE_RUNNING
     return Candidate(
-        usefulness=(bound, running, ready, cost, -beside),
+        usefulness=(bound, running, ready, cost, -colocated),
         ready_for_s=now - stored_s(state, float(state.pod_ready_since_s[pod])) if ready else None,
         restarts=int(state.pod_restarts[pod]),
         age_s=now - stored_s(state, float(state.pod_created_s[pod])),
@@ -78,13 +78,13 @@ def _deletion_cost(annotations: Mapping[str, str]) -> int:
 
 
 def stored_s(state: ClusterState, time_s: float) -> float:
-    """When the second began that *time_s* is in: the API's times have no fractions."""
+    """Round a simulation time down to a whole Unix second, as API timestamps are."""
     epoch_s = state.cluster.taken_unix_s or 0.0
     return math.floor(round(epoch_s + time_s, 3)) - epoch_s
 
 
 def _compared(first: Candidate, second: Candidate) -> int:
-    """Below 0 if *first* is deleted before *second*, above 0 if after it, and 0 if that is chance."""
+    """Return a negative number if *first* is deleted before *second*, a positive one if after, and 0 for a tie."""
     if first.usefulness != second.usefulness:
         return -1 if first.usefulness < second.usefulness else 1
     if first.ready_for_s is not None and second.ready_for_s is not None and first.ready_for_s != second.ready_for_s:
@@ -97,8 +97,11 @@ def _compared(first: Candidate, second: Candidate) -> int:
 
 
 def _younger(age_s: float, other_s: float) -> int:
-    """Below 0 if *age_s* is the lesser power of two, in nanoseconds (logarithmicRankDiff)."""
-    rank, other = (int(math.log2(age_s * 1e9)) if age_s * 1e9 >= 1 else -1 for age_s in (age_s, other_s))
+    """Compare two ages by the floor of their log2 in nanoseconds (logarithmicRankDiff).
+
+    Negative means *age_s* is younger.
+    """
+    rank, other = (int(math.log2(span_s * 1e9)) if span_s * 1e9 >= 1 else -1 for span_s in (age_s, other_s))
     return rank - other
 
 

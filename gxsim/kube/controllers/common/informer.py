@@ -1,4 +1,4 @@
-"""What controllers know of the objects, caught up from the state's logs: indices, and keys that want a sync."""
+"""The pod index and work queue that controllers share. Both update incrementally from the state's change logs."""
 
 import heapq
 import math
@@ -18,19 +18,19 @@ __all__ = ["TOLERANCE_S", "Informer", "Log", "WorkQueue", "tick_s"]
 
 
 def tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> NDArray[np.float64]:
-    """The first of the times *phase_s* + n × *period_s* at or after *now*; inf where that is."""
+    """Return the first time *phase_s* + n × *period_s* that is at or after *now*, or inf if *now* is inf."""
     return phase_s + np.ceil((np.asarray(now, float) - TOLERANCE_S - phase_s) / period_s) * period_s
 
 
 @dataclass(slots=True)
 class Replicas:
-    """Rows of the pods of one owner that are neither over nor being deleted, in their order, and the ready of these."""
+    """The rows of an owner's active pods in creation order, and the subset that is Ready."""
 
     active: dict[int, None] = field(default_factory=dict)
     ready: set[int] = field(default_factory=set)
 
     def see(self, state: ClusterState, pod: int) -> None:
-        """Take note of how *pod* is now."""
+        """Update the sets for the current status of *pod*."""
         self.ready.discard(pod)
         if not state.pod_exists[pod] or state.pod_terminating[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             self.active.pop(pod, None)
@@ -41,39 +41,42 @@ class Replicas:
 
 
 class Informer:
-    """Rows of the pods that exist, by owner, ordinal and node, in their order; a record of the state.
+    """State record that indexes existing pods by owner, ordinal and node.
 
-    Those that are not over are kept apart from the first question for them on, so that a copy need not have them.
+    The indexes of unfinished pods are built on first use, so copies omit them.
     """
 
     def __init__(self) -> None:
         self.of_owner: dict[int, dict[int, None]] = defaultdict(dict)
-        self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # with the names of the pods
-        self.of_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # by owner and ordinal, where they have one
+        self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # node -> pod -> (namespace, name)
+        self.of_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # (owner, ordinal) -> pods
         self._replicas: dict[int, Replicas] = {}  # by owner
         self._live: dict[int, set[int]] = {}  # by node
         self._pods = Log()
-        self._children: dict[int, list[int]] = defaultdict(list)  # rows of owners by that of their parent
+        self._children: dict[int, list[int]] = defaultdict(list)  # parent row -> child owner rows
         self._seen_owners = 0
 
     def copy(self) -> "Informer":
-        twin = Informer()
-        twin.of_owner.update((owner, pods.copy()) for owner, pods in self.of_owner.items())
-        twin.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
-        twin.of_ordinal, twin._pods.seen = self.of_ordinal.copy(), self._pods.seen
-        return twin
+        clone = Informer()
+        clone.of_owner.update((owner, pods.copy()) for owner, pods in self.of_owner.items())
+        clone.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
+        clone.of_ordinal, clone._pods.seen = self.of_ordinal.copy(), self._pods.seen
+        return clone
 
     def follow(self, state: ClusterState) -> None:
-        """Catch up with *state*."""
+        """Update the indexes with the pods that changed since the last call."""
         for pod in self._pods.news(state.touched):
             owner, node = int(state.pod_owner[pod]), int(state.pod_node[pod])
             if (ordinal := int(state.pod_ordinal[pod])) >= 0:
-                alike = (*self.of_ordinal.get((owner, ordinal), ()), pod)
-                self.of_ordinal[owner, ordinal] = tuple(row for row in sorted(set(alike)) if state.pod_exists[row])
+                siblings = (*self.of_ordinal.get((owner, ordinal), ()), pod)
+                self.of_ordinal[owner, ordinal] = tuple(row for row in sorted(set(siblings)) if state.pod_exists[row])
             if owner in self._replicas:
                 self._replicas[owner].see(state, pod)
             if node in self._live:
-                (self._live[node].add if _lives(state, pod) else self._live[node].discard)(pod)
+                if _lives(state, pod):
+                    self._live[node].add(pod)
+                else:
+                    self._live[node].discard(pod)
             if not state.pod_exists[pod]:
                 self.of_owner[owner].pop(pod, None)
                 self.on_node[node].pop(pod, None)
@@ -84,16 +87,18 @@ class Informer:
                 self.on_node[node][pod] = (namespace, state.pod_names[pod])
 
     def pods_of(self, owner: int) -> list[int]:
+        """Return the rows of the existing pods of *owner*."""
         return list(self.of_owner[owner])
 
     def children_of(self, state: ClusterState, parent: int) -> list[int]:
-        """Rows of the owners that *parent* has made, oldest first."""
+        """Return the rows of the owners that *parent* created, oldest first."""
         for row in range(self._seen_owners, len(state.owners)):
             self._children[state.owners[row].parent].append(row)
         self._seen_owners = len(state.owners)
         return self._children.get(parent, [])
 
     def replicas_of(self, state: ClusterState, owner: int) -> Replicas:
+        """Return the active and Ready pods of *owner*."""
         if owner not in self._replicas:
             replicas = self._replicas[owner] = Replicas()
             for pod in self.of_owner[owner]:
@@ -101,15 +106,15 @@ class Informer:
         return self._replicas[owner]
 
     def pods_for(self, owner: int, ordinals: Iterable[int]) -> list[int]:
-        """Rows of the pods of *owner* with one of *ordinals*."""
+        """Return the rows of the pods of *owner* that have one of *ordinals*."""
         return [pod for ordinal in ordinals for pod in self.of_ordinal.get((owner, ordinal), ())]
 
     def pods_on(self, node: int) -> list[int]:
-        """Rows of the pods on *node* as the API lists them, by namespace and name."""
+        """Return the rows of the pods on *node*, sorted by namespace and name as the API lists them."""
         return self._listed(node, self.on_node[node])
 
     def live_on(self, state: ClusterState, node: int) -> list[int]:
-        """The same without the pods that are over."""
+        """Return the rows of the unfinished pods on *node*, sorted by namespace and name."""
         pods = self._live[node] = {pod for pod in self._live.get(node, self.on_node[node]) if _lives(state, pod)}
         return self._listed(node, pods)
 
@@ -123,26 +128,26 @@ def _lives(state: ClusterState, pod: int) -> bool:
 
 
 class WorkQueue:
-    """Owners of one kind to sync: those that changed, whose pods changed, or whose pause is over."""
+    """The owners of one kind that need a sync because they or their pods changed, or because a delay expired."""
 
     def __init__(self, kind: str, control_plane: ControlPlane):
         self.kind = kind
         self.control_plane = control_plane
-        self._queue: Queue | None = None  # the state's, from the first look at it on
-        self._later: set[tuple[float, int]] = set()  # what its heap holds
+        self._queue: Queue | None = None  # Fetched from the state on first use.
+        self._later: set[tuple[float, int]] = set()  # The entries in the queue's heap, for deduplication.
 
     def work(self, state: ClusterState, now: float, sync: Callable[[ClusterState, int, float], bool]) -> bool:
-        """Let *sync* put every owner right that wants it now; whether it changed anything."""
+        """Call *sync* for every owner that is due, and return True if any call changed the state."""
         return sum(sync(state, owner, now) for owner in self.take(state, now)) > 0
 
     def take(self, state: ClusterState, now: float) -> list[int]:
-        """Owners to sync now, in the order in which they or their pods changed; then those whose pause is over."""
+        """Dequeue the owners to sync now: first the changed ones in order of change, then those whose delay expired."""
         if self._queue is None:
             self._queue = state.records.take(Queue, name=self.kind)
             self._later = set(self._queue.later)
         queue = self._queue
-        has_news = queue.owners.seen != len(state.revised) or queue.pods.seen != len(state.touched)
-        if not (has_news or queue.busy_s or self.due_s <= now + TOLERANCE_S):
+        has_changes = queue.owners.seen != len(state.revised) or queue.pods.seen != len(state.touched)
+        if not (has_changes or queue.busy_s or self.due_s <= now + TOLERANCE_S):
             return []
         keys: dict[int, None] = {}
         for owner in queue.owners.news(state.revised):
@@ -153,7 +158,8 @@ class WorkQueue:
         while queue.later and queue.later[0][0] <= now + TOLERANCE_S:
             self._later.discard(queue.later[0])
             later.append(heapq.heappop(queue.later)[1])
-        for owner in sorted(later, key=state.owner_draw_key.__getitem__):  # chance, but not that of the input's order
+        # The order is random and independent of the input's order.
+        for owner in sorted(later, key=state.owner_draw_key.__getitem__):
             keys[owner] = None
             if queue.retry_s.get(owner, math.inf) <= now + TOLERANCE_S:
                 del queue.retry_s[owner]
@@ -161,7 +167,7 @@ class WorkQueue:
         return [owner for owner in keys if owner not in queue.busy_s]
 
     def _climb(self, state: ClusterState, owner: int, keys: dict[int, None]) -> None:
-        """Add *owner* or the one of its parents that has the queue's kind."""
+        """Add *owner* and its ancestors to *keys* if they are of this queue's kind."""
         while owner != NO_OWNER:
             if state.owners[owner].kind == self.kind:
                 keys[owner] = None
@@ -176,32 +182,35 @@ class WorkQueue:
                 heapq.heappush(self._queue.later, (time_s, owner))
 
     def hold(self, owner: int, until_s: float) -> None:
-        """Sync *owner* at *until_s* and not before: its sync lasts so long, and a key has one worker at a time."""
+        """Postpone the next sync of *owner* to *until_s*, because its current sync lasts until then."""
         assert self._queue is not None
         self._queue.busy_s[owner] = until_s
         self.add([owner], until_s)
 
     def retry(self, state: ClusterState, owner: int, now: float) -> None:
-        """Sync again after the refusal of the last Event; the pause doubles, and one under way is not prolonged."""
+        """Requeue *owner* with exponential back-off after the failure in ``state.last_event``.
+
+        A back-off that is already running is not extended.
+        """
         assert self._queue is not None
         assert state.last_event is not None
         same_sync = [event for event in self._queue.refused.get(owner, ()) if event.time_s == now]
         self._queue.refused[owner] = (*same_sync, state.last_event)
         failures = self._queue.failures.get(owner, 0)
         self._queue.failures[owner] = failures + 1
-        pause_s = self._pause_s(failures)
-        if now + pause_s < self._queue.retry_s.get(owner, math.inf):
-            self._queue.retry_s[owner] = now + pause_s
-            self.add([owner], now + pause_s)
+        backoff_s = self._pause_s(failures)
+        if now + backoff_s < self._queue.retry_s.get(owner, math.inf):
+            self._queue.retry_s[owner] = now + backoff_s
+            self.add([owner], now + backoff_s)
 
     def forget(self, owner: int) -> None:
-        """A sync succeeded: the next failure starts with the first pause again."""
+        """Reset the back-off of *owner* after a successful sync."""
         assert self._queue is not None
         self._queue.failures.pop(owner, None)
         self._queue.refused.pop(owner, None)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When the next sync is due that is not idle (``engine.fast_forward``)."""
+        """Return when the next sync is due, ignoring retries that failed since the last change at *still_s*."""
         idle = self._idle(still_s)
         if not idle:
             return self.due_s
@@ -209,22 +218,24 @@ class WorkQueue:
         return min((time_s for time_s, owner in later if idle.get(owner) != time_s), default=math.inf)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle syncs before *until_s*."""
-        queue, pause_s = self._queue, self.control_plane.requeue_cap_s
+        """Fast-forward to *until_s*, counting the retries that would fail as they have since *still_s*."""
+        queue, backoff_s = self._queue, self.control_plane.requeue_cap_s
         idle = self._idle(still_s)
         if queue is None or not idle:
             return
         for owner, retry_s in idle.items():
-            if (tries := Tries.before(until_s, retry_s, pause_s)).times:
+            if (tries := Tries.before(until_s, retry_s, backoff_s)).times:
                 for event in queue.refused[owner]:
                     state.emit(tries.of(event))
                 queue.failures[owner] += tries.times * len(queue.refused[owner])
-                queue.retry_s[owner] = tries.last_s + pause_s
-        queue.later[:] = sorted((queue.retry_s[o] if idle.get(o) == time_s else time_s, o) for time_s, o in queue.later)
+                queue.retry_s[owner] = tries.last_s + backoff_s
+        queue.later[:] = sorted(
+            (queue.retry_s[owner] if idle.get(owner) == time_s else time_s, owner) for time_s, owner in queue.later
+        )
         self._later = set(queue.later)
 
     def _idle(self, still_s: float) -> dict[int, float]:
-        """The next syncs of the owners that were refused after *still_s*, and whose pauses grow no more."""
+        """Return the next retry time of each owner that failed after *still_s* and has reached the maximum back-off."""
         if self._queue is None:
             return {}
         queue, parameters = self._queue, self.control_plane
@@ -241,5 +252,5 @@ class WorkQueue:
 
     @property
     def due_s(self) -> float:
-        """When the next pause ends."""
+        """The time of the next delayed sync, or inf."""
         return self._queue.later[0][0] if self._queue is not None and self._queue.later else math.inf

@@ -1,4 +1,8 @@
-"""Pods that fail because others did: of a template of which none runs, or in the place of one that a fault holds."""
+"""Make new pods fail in the same way as their predecessors.
+
+If every pod of a revision crashes or cannot pull its image in the snapshot, its replacement pods fail too. Otherwise a
+node failure would appear to complete a broken rollout.
+"""
 
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -11,29 +15,32 @@ from gxsim.model.k8s.pod import PodTemplate
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failing:
-    """How pods of one *revision* of an owner fail; of a StatefulSet some *ordinals* alone may have it."""
+    """How the pods of one ``revision`` of an owner fail. For a StatefulSet it may be limited to some ``ordinals``."""
 
     revision: int
-    crashes: bool  # else their containers never start: an image or a configuration is refused
-    ordinals: frozenset[int] | None = None  # None: all
+    crashes: bool  # If False, the containers never start because of an image or configuration error.
+    ordinals: frozenset[int] | None = None  # None means all.
 
 
 @dataclass(slots=True)
 class FailingTemplates:
-    """What fails, by owner; a record of the state."""
+    """State record of the failing revisions, by owner row."""
 
     owners: dict[int, Failing] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class FailingPlaces:
-    """Pods whose successors fail, too, until a fault is over: by the one that it began with, the one there now."""
+    """Replicas that fail until a fault ends, even if they are replaced.
+
+    Maps the original pod to its current replacement.
+    """
 
     pods: dict[int, int] = field(default_factory=dict)
 
 
 def fail_alike(state: ClusterState, pod: int) -> None:
-    """Let the new *pod* fail if it is made from a template whose pods do, or takes the place of one that does."""
+    """Make the new *pod* fail if its template is known to fail or if it replaces a pod held down by a fault."""
     _take_place(state, pod)
     fail_by_revision(state, pod)
     template = state.templates[state.pod_template[pod]]
@@ -50,18 +57,20 @@ def fail_alike(state: ClusterState, pod: int) -> None:
         state.loop(pod, CRASHES_AFTER_S)
 
 
-@lru_cache(maxsize=1)  # pods of one template come one after the other
+@lru_cache(maxsize=1)  # Pods of one template are created consecutively.
 def _cannot_start(template: PodTemplate) -> bool:
     return bool(template.why_never_ready)
 
 
 def _take_place(state: ClusterState, pod: int) -> None:
-    """Let the new *pod* fail where it replaces one whose successors do."""
-    owner, places = state.pod_owner[pod], state.records.take(FailingPlaces).pods
-    if owner == NO_OWNER or not places:
+    """Stall the new *pod* if it replaces a pod whose fault carries over to replacements."""
+    owner, replacements = state.pod_owner[pod], state.records.take(FailingPlaces).pods
+    if owner == NO_OWNER or not replacements:
         return
     active = state.pod_active
-    first = next((first for first, last in places.items() if state.pod_owner[last] == owner and not active[last]), None)
+    first = next(
+        (first for first, last in replacements.items() if state.pod_owner[last] == owner and not active[last]), None
+    )
     if first is not None:
-        places[first] = pod
+        replacements[first] = pod
         state.stall(pod, broken=True)

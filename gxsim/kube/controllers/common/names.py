@@ -1,4 +1,4 @@
-"""Generated names in Kubernetes' own alphabet, derived instead of drawn: same cluster, same names."""
+"""Generate pod name suffixes and template hashes. They use Kubernetes' alphabet but are deterministic."""
 
 import hashlib
 import json
@@ -10,9 +10,9 @@ from typing import Any
 from gxsim.kube.state import Owner
 from gxsim.model.k8s.pod import PodTemplate
 
-HASH_LABEL = "pod-template-hash"  # of ReplicaSets and their pods
-REVISION_LABEL = "controller-revision-hash"  # of pods of StatefulSets and DaemonSets
-CONTROLLER_LABELS = (  # that pods have beside those of their template
+HASH_LABEL = "pod-template-hash"  # On ReplicaSets and their pods.
+REVISION_LABEL = "controller-revision-hash"  # On StatefulSet and DaemonSet pods.
+CONTROLLER_LABELS = (  # Labels that controllers add to those of the template.
     HASH_LABEL,
     REVISION_LABEL,
     "statefulset.kubernetes.io/pod-name",
@@ -20,15 +20,14 @@ CONTROLLER_LABELS = (  # that pods have beside those of their template
 )
 PLAIN = (str, int, float, bool, type(None))
 _JSON = json.JSONEncoder(sort_keys=True, default=str, check_circular=False)
-ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # no vowels, no digits that look like them
+ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # No vowels, and no digits that resemble them.
 
 
-@lru_cache(maxsize=1 << 14)  # templates are compared by identity, so a hit is the very same one
+@lru_cache(maxsize=1 << 14)  # Templates are compared by identity.
 def template_hash(template: PodTemplate) -> str:
-    """The ``pod-template-hash`` of a template: 32 bits in decimal, each digit spelt in the safe alphabet.
+    """Compute a ``pod-template-hash``: a 32-bit hash whose decimal digits are mapped to the safe alphabet.
 
-    A hash that the template carries already does not count, nor does any other metadata of its manifest, nor the order
-    of keys.
+    An existing hash label, the manifest's other metadata and the order of keys do not affect it.
     """
     labels = {name: value for name, value in template.labels.items() if name != HASH_LABEL}
     spec = _JSON.encode(template.manifest.get("spec") or {})
@@ -38,7 +37,7 @@ def template_hash(template: PodTemplate) -> str:
 
 
 def _without_defaults(value: Any) -> Any:
-    """What *value* says, without defaults: names must not change because a later version knows one more field."""
+    """Convert *value* to a canonical form without defaults, so that a new field never changes a hash."""
     if type(value) in PLAIN:
         return value
     if isinstance(value, list | tuple):
@@ -48,18 +47,18 @@ def _without_defaults(value: Any) -> Any:
     return _stated_fields(value) if is_dataclass(value) else value
 
 
-def _stated_fields(value: Any, **others: Any) -> list[tuple[str, Any]]:
-    """The same of a dataclass, with *others* in the place of some of its fields."""
+def _stated_fields(value: Any, **overrides: Any) -> list[tuple[str, Any]]:
+    """Return the canonical (name, value) pairs of a dataclass's non-default fields, after applying *overrides*."""
     return [
         (name, _without_defaults(part))
         for name, default in _defaults(value.__class__)
-        if (part := others[name] if name in others else getattr(value, name)) != default
+        if (part := overrides[name] if name in overrides else getattr(value, name)) != default
     ]
 
 
 @lru_cache
 def _defaults(kind: type[Any]) -> tuple[tuple[str, Any], ...]:
-    """Names and defaults of the fields of a dataclass."""
+    """Return the (name, default) pair of each field of a dataclass."""
     return tuple(
         (field.name, field.default if field.default_factory is MISSING else field.default_factory())
         for field in fields(kind)
@@ -67,7 +66,7 @@ def _defaults(kind: type[Any]) -> tuple[tuple[str, Any], ...]:
 
 
 def suffix(owner: str, count: int) -> str:
-    """Five characters for the *count*-th pod of the run, made for *owner*."""
+    """Return the five-character name suffix of pod number *count* of *owner*."""
     number = int.from_bytes(hashlib.sha256(f"{owner}/{count}".encode()).digest()[:8], "big")
     letters = ""
     for _ in range(5):
@@ -77,5 +76,5 @@ def suffix(owner: str, count: int) -> str:
 
 
 def revision_name(owner: Owner) -> str:
-    """What stands for the owner's present template in labels: a snapshot's own name for it, or the template's hash."""
+    """Return the revision label of the owner's current template: the snapshot's value if known, otherwise its hash."""
     return owner.revision_name if owner.template is owner.named_template else template_hash(owner.template)

@@ -1,4 +1,4 @@
-"""What chance decides about a cluster's own machinery unless it is given: where loops stand at t = 0, and ties."""
+"""Random offsets of the cluster's periodic loops at t = 0, and the tie-breakers for races between them."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -18,41 +18,41 @@ def _at_once(row: int) -> float:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Phases:
-    """First passes after t = 0 in seconds, and the last lease renewal of each node before it.
+    """The time of each periodic loop's first pass, in seconds after t = 0.
 
-    A number in the place of an array holds for all nodes.
+    A scalar in place of an array applies to all nodes.
     """
 
     monitor_s: float
     pod_gc_s: float
     flush_s: float
     quota_s: float
-    leases_s: NDArray[np.float64]  # (nodes,) at most 0
-    status_s: NDArray[np.float64]  # (nodes,) when each kubelet compares its node's status with the API's
-    reconcile_s: NDArray[np.float64]  # (nodes,) when it compares its pods' statuses
-    cloud_s: float = 0.0  # when the cloud's controller looks at nodes
-    eviction_s: NDArray[np.float64] | float = 0.0  # (nodes,) when each kubelet looks at its disk and memory
-    image_gc_s: NDArray[np.float64] | float = 0.0  # (nodes,) when it looks for images to remove
-    relist_s: NDArray[np.float64] | float = 0.0  # (nodes,) when it looks at its containers
-    probe_share: Callable[[int], float] = _at_once  # of a probe's period before its first tick in a pod
-    autoscaler_share: Callable[[int], float] = _at_once  # of a period before the first sync for a workload
-    watch_jitter: float = 0.5  # share of a watch's back-off that is added to it, from 0 to 1
-    component_start_s: float | None = None  # from a restart to the first pass; None: as the parameters say
-    raced: frozenset[str] | None = None  # nodes tainted while a pass ends evictions; None: as tokens are free
-    quarantine_first: bool = True  # whether a node's quarantine ends before the pass of pod GC of the same instant
-    syncs_first: bool = True  # whether a Job's batched sync comes before what kubelets report in the same instant
-    node_order: tuple[str, ...] = ()  # in which a pass of the node monitor looks at nodes; others follow
-    new_uid: Callable[[int], str] | None = None  # of a pod: the lowest goes first among equal victims of a workload
-    eviction_order: Callable[[int], float] | None = None  # among pods whose tolerations end at the same time
+    leases_s: NDArray[np.float64]  # (nodes,) last Lease renewal, at or before 0
+    status_s: NDArray[np.float64]  # (nodes,) node status sync
+    reconcile_s: NDArray[np.float64]  # (nodes,) pod status sync
+    cloud_s: float = 0.0  # Cloud node lifecycle controller.
+    eviction_s: NDArray[np.float64] | float = 0.0  # (nodes,) kubelet eviction manager
+    image_gc_s: NDArray[np.float64] | float = 0.0  # (nodes,) image garbage collection
+    relist_s: NDArray[np.float64] | float = 0.0  # (nodes,) container relist
+    probe_share: Callable[[int], float] = _at_once  # pod -> fraction of the period before its first probe
+    autoscaler_share: Callable[[int], float] = _at_once  # owner -> fraction of the period before its first HPA sync
+    watch_jitter: float = 0.5  # Fraction added to a watch's back-off, from 0 to 1.
+    component_start_s: float | None = None  # Time from a restart to the first pass; None uses the configured value.
+    raced: frozenset[str] | None = None  # Nodes tainted by the pass that stops evictions; None decides by tokens.
+    quarantine_first: bool = True  # A node's quarantine ends before a simultaneous pod GC pass.
+    syncs_first: bool = True  # A Job's batched sync precedes simultaneous kubelet reports.
+    node_order: tuple[str, ...] = ()  # Order in which the node monitor visits nodes; unlisted nodes come last.
+    new_uid: Callable[[int], str] | None = None  # pod -> UID; the lowest is deleted first among equal pods
+    eviction_order: Callable[[int], float] | None = None  # Sort key for pods whose tolerations expire together.
 
 
 def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPlane, kubelet: Kubelet) -> Phases:
-    """Phases that are uniform over their periods; each node and each pod has its own, whatever else there is."""
+    """Draw each offset uniformly over its period. A node's or pod's offset does not depend on the other objects."""
 
-    def of_nodes(purpose: str, period_s: float) -> NDArray[np.float64]:
+    def per_node(purpose: str, period_s: float) -> NDArray[np.float64]:
         return streams.draw(f"kubelet/{purpose}", state.node_draw_key) * period_s
 
-    def of_pod(purpose: str) -> Callable[[int], float]:
+    def per_pod(purpose: str) -> Callable[[int], float]:
         return lambda pod: streams.draw_one(purpose, int(state.pod_draw_key[pod]))
 
     return Phases(
@@ -61,16 +61,16 @@ def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPla
         cloud_s=streams.draw_one("control-plane/cloud-nodes") * control_plane.node_monitor_period_s,
         flush_s=streams.draw_one("control-plane/flush") * control_plane.unschedulable_flush_period_s,
         quota_s=streams.draw_one("control-plane/quota") * control_plane.quota_sync_s,
-        leases_s=-of_nodes("leases", kubelet.lease_renew_s),
-        status_s=of_nodes("status", kubelet.status_period_s),
-        reconcile_s=of_nodes("pod-status", kubelet.status_period_s),
-        eviction_s=of_nodes("eviction", kubelet.eviction_period_s),
-        image_gc_s=of_nodes("image-gc", kubelet.image_gc_period_s),
-        relist_s=of_nodes("relist", kubelet.relist_s),
-        probe_share=of_pod("kubelet/probes"),
+        leases_s=-per_node("leases", kubelet.lease_renew_s),
+        status_s=per_node("status", kubelet.status_period_s),
+        reconcile_s=per_node("pod-status", kubelet.status_period_s),
+        eviction_s=per_node("eviction", kubelet.eviction_period_s),
+        image_gc_s=per_node("image-gc", kubelet.image_gc_period_s),
+        relist_s=per_node("relist", kubelet.relist_s),
+        probe_share=per_pod("kubelet/probes"),
         autoscaler_share=lambda owner: streams.draw_one("control-plane/autoscalers", state.owner_draw_key[owner]),
         watch_jitter=streams.draw_one("control-plane/watch-jitter"),
         node_order=tuple(sorted(node.name for node in state.nodes)),
         new_uid=drawn_uids(streams, state),
-        eviction_order=of_pod("taint-eviction"),
+        eviction_order=per_pod("taint-eviction"),
     )

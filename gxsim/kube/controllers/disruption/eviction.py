@@ -1,4 +1,7 @@
-"""The eviction API, and kubectl drain on top of it (pkg/registry/core/pod/storage/eviction.go, pkg/drain)."""
+"""The Eviction API, which enforces PDBs, and ``kubectl drain`` (pkg/registry/core/pod/storage/eviction.go, pkg/drain).
+
+``status.disruptedPods`` is not modeled, because an eviction deletes its pod in the same instant.
+"""
 
 import math
 from dataclasses import dataclass, field
@@ -12,15 +15,15 @@ from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.control_plane import ControlPlane
 
 TOO_MANY_REQUESTS, INTERNAL_SERVER_ERROR = 429, 500
-# kubectl asks for all evictions at once, and its client holds them back: DefaultQPS and DefaultBurst in client-go
-# rest/config.go
+# kubectl requests all evictions at once, and its client rate-limits them: DefaultQPS and DefaultBurst in client-go
+# rest/config.go.
 CLIENT_QPS, CLIENT_BURST = 5.0, 10
 AMBIGUOUS = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
 
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """Why an eviction is refused; only what is refused with 429 is worth another try."""
+    """An error from the Eviction API. Only HTTP 429 is retried."""
 
     code: int
     message: str
@@ -29,34 +32,34 @@ class Refusal:
 
 @dataclass(slots=True)
 class Drain:
-    """One kubectl drain: pods still to evict and when to try next, pods evicted but not gone, and errors."""
+    """A running ``kubectl drain``. ``next_try_s`` holds the pods to evict, and ``evicted`` those not yet gone."""
 
     node: int
     gives_up_s: float
     next_try_s: dict[int, float]
     evicted: dict[int, None] = field(default_factory=dict)
-    refused: dict[int, Event] = field(default_factory=dict)  # pod: the last refusal of its eviction
-    failed: dict[str, str] = field(default_factory=dict)  # pod: the error that ended its eviction
+    refused: dict[int, Event] = field(default_factory=dict)  # pod -> Event of its last blocked eviction
+    failed: dict[str, str] = field(default_factory=dict)  # pod key -> permanent eviction error
 
 
 @dataclass(slots=True)
 class Drains:
-    """The drains under way, by node; a record of the state."""
+    """State record of the running drains, by node row."""
 
     of_node: dict[int, Drain] = field(default_factory=dict)
 
 
 class Eviction:
-    """Evictions that respect budgets, and the drains that ask for them."""
+    """Evicts pods subject to their PDBs, and runs drains."""
 
-    def __init__(self, control_plane: ControlPlane, informer: Informer, budgets: Budgets, drains: Drains):
-        self.control_plane, self.informer, self.budgets = control_plane, informer, budgets
+    def __init__(self, control_plane: ControlPlane, informer: Informer, pdb_statuses: Budgets, drains: Drains):
+        self.control_plane, self.informer, self.budgets = control_plane, informer, pdb_statuses
         self.drains = drains.of_node
 
     # ---- kubectl drain ------------------------------------------------------------------------------------------
 
     def drain(self, state: ClusterState, node: int, now: float) -> None:
-        """Begin to evict all pods of *node* but those of DaemonSets (--ignore-daemonsets --force) and static ones."""
+        """Start draining *node* as with ``--ignore-daemonsets --force``. DaemonSet and static pods stay."""
         self.informer.follow(state)
         static = state.details.pod_static  # mirrorPodFilter in k8s.io/kubectl/pkg/drain/filters.go
         pods = [pod for pod in self.informer.pods_on(node) if not _is_daemon(state, pod) and not static[pod]]
@@ -65,7 +68,7 @@ class Eviction:
         self.drains[node] = Drain(node, now + timeout_s if timeout_s else math.inf, tries_s)
 
     def stop_drain(self, node: int) -> None:
-        """End a drain that may still be waiting."""
+        """Cancel the drain of *node*, if one is running."""
         self.drains.pop(node, None)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
@@ -87,23 +90,23 @@ class Eviction:
         return min(times, default=math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When a drain does something else than an idle try (``engine.fast_forward``)."""
+        """Return when a drain next acts, ignoring evictions blocked since the last change at *still_s*."""
         times_s = [drain.gives_up_s for drain in self.drains.values()]
         for drain in self.drains.values():
             times_s += [try_s for pod, try_s in drain.next_try_s.items() if not _is_idle(drain, pod, still_s)]
         return min(times_s, default=math.inf)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle tries before *until_s*."""
-        pause_s = self.control_plane.drain_retry_s
+        """Fast-forward to *until_s*, counting the retries of evictions that have been blocked since *still_s*."""
+        retry_s = self.control_plane.drain_retry_s
         for drain in self.drains.values():
             for pod, try_s in drain.next_try_s.items():
-                if _is_idle(drain, pod, still_s) and (tries := Tries.before(until_s, try_s, pause_s)).times:
+                if _is_idle(drain, pod, still_s) and (tries := Tries.before(until_s, try_s, retry_s)).times:
                     state.emit(tries.of(drain.refused[pod]))
-                    drain.next_try_s[pod] = tries.last_s + pause_s
+                    drain.next_try_s[pod] = tries.last_s + retry_s
 
     def _finish(self, state: ClusterState, drain: Drain, now: float) -> None:
-        """All pods are gone, or their evictions ended in an error."""
+        """End a drain whose pods are all gone or have failed to evict, and emit the outcome."""
         del self.drains[drain.node]
         name = state.nodes[drain.node].name
         if drain.failed:
@@ -113,7 +116,7 @@ class Eviction:
             state.emit(Event(now, "Node", name, "NodeDrained", f"node/{name} drained"))
 
     def _give_up(self, state: ClusterState, drain: Drain, now: float) -> None:
-        """The node stays cordoned; what was evicted stays evicted."""
+        """End a drain that has timed out. The node stays cordoned."""
         del self.drains[drain.node]
         name = state.nodes[drain.node].name
         pods = [state.pod_key(pod) for pod in (*drain.next_try_s, *drain.evicted)]
@@ -121,17 +124,18 @@ class Eviction:
         state.emit(Event(now, "Node", name, "DrainFailed", message))
 
     def _try(self, state: ClusterState, drain: Drain, pod: int, now: float) -> bool:
+        """Attempt to evict one pod of *drain*, schedule a retry if it is blocked, and return True if it was evicted."""
         if not state.pod_exists[pod]:
             del drain.next_try_s[pod]
             return False
-        refusal = self.evict(state, pod, now)
-        if refusal is not None:
-            drain.refused[pod] = Event(now, "Pod", state.pod_key(pod), "EvictionRefused", refusal.message)
+        error = self.evict(state, pod, now)
+        if error is not None:
+            drain.refused[pod] = Event(now, "Pod", state.pod_key(pod), "EvictionRefused", error.message)
             state.emit(drain.refused[pod])
             drain.next_try_s[pod] = now + self.control_plane.drain_retry_s
-            if refusal.code != TOO_MANY_REQUESTS:
+            if error.code != TOO_MANY_REQUESTS:
                 del drain.next_try_s[pod]
-                drain.failed[state.pod_key(pod)] = refusal.message
+                drain.failed[state.pod_key(pod)] = error.message
             return False
         del drain.next_try_s[pod]
         drain.evicted[pod] = None
@@ -140,9 +144,9 @@ class Eviction:
     # ---- the eviction API ---------------------------------------------------------------------------------------
 
     def evict(self, state: ClusterState, pod: int, now: float) -> Refusal | None:
-        """Delete *pod* if its budget allows it; else say why not."""
-        if refusal := check_eviction(state, pod, self.budgets):
-            return refusal
+        """Evict *pod* if its PDB allows it and return None. Otherwise return the error."""
+        if error := check_eviction(state, pod, self.budgets):
+            return error
         for pdb in _guarding_pdbs(state, pod, self.budgets):
             self.budgets.take(pdb)
         message = f"Eviction API: evicting pod {state.pod_key(pod)}"
@@ -152,31 +156,31 @@ class Eviction:
         return None
 
 
-def check_eviction(state: ClusterState, pod: int, budgets: Budgets) -> Refusal | None:
+def check_eviction(state: ClusterState, pod: int, pdb_statuses: Budgets) -> Refusal | None:
     """Return the error with which the Eviction API would reject the pod, as in a dry run."""
-    pdbs = _guarding_pdbs(state, pod, budgets)
+    pdbs = _guarding_pdbs(state, pod, pdb_statuses)
     if len(pdbs) > 1:
         return Refusal(INTERNAL_SERVER_ERROR, AMBIGUOUS, pdbs)
-    if not pdbs or (status := budgets.status(state, pdbs[0])).disruptions_allowed > 0:
+    if not pdbs or (status := pdb_statuses.status(state, pdbs[0])).disruptions_allowed > 0:
         return None
-    why = f"needs {status.desired_healthy} healthy pods and has {status.current_healthy} currently"
+    cause = f"needs {status.desired_healthy} healthy pods and has {status.current_healthy} currently"
     if status.failure:
-        why = f"does not allow evicting pods currently because it failed sync: {status.failure}"
-    refused = "Cannot evict pod as it would violate the pod's disruption budget."
-    return Refusal(TOO_MANY_REQUESTS, f"{refused} The disruption budget {pdbs[0].name} {why}", pdbs)
+        cause = f"does not allow evicting pods currently because it failed sync: {status.failure}"
+    prefix = "Cannot evict pod as it would violate the pod's disruption budget."
+    return Refusal(TOO_MANY_REQUESTS, f"{prefix} The disruption budget {pdbs[0].name} {cause}", pdbs)
 
 
-def _guarding_pdbs(state: ClusterState, pod: int, budgets: Budgets) -> tuple[PodDisruptionBudget, ...]:
+def _guarding_pdbs(state: ClusterState, pod: int, pdb_statuses: Budgets) -> tuple[PodDisruptionBudget, ...]:
     """Return the PDBs that an eviction of the pod counts against."""
     pdbs = () if is_unguarded(state, pod) else tuple(covering(state, pod))
-    if len(pdbs) == 1 and not state.pod_ready[pod] and passes_unready(pdbs[0], budgets.status(state, pdbs[0])):
+    if len(pdbs) == 1 and not state.pod_ready[pod] and passes_unready(pdbs[0], pdb_statuses.status(state, pdbs[0])):
         return ()
     return pdbs
 
 
-def passes_unready(budget: PodDisruptionBudget, status: Budget) -> bool:
-    """Whether *budget*, which has this *status*, lets pods go that are not ready."""
-    always = budget.unhealthy_pod_eviction_policy == "AlwaysAllow"
+def passes_unready(pdb: PodDisruptionBudget, status: Budget) -> bool:
+    """Return True if *pdb* with this *status* allows the eviction of pods that are not Ready."""
+    always = pdb.unhealthy_pod_eviction_policy == "AlwaysAllow"
     return always or status.current_healthy >= status.desired_healthy > 0
 
 
@@ -185,7 +189,7 @@ def _is_idle(drain: Drain, pod: int, still_s: float) -> bool:
 
 
 def is_unguarded(state: ClusterState, pod: int) -> bool:
-    """Whether budgets do not count for the pod: it has not started, is over, or is deleted already (canIgnorePDB)."""
+    """Return True if PDBs do not apply to the pod because it is Pending, finished or terminating (canIgnorePDB)."""
     phase = state.pod_phase[pod]
     return bool(phase == PHASE_PENDING or phase > PHASE_RUNNING or state.pod_terminating[pod])
 

@@ -1,7 +1,11 @@
-"""HorizontalPodAutoscaler: replicas follow the load that the Model states (pkg/controller/podautoscaler).
+"""The HorizontalPodAutoscaler (HPA) controller (pkg/controller/podautoscaler).
 
-The real controller syncs each autoscaler once a period. This one has the same times, and leaves out each sync that
-would decide as the one before.
+Metrics derive from the request rate in the Model rather than from simulated requests, so HPAs work in every command.
+The real controller syncs each HPA once per period. This one uses the same times but skips syncs that would repeat the
+previous decision.
+
+Not modeled: the delay of metrics (real HPAs react 15 to 60 s later), CPU used by idle or starting pods, and load added
+by retries.
 """
 
 import math
@@ -21,31 +25,31 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.hpa import Autoscaler
 
-RESCALED = "SuccessfulRescale"  # this and the reasons below: reconcileAutoscaler in horizontal.go
+RESCALED = "SuccessfulRescale"  # Event reasons and messages follow reconcileAutoscaler in horizontal.go.
 ALL_BELOW = "All metrics below target"
 
 
-def rescale_event(autoscaler: Autoscaler, replicas: int, reason: str, now: float) -> Event:
-    """The Event of an *autoscaler* that sets *replicas*."""
-    return Event(now, "HorizontalPodAutoscaler", autoscaler.key, RESCALED, f"New size: {replicas}; reason: {reason}")
+def rescale_event(hpa: Autoscaler, replicas: int, reason: str, now: float) -> Event:
+    """Build the SuccessfulRescale Event for an HPA that sets *replicas*."""
+    return Event(now, "HorizontalPodAutoscaler", hpa.key, RESCALED, f"New size: {replicas}; reason: {reason}")
 
 
-def out_of_bounds(autoscaler: Autoscaler, replicas: int) -> str:
-    """The reason of *autoscaler* to change *replicas* whatever its metrics say; empty within its bounds."""
-    if replicas > autoscaler.most:
+def out_of_bounds(hpa: Autoscaler, replicas: int) -> str:
+    """Return the rescale reason if *replicas* is outside the HPA's minimum and maximum, otherwise an empty string."""
+    if replicas > hpa.most:
         return "Current number of replicas above Spec.MaxReplicas"
-    return "Current number of replicas below Spec.MinReplicas" if replicas < autoscaler.least else ""
+    return "Current number of replicas below Spec.MinReplicas" if replicas < hpa.least else ""
 
 
 def interrupt_syncs(state: ClusterState, control_plane: ControlPlane, now: float) -> None:
-    """The API server is lost: no sync repeats a recommendation until it is back."""
+    """Stop skipped syncs from renewing recommendations, because the API server has become unavailable."""
     for history in state.records.take(SyncHistories).by_key.values():
         _catch_up(history, control_plane.horizontal_pod_autoscaler_sync_period_s, now)
         history.wake_s = now
 
 
 def _catch_up(history: SyncHistory, period_s: float, now: float) -> None:
-    """Count the syncs before *now* that were left out."""
+    """Update the time of the last recommendation to account for the syncs skipped before *now*."""
     if history.stands:
         last_s = max(history.synced_s, float(tick_s(history.phase_s, period_s, now)) - period_s)
         history.recommendations[-1] = last_s, history.recommendations[-1][1]
@@ -53,7 +57,7 @@ def _catch_up(history: SyncHistory, period_s: float, now: float) -> None:
 
 
 class Followed(NamedTuple):
-    """An autoscaler with a metric that is known."""
+    """An HPA that is simulated because at least one of its metrics is known."""
 
     autoscaler: Autoscaler
     load: WorkloadLoad
@@ -62,7 +66,10 @@ class Followed(NamedTuple):
 
 
 class HorizontalAutoscaler:
-    """Syncs the autoscalers whose metrics follow from *load*; *share* is how much of a period the first sync waits."""
+    """Syncs the HPAs whose metrics can be derived from *load*.
+
+    *share* maps an owner row to the fraction of a period before its first sync.
+    """
 
     def __init__(self, control_plane: ControlPlane, load: StatedLoad, share: Callable[[int], float]):
         self.control_plane, self.load, self.share = control_plane, load, share
@@ -70,140 +77,145 @@ class HorizontalAutoscaler:
         self._followed: list[Followed] = []
         self._cluster: Cluster | None = None
         self._pods, self._owners, self._reports = Log(), Log(), b""
-        self._targets: dict[int, tuple[object, bool]] = {}  # by row: its template and whether it is deleted, as seen
-        self._concerned: dict[tuple[int, int], list[Followed]] = {}  # by template and owner of a pod
+        self._targets: dict[int, tuple[object, bool]] = {}  # owner -> (template, is deleted) as last seen
+        self._concerned: dict[tuple[int, int], list[Followed]] = {}  # Keyed by a pod's (template, owner).
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         if not state.cluster.autoscalers:
             return False
         self._follow_objects(state, now)
         self._follow_pods(state, now)
-        due = [followed for followed in self._followed if self._next_s(followed.history, now) <= now + TOLERANCE_S]
-        return sum(self._sync(state, followed, now) for followed in due) > 0
+        due = [tracked for tracked in self._followed if self._next_s(tracked.history, now) <= now + TOLERANCE_S]
+        return sum(self._sync(state, tracked, now) for tracked in due) > 0
 
     def due(self, state: ClusterState, now: float) -> float:
-        return min((self._next_s(followed.history, now) for followed in self._followed), default=math.inf)
+        return min((self._next_s(tracked.history, now) for tracked in self._followed), default=math.inf)
 
     def _next_s(self, history: SyncHistory, now: float) -> float:
+        """Return the time of the HPA's next sync that is not skipped, or inf."""
         if math.isinf(history.wake_s):
             return math.inf
         from_s = max(history.wake_s, now, history.synced_s + self.period_s / 2)
         return float(tick_s(history.phase_s, self.period_s, from_s))
 
-    # ---- what may change a decision -----------------------------------------------------------------------------
+    # ---- changes that wake an HPA -------------------------------------------------------------------------------
 
     def _follow_objects(self, state: ClusterState, now: float) -> None:
-        """Look anew at which autoscalers are followed, once they, Services or the templates of their targets change."""
+        """Rebuild the list of tracked HPAs if the HPAs, the Services or a target's template changed."""
         revised = [(row, state.owners[row]) for row in self._owners.news(state.revised)]
-        names = {autoscaler.target for autoscaler in state.cluster.autoscalers} if revised else set()
-        targets = {row: (one.template, one.deleted) for row, one in revised if one.workload.full_key in names}
+        names = {hpa.target for hpa in state.cluster.autoscalers} if revised else set()
+        targets = {row: (owner.template, owner.deleted) for row, owner in revised if owner.workload.full_key in names}
         if state.cluster is self._cluster and targets.items() <= self._targets.items():
             return
         self._cluster, self._targets, self._followed, self._concerned = state.cluster, self._targets | targets, [], {}
         histories, record = state.records.take(SyncHistories).by_key, state.records.take(Autoscaled)
-        for autoscaler in state.cluster.autoscalers:
-            load = self.load.of(state, autoscaler, record.first_replicas)
+        for hpa in state.cluster.autoscalers:
+            load = self.load.of(state, hpa, record.first_replicas)
             if not load.known:
-                histories.pop(autoscaler.key, None)
+                histories.pop(hpa.key, None)
                 continue
             first = SyncHistory(phase_s=now + self.share(load.owner) * self.period_s, wake_s=now)
-            history = histories.setdefault(autoscaler.key, first)
+            history = histories.setdefault(hpa.key, first)
             history.wake_s = now
-            self._followed.append(Followed(autoscaler, load, ScalingBehavior(autoscaler, self.control_plane), history))
+            self._followed.append(Followed(hpa, load, ScalingBehavior(hpa, self.control_plane), history))
 
     def _follow_pods(self, state: ClusterState, now: float) -> None:
-        """Wake the autoscalers whose replicas, pods or nodes have changed."""
+        """Wake the HPAs whose replica count, pods or node heartbeats have changed."""
         if not self._followed:
             return
         were_ready = state.records.take(Autoscaled).were_ready
         for pod in self._pods.news(state.touched):
-            for followed in self._concerned_by(state, pod):
-                followed.history.wake_s = now
+            for tracked in self._concerned_by(state, pod):
+                tracked.history.wake_s = now
                 if state.pod_ready[pod]:
                     were_ready.add(pod)
         before, self._reports = self._reports, state.node_heartbeats.tobytes()
-        for followed in self._followed:
-            if before != self._reports or state.owners[followed.load.owner].replicas != followed.history.replicas:
-                followed.history.wake_s = now
+        for tracked in self._followed:
+            if before != self._reports or state.owners[tracked.load.owner].replicas != tracked.history.replicas:
+                tracked.history.wake_s = now
 
     def _concerned_by(self, state: ClusterState, pod: int) -> list[Followed]:
-        """Those of whose workload *pod* is, whose visits it shares, or whose metrics it serves."""
+        """Return the HPAs that *pod* affects: it is in their target, shares their traffic or runs metrics-server."""
         key = int(state.pod_template[pod]), int(state.pod_owner[pod])
         if key not in self._concerned:
             template, owner, server = state.templates[key[0]], root_of(state, pod), metrics_server(state)
             self._concerned[key] = [
-                followed
-                for followed in self._followed
-                if followed.load.owner == owner
-                or any(step.service.reaches(template) for step in followed.load.steps)
+                tracked
+                for tracked in self._followed
+                if tracked.load.owner == owner
+                or any(step.service.reaches(template) for step in tracked.load.steps)
                 or (server is not None and server.reaches(template))
             ]
         return self._concerned[key]
 
-    def _next_other_rate_s(self, pods: PodMetrics, followed: Followed, replicas: int | None, now: float) -> float:
-        """When the rate next makes *pods* recommend other than *replicas*, or is to be looked at again."""
+    def _next_other_rate_s(self, pods: PodMetrics, tracked: Followed, replicas: int | None, now: float) -> float:
+        """Return when the request rate next changes the recommendation from *replicas*, or when the lookahead ends."""
         times_s, until_s = self.load.changes_after(now + TOLERANCE_S)
         rates = self.load.rates(times_s + TOLERANCE_S).tolist()
-        same: set[float] = set()
+        checked: set[float] = set()
         for time_s, rate in zip(times_s.tolist(), rates, strict=True):
-            if rate not in same and _replicas(pods.recommendation(rate, followed.behavior.tolerances)) != replicas:
+            if rate not in checked and _replicas(pods.recommendation(rate, tracked.behavior.tolerances)) != replicas:
                 return time_s
-            same.add(rate)
+            checked.add(rate)
         return until_s
 
     # ---- one sync -----------------------------------------------------------------------------------------------
 
-    def _sync(self, state: ClusterState, followed: Followed, now: float) -> bool:
-        autoscaler, load, behavior, history = followed
+    def _sync(self, state: ClusterState, tracked: Followed, now: float) -> bool:
+        """Run one HPA sync and schedule the next that matters. Return True if the replicas changed."""
+        hpa, load, behavior, history = tracked
         replicas = state.owners[load.owner].replicas
         _catch_up(history, self.period_s, now)
         behavior.forget(history, now)
         if math.isinf(history.synced_s):
             history.recommendations.append((now, replicas))  # recordInitialRecommendation
         history.synced_s, history.replicas, history.wake_s = now, replicas, math.inf
-        if replicas == 0 and autoscaler.least != 0:
+        if replicas == 0 and hpa.least != 0:
             return False  # ScalingDisabled
         rate = float(self.load.rates(np.array([now + TOLERANCE_S]))[0])
-        if out_of_bounds(autoscaler, replicas):
-            return self._decide(state, followed, (autoscaler.replicas(replicas, replicas), ""), None, rate)
+        if out_of_bounds(hpa, replicas):
+            return self._decide(state, tracked, (hpa.replicas(replicas, replicas), ""), None, rate)
         pods = PodMetrics(state, load, now, self.control_plane.horizontal_pod_autoscaler_cpu_initialization_period_s)
         recommendation = pods.recommendation(rate, behavior.tolerances)
         if recommendation is not None:
             decision = behavior.desired(history, replicas, recommendation.replicas, now)
             earlier = [entry for entry in history.recommendations if entry[1] != recommendation.replicas]
             history.recommendations, history.stands = [*earlier, (now, recommendation.replicas)], True
-            if self._decide(state, followed, decision, recommendation, rate):
+            if self._decide(state, tracked, decision, recommendation, rate):
                 return True
         is_held = recommendation is not None and recommendation.replicas != replicas
         expiry_s = behavior.next_expiry_s(history, now) if is_held else math.inf
-        other_s = self._next_other_rate_s(pods, followed, _replicas(recommendation), now)
+        other_s = self._next_other_rate_s(pods, tracked, _replicas(recommendation), now)
         history.wake_s = min(expiry_s, pods.changes_s, other_s)
         return False
 
     def _decide(
         self,
         state: ClusterState,
-        followed: Followed,
+        tracked: Followed,
         decision: tuple[int, str],
         recommendation: Recommendation | None,
         rate: float,
     ) -> bool:
-        """Set the replicas of *decision*, and record it with what limits it; returns whether they change."""
-        autoscaler, load, _, history = followed
+        """Record and apply *decision*, a pair (desired replicas, limiting factor).
+
+        Return True if the replicas changed.
+        """
+        hpa, load, _, history = tracked
         (desired, limited_by), replicas, now = decision, history.replicas, history.synced_s
         record, recommended = state.records.take(Autoscaled), _replicas(recommendation)
         at_start = recommended if now <= self.period_s else None
         if record.first_recommended.setdefault(load.owner, at_start) != recommended:
             record.first_recommended[load.owner] = None
-        reaches_most = limited_by == MAX_REPLICAS != history.limited_by
+        newly_at_max = limited_by == MAX_REPLICAS != history.limited_by
         history.limited_by = limited_by
-        if desired == replicas and not reaches_most:
+        if desired == replicas and not newly_at_max:
             return False
-        reason = _reason(recommendation, replicas) if recommendation else out_of_bounds(autoscaler, replicas)
+        reason = _reason(recommendation, replicas) if recommendation else out_of_bounds(hpa, replicas)
         record.scalings.append(
             Scaling(
                 time_s=now,
-                autoscaler=autoscaler.key,
+                autoscaler=hpa.key,
                 owner=load.owner,
                 before=replicas,
                 after=desired,
@@ -219,7 +231,7 @@ class HorizontalAutoscaler:
         if desired == replicas:
             return False
         state.scale(load.owner, desired)
-        state.emit(rescale_event(autoscaler, desired, reason, now))
+        state.emit(rescale_event(hpa, desired, reason, now))
         history.changes.append((now, desired - replicas))
         history.replicas, history.wake_s = desired, now
         return True
@@ -230,7 +242,7 @@ def _replicas(recommendation: Recommendation | None) -> int | None:
 
 
 def _reason(recommendation: Recommendation, replicas: int) -> str:
-    """The reason of the Event; it goes by the *recommendation*, also where a window makes the change another one."""
+    """Return the Event's reason. It follows the *recommendation* even if a stabilization window changed the outcome."""
     if recommendation.replicas == replicas:
         return ""
     return f"{recommendation.metric.wording} above target" if recommendation.replicas > replicas else ALL_BELOW

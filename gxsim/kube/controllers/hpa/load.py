@@ -1,4 +1,4 @@
-"""The load that a Model states, as far as autoscalers need it: the rate over time, and what it costs a workload."""
+"""Derive HPA inputs from the Model: the request rate over time, and the load it puts on each workload."""
 
 import math
 from dataclasses import dataclass, replace
@@ -18,14 +18,14 @@ from gxsim.model.spec.users import Population, Trace
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration, listed
 
-COUNTED_S = 15.0  # over which the requests of a trace give a rate: --metric-resolution in metrics-server's manifests
-MOST_CHANGES = 100  # of the rate that are looked at ahead at a time
+COUNTED_S = 15.0  # Window for turning a trace into a rate: --metric-resolution in metrics-server's manifests.
+MOST_CHANGES = 100  # Number of rate changes to look ahead at once.
 SCALED_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """A Service on the paths with its *visits* per request sent, and the CPU time of one, where that is known."""
+    """A Service on a request path, with its ``visits`` per user request and any known CPU time per visit."""
 
     service: Service
     station: Station
@@ -34,17 +34,17 @@ class Step:
 
     @property
     def most_rate(self) -> float:
-        """Visits per second that the servers of one pod finish; inf where only its CPU bounds them."""
+        """The maximum visits per second that one pod can serve, or inf if only its CPU limits it."""
         return math.inf if self.station.cpu_bound else self.station.servers / self.station.service_time_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadLoad:
-    """What the Model says of the workload *owner* of an autoscaler.
+    """The load on an HPA's target workload ``owner``.
 
-    ``steps`` reach its pods. ``known`` are the metrics that follow from the rate, with the visits per request sent of
-    those that are not of pods; ``unknown`` says why each other one does not. ``cpu_source`` is where the CPU time of
-    a visit comes from.
+    ``steps`` lists the Services that route to its pods. ``known`` pairs each metric that can be derived from the
+    request rate with its visits per user request. ``unknown`` explains why each other metric cannot. ``cpu_source``
+    describes how the CPU time per visit was obtained.
     """
 
     owner: int = NO_OWNER
@@ -55,7 +55,7 @@ class WorkloadLoad:
 
 
 class StatedLoad:
-    """The requests of all populations of *model*, on a clock whose zero is *began_unix_s* after 1970."""
+    """The request rate of all populations in *model*. Simulation time 0 is the Unix time *began_unix_s*."""
 
     def __init__(self, model: Model, began_unix_s: float):
         self.model, self.clock_s, self.visits = model, began_unix_s % DAY_S, visits_by_step(model)
@@ -68,12 +68,14 @@ class StatedLoad:
         self._changes_s = np.unique(np.concatenate([[], *map(changes_s, self.populations)]))
 
     def rates(self, times_s: NDArray) -> NDArray:
-        """(times,) requests per second of all populations."""
-        stated = (rates(population, times_s, self.clock_s) for population in self.populations if not population.trace)
-        return sum([*stated, *(at(*trace, times_s, blank=0.0) for trace in self._traces)], np.zeros(len(times_s)))
+        """Return the total requests per second at each of *times_s*."""
+        configured = (
+            rates(population, times_s, self.clock_s) for population in self.populations if not population.trace
+        )
+        return sum([*configured, *(at(*trace, times_s, blank=0.0) for trace in self._traces)], np.zeros(len(times_s)))
 
     def changes_after(self, now: float) -> tuple[NDArray, float]:
-        """The next times at which the rate changes, and the time up to which it has no other value than at those."""
+        """Return the upcoming times at which the rate changes, and the time until which it takes no other values."""
         end_s, first = now + DAY_S, int(np.searchsorted(self._changes_s, now, side="right"))
         once = self._changes_s[first : first + MOST_CHANGES + 1]
         daily = [profile_changes_s(population, self.clock_s, now, end_s + 1.0) for population in self.populations]
@@ -81,44 +83,48 @@ class StatedLoad:
         times_s = times_s[times_s > now]
         if len(times_s) > MOST_CHANGES:
             return times_s[:MOST_CHANGES], float(times_s[MOST_CHANGES])
-        if len(once) and once[0] <= end_s:  # the days to come differ from this one
+        if len(once) and once[0] <= end_s:  # Later days differ from this one.
             return times_s, end_s
         return times_s, float(once[0]) if len(once) else math.inf
 
-    def of(self, state: ClusterState, autoscaler: Autoscaler, first_replicas: dict[int, int]) -> WorkloadLoad:
-        """The load of the target of *autoscaler*, whose replicas join *first_replicas* unless it is there."""
+    def of(self, state: ClusterState, hpa: Autoscaler, first_replicas: dict[int, int]) -> WorkloadLoad:
+        """Return the load on the target of *hpa*.
+
+        The target's replica count is added to *first_replicas* if it is missing.
+        """
         owners = (row for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER and not owner.deleted)
-        owner = next((row for row in owners if state.owners[row].workload.full_key == autoscaler.target), NO_OWNER)
-        if problem := self._problem(state, autoscaler, owner):
+        owner = next((row for row in owners if state.owners[row].workload.full_key == hpa.target), NO_OWNER)
+        if problem := self._problem(state, hpa, owner):
             return WorkloadLoad(unknown=(problem,))
         replicas = first_replicas.setdefault(owner, state.owners[owner].replicas)
         pods = np.flatnonzero(state.pod_active & (roots(state) == owner))
         template = state.templates[state.pod_template[pods[-1]]] if len(pods) else state.owners[owner].template
-        steps, cpu_source = self._with_cpu_times(self._steps(state, template), autoscaler, replicas)
+        steps, cpu_source = self._with_cpu_times(self._steps(state, template), hpa, replicas)
         known, unknown = [], []
-        for metric in autoscaler.metrics:
+        for metric in hpa.metrics:
             visits = self._visits_of(metric, steps)
-            if problem := _cpu_problem(metric, steps, template) if metric.is_cpu else _rate_problem(metric, visits):
+            problem = _cpu_problem(metric, steps, template) if metric.is_cpu else _rate_problem(metric, visits)
+            if problem:
                 unknown.append(problem)
             else:
                 known.append((metric, visits))
-        has_cpu = any(metric.is_cpu for metric, _ in known)
-        return WorkloadLoad(
-            owner=owner, steps=steps, known=tuple(known), unknown=tuple(unknown), cpu_source=cpu_source * has_cpu
-        )
+        if not any(metric.is_cpu for metric, _ in known):
+            cpu_source = ""
+        return WorkloadLoad(owner=owner, steps=steps, known=tuple(known), unknown=tuple(unknown), cpu_source=cpu_source)
 
-    def _problem(self, state: ClusterState, autoscaler: Autoscaler, owner: int) -> str:
-        """Why no metric of *autoscaler* is known, whichever it has; empty where some may be."""
-        if owner == NO_OWNER or autoscaler.target[0] not in SCALED_KINDS:
+    def _problem(self, state: ClusterState, hpa: Autoscaler, owner: int) -> str:
+        """Explain why none of the HPA's metrics can be simulated, or return an empty string if some may be."""
+        if owner == NO_OWNER or hpa.target[0] not in SCALED_KINDS:
             return "its target is not in the input"
-        if sum(other.target == autoscaler.target for other in state.cluster.autoscalers) > 1:
+        if sum(other.target == hpa.target for other in state.cluster.autoscalers) > 1:
             return "another HPA has the same target, so Kubernetes would not scale it either"  # AmbiguousSelector
-        if not autoscaler.metrics:
+        if not hpa.metrics:
             return "it has no valid autoscaling/v2 metrics"
         without = [population.name for population in self.populations if not (population.rate or population.trace)]
         return f"no request rate is configured for {listed(without)}" if without else ""
 
     def _steps(self, state: ClusterState, template: PodTemplate) -> list[Step]:
+        """Return the load on each Service that receives requests and routes to pods of *template*."""
         steps = []
         for service in state.cluster.services:
             name = service.key
@@ -127,12 +133,15 @@ class StatedLoad:
                 steps.append(Step(service=service, station=station, visits=self.visits[name], cpu_time_s=cpu_time_s))
         return steps
 
-    def _with_cpu_times(self, steps: list[Step], autoscaler: Autoscaler, replicas: int) -> tuple[tuple[Step, ...], str]:
-        """*steps*, with CPU times from the usage of so many *replicas* where one lacks its own; and their source."""
+    def _with_cpu_times(self, steps: list[Step], hpa: Autoscaler, replicas: int) -> tuple[tuple[Step, ...], str]:
+        """Return *steps* with a CPU time per visit, and a description of its source.
+
+        If any station lacks a CPU time, it is estimated from the configured usage of *replicas* pods.
+        """
         if all(step.cpu_time_s for step in steps):
             times = listed([human_duration(time_s) for time_s in {step.cpu_time_s or 0.0: None for step in steps}])
             return tuple(steps), f"a request uses {times} of CPU according to its station, and an idle pod uses none"
-        usage = usage_of(self.model.usage, *autoscaler.target[1:])
+        usage = usage_of(self.model.usage, *hpa.target[1:])
         is_measured = usage is not None and usage.source.startswith(MEASURED)
         rate = self._usual_rate(at_start=is_measured) * sum(step.visits for step in steps)
         if not (usage and usage.cpu_milli and rate and replicas):
@@ -144,21 +153,27 @@ class StatedLoad:
         return tuple(replace(step, cpu_time_s=cpu_time_s) for step in steps), f"{source}{rate:.4g} requests/s"
 
     def _usual_rate(self, *, at_start: bool) -> float:
-        """Requests per second without bursts, on average or *at_start*; of traces always those at the start."""
-        calm = (replace(one, bursts=(), profile=one.profile if at_start else ()) for one in self.populations)
-        return sum(float(rates(population, np.zeros(1), self.clock_s)[0]) for population in calm)
+        """Return the requests per second without bursts: the daily average, or the initial rate if *at_start*.
+
+        Traces always contribute their initial rate.
+        """
+        baseline = (
+            replace(population, bursts=(), profile=population.profile if at_start else ())
+            for population in self.populations
+        )
+        return sum(float(rates(population, np.zeros(1), self.clock_s)[0]) for population in baseline)
 
     def _visits_of(self, metric: Metric, steps: tuple[Step, ...]) -> float:
-        """Visits per request sent that *metric* counts: of the workload's own *steps*, else of any that names it."""
-        own = sum(step.visits for step in steps if metric.name in step.station.rate_metrics)
-        if own or metric.is_of_pods:
-            return own
+        """Return the visits per user request that *metric* counts, in *steps* or else in any station with it."""
+        workload_visits = sum(step.visits for step in steps if metric.name in step.station.rate_metrics)
+        if workload_visits or metric.is_of_pods:
+            return workload_visits
         stations = ((self.model.station_of(step), visits) for step, visits in self.visits.items())
         return sum(visits for station, visits in stations if station and metric.name in station.rate_metrics)
 
 
 def _with_rates(population: Population) -> Population:
-    """*population* with rates in place of a trace of single requests: each that of the ``COUNTED_S`` before."""
+    """Convert a population's trace of single requests to rates, each averaged over the preceding metric window."""
     if population.trace is None or population.trace.rates:
         return population
     periods, counts = np.unique(recorded_s(population) // COUNTED_S, return_counts=True)
@@ -171,42 +186,49 @@ def _with_rates(population: Population) -> Population:
 
 
 def _cpu_problem(metric: Metric, steps: tuple[Step, ...], template: PodTemplate) -> str:
+    """Explain why a CPU *metric* cannot be derived from the request rate, or return an empty string."""
     if not steps:
         return "no path in the Model reaches its pods"
     if metric.target_type == UTILIZATION and not cpu_request_milli(template, metric.container):
         return "a container has no CPU request, so Kubernetes cannot compute utilization either"
     if not all(step.cpu_time_s for step in steps):
         return "CPU per request is unknown; set cpuTime on its station"
-    is_stated = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
-    if metric.container and not is_stated and len(lasting_containers(template)) > 1:
+    is_configured = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
+    if metric.container and not is_configured and len(lasting_containers(template)) > 1:
         return f"CPU usage of container {metric.container} is unknown; set cpuTime on its station"
     return ""
 
 
 def _rate_problem(metric: Metric, visits: float) -> str:
+    """Explain why a non-CPU *metric* cannot be derived from the request rate, or return an empty string."""
     if metric.source in RESOURCE_SOURCES:
         return f"{metric.name} does not depend on the request rate"
     return "" if visits else f"{metric.name} is unknown; if it is a request rate, add it to a station's rateMetrics"
 
 
 def lasting_containers(template: PodTemplate, name: str = "") -> list[Container]:
-    """The containers and sidecars of *template*, or the one with this *name*."""
-    written = template.manifest.get("spec", {}).get("initContainers") or ()
-    sidecars = {container.get("name") for container in written if container.get("restartPolicy") == "Always"}
-    lasting = [*template.containers, *(one for one in template.init_containers if one.name in sidecars)]
-    return [container for container in lasting if name in ("", container.name)]
+    """Return the regular and sidecar containers of *template*, or only the one called *name*."""
+    init_containers = template.manifest.get("spec", {}).get("initContainers") or ()
+    sidecars = {container.get("name") for container in init_containers if container.get("restartPolicy") == "Always"}
+    long_running = [
+        *template.containers,
+        *(container for container in template.init_containers if container.name in sidecars),
+    ]
+    return [container for container in long_running if name in ("", container.name)]
 
 
 def cpu_request_milli(template: PodTemplate, container: str) -> int:
-    """What a pod, or its *container*, requests; 0 where a container lacks a request (calculateRequests)."""
+    """Return the CPU request of the pod or of its named *container*, or 0 if any is missing (calculateRequests)."""
     if not container and "cpu" in (template.manifest.get("spec", {}).get("resources") or {}).get("requests", {}):
         return template.requests["cpu"]
-    requests = [one.requests.get("cpu") for one in lasting_containers(template, container)]
+    requests = [spec.requests.get("cpu") for spec in lasting_containers(template, container)]
     return 0 if None in requests else sum(filter(None, requests))
 
 
 def cpu_limit_milli(template: PodTemplate, container: str) -> float:
-    """What a pod, or its *container*, may use at most; inf where neither a container nor the pod has a limit."""
-    of_containers = sum(one.limits.get("cpu") or math.inf for one in lasting_containers(template, container))
-    has_own = "cpu" in ((template.manifest.get("spec", {}).get("resources") or {}).get("limits") or {})
-    return min(of_containers or math.inf, (template.limits["cpu"] or math.inf) if has_own else math.inf)
+    """Return the CPU limit of the pod or of its named *container*, or inf if there is none."""
+    containers_limit = sum(spec.limits.get("cpu") or math.inf for spec in lasting_containers(template, container))
+    pod_limit = math.inf
+    if "cpu" in ((template.manifest.get("spec", {}).get("resources") or {}).get("limits") or {}):
+        pod_limit = template.limits["cpu"] or math.inf
+    return min(containers_limit or math.inf, pod_limit)

@@ -1,4 +1,4 @@
-"""The pods of a workload as its autoscaler sees them at one moment, and what their metrics recommend at any rate."""
+"""Compute the pod metrics that an HPA sees, and the replica count they recommend at a given request rate."""
 
 import math
 from collections import Counter
@@ -21,22 +21,23 @@ from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.hpa import UTILIZATION, Metric
 from gxsim.model.k8s.pod import PodTemplate
 
-METRICS_SERVER = ("kube-system", "metrics-server")  # its Service, in manifests/base of kubernetes-sigs/metrics-server
-# What groupPods in pkg/controller/podautoscaler/replica_calculator.go tells apart. A pod that runs and is not ready
-# gets no request: it is STARTING, and its CPU set aside, while it is young or has never been ready; else IDLE.
+# Its Service, from manifests/base in kubernetes-sigs/metrics-server.
+METRICS_SERVER = ("kube-system", "metrics-server")
+# Pod groups, after groupPods in pkg/controller/podautoscaler/replica_calculator.go. A running pod that is not Ready
+# gets no requests. It is STARTING, and its CPU is ignored, if it is new or was never Ready. Otherwise it is IDLE.
 PENDING, MISSING, STARTING, IDLE, READY = range(5)
 
 
 def metrics_server(state: ClusterState) -> Service | None:
-    """The Service that gives the CPU of pods, where the input has it with a selector."""
+    """Return the metrics-server Service, or None if the input lacks it or it has no selector."""
     named = (service for service in state.cluster.services if (service.namespace, service.name) == METRICS_SERVER)
     return next((service for service in named if service.selector is not None), None)
 
 
 class PodMetrics:
-    """The pods under *load* at *now*: each step's visits are shared by the ready pods of its Service.
+    """The pods of an HPA's target at one instant. Each Service's traffic is split evenly among its Ready pods.
 
-    ``changes_s`` is when a pod is next counted otherwise for its age alone, after *initialization_s*.
+    ``changes_s`` is the next time at which a pod leaves the CPU initialization period *initialization_s*.
     """
 
     def __init__(self, state: ClusterState, load: WorkloadLoad, now: float, initialization_s: float):
@@ -66,19 +67,21 @@ class PodMetrics:
             self.groups[state.templates[state.pod_template[pod]], group] += 1
 
     def recommendation(self, rate: float, tolerances: Tolerances) -> Recommendation | None:
-        """The highest of all metrics while users send *rate* requests a second; None where the sync fails.
+        """Return the highest recommendation at *rate* user requests per second, or None if the sync fails.
 
-        While a metric has no value, the others do not scale down (computeReplicasForMetrics in horizontal.go). One that
-        the Model does not tell is taken to recommend the replicas of the start.
+        While one metric has no value, the others cannot scale down (computeReplicasForMetrics in horizontal.go). A
+        metric that the Model does not describe is assumed to recommend the initial replica count: it does not fail in
+        the real cluster, where it asked for no more than that.
         """
         by_metric = [self._of(metric, visits, rate, tolerances) for metric, visits in self.load.known]
         highest = max(filter(None, by_metric), key=lambda recommendation: recommendation.replicas, default=None)
         if highest is None or (None in by_metric and highest.replicas < self.replicas):
             return None
-        least = min(self.first_replicas, self.replicas) if self.load.unknown else 0
-        return highest._replace(replicas=max(highest.replicas, least))
+        minimum = min(self.first_replicas, self.replicas) if self.load.unknown else 0
+        return highest._replace(replicas=max(highest.replicas, minimum))
 
     def _of(self, metric: Metric, visits: float, rate: float, tolerances: Tolerances) -> Recommendation | None:
+        """Return the recommendation of one *metric*, or None if it has no value."""
         if not metric.is_of_pods:
             total = _milli(rate * visits)
             return recommend_by_total(
@@ -102,7 +105,10 @@ class PodMetrics:
         return recommend_by_pods(metric, self.replicas, tolerances, measured=measured, missing=missing, unready=unready)
 
     def _value_milli(self, metric: Metric, template: PodTemplate, rate: float) -> int:
-        """The value of *metric* at a ready pod of *template*; it computes no more than its servers and limit allow."""
+        """Return the value of *metric* for a Ready pod of *template*.
+
+        CPU is capped by the pod's concurrency and CPU limit.
+        """
         shares = [
             (step, rate * step.visits / endpoints)
             for step, endpoints in zip(self.load.steps, self.endpoints, strict=True)
@@ -115,11 +121,11 @@ class PodMetrics:
 
 
 def _milli(amount: float) -> int:
-    """*amount* in whole thousandths, rounded down: the shares of pods never add up to more than the stated load."""
+    """Convert *amount* to whole thousandths, rounding down so that the pods' shares never exceed the total load."""
     return math.floor(round(1000 * amount, 6))
 
 
 def _reached(state: ClusterState, service: Service, pods: NDArray[np.bool_]) -> int:
-    """How many of *pods* (pods,) *service* reaches."""
+    """Count the pods in the mask *pods* that *service* routes to."""
     counts = np.bincount(state.pod_template[pods])
     return sum(int(counts[index]) for index in np.flatnonzero(counts) if service.reaches(state.templates[index]))

@@ -1,4 +1,4 @@
-"""The replicas that one metric recommends (kubernetes pkg/controller/podautoscaler/replica_calculator.go)."""
+"""Compute the replica count that one metric recommends (pkg/controller/podautoscaler/replica_calculator.go)."""
 
 import math
 from typing import NamedTuple
@@ -7,28 +7,29 @@ from gxsim.model.k8s.hpa import UTILIZATION, VALUE, Metric
 
 
 class Tolerances(NamedTuple):
-    """Shares of its target by which a metric may be lower, and higher, without a change."""
+    """The fractions by which a metric may be below or above its target without causing a rescale."""
 
     down: float
     up: float
 
     def cover(self, ratio: float) -> bool:
+        """Return True if *ratio*, the metric's value divided by its target, is within tolerance."""
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
 class PodGroup(NamedTuple):
-    """So many pods, with the sums of their requests and of their values of a metric, in thousandths."""
+    """A number of pods, with their total requests and total metric value in thousandths."""
 
     pods: int = 0
     requests_milli: int = 0
     values_milli: int = 0
 
     def plus(self, other: "PodGroup") -> "PodGroup":
-        return PodGroup(*(own + more for own, more in zip(self, other, strict=True)))
+        return PodGroup(*(left + right for left, right in zip(self, other, strict=True)))
 
 
 class Recommendation(NamedTuple):
-    """The *replicas* that *metric* asks for at *value*, which has the unit of its target."""
+    """The ``replicas`` that ``metric`` recommends at ``value``, which is in the unit of the metric's target."""
 
     replicas: int
     metric: Metric
@@ -38,29 +39,31 @@ class Recommendation(NamedTuple):
 def recommend_by_pods(
     metric: Metric, replicas: int, tolerances: Tolerances, *, measured: PodGroup, missing: PodGroup, unready: PodGroup
 ) -> Recommendation | None:
-    """What a metric of each pod recommends in place of *replicas*; None where no pod is *measured*.
+    """Recommend a replica count from a per-pod metric, or return None if no pod is *measured*.
 
-    Pods whose metric is *missing*, and *unready* ones, are counted so that they damp the change (GetResourceReplicas
-    and calcPlainMetricReplicas).
+    *replicas* is the current count. Pods that are *missing* the metric or *unready* are counted conservatively, which
+    damps the change (GetResourceReplicas and calcPlainMetricReplicas).
     """
     if not measured.pods:
         return None
     value = _mean(metric, measured)
     ratio, counted = value / metric.target, measured
     if ratio > 1.0:
-        counted = measured.plus(missing).plus(unready)  # as if they used nothing
+        counted = measured.plus(missing).plus(unready)  # Assume that they use nothing.
     elif ratio < 1.0:
-        is_share = metric.target_type == UTILIZATION
-        full = missing.requests_milli * max(100, metric.target) // 100 if is_share else missing.pods * metric.target
+        is_utilization = metric.target_type == UTILIZATION
+        full = (
+            missing.requests_milli * max(100, metric.target) // 100 if is_utilization else missing.pods * metric.target
+        )
         counted = measured.plus(missing._replace(values_milli=full))
     damped = _mean(metric, counted) / metric.target
     desired = math.ceil(damped * counted.pods)
-    turns = counted != measured and ((ratio - 1.0) * (damped - 1.0) < 0 or (damped - 1.0) * (desired - replicas) < 0)
-    return Recommendation(replicas if turns or tolerances.cover(damped) else desired, metric, value)
+    reverses = counted != measured and ((ratio - 1.0) * (damped - 1.0) < 0 or (damped - 1.0) * (desired - replicas) < 0)
+    return Recommendation(replicas if reverses or tolerances.cover(damped) else desired, metric, value)
 
 
 def _mean(metric: Metric, group: PodGroup) -> int:
-    """The value of *metric* over *group*, rounded down as in metrics/utilization.go."""
+    """Return the average value or utilization of *metric* over *group*, rounded down as in metrics/utilization.go."""
     if metric.target_type == UTILIZATION:
         return group.values_milli * 100 // group.requests_milli
     return group.values_milli // group.pods
@@ -69,13 +72,15 @@ def _mean(metric: Metric, group: PodGroup) -> int:
 def recommend_by_total(
     metric: Metric, replicas: int, tolerances: Tolerances, *, total_milli: int, pods: int, ready: int
 ) -> Recommendation:
-    """What an Object or External metric recommends in place of *replicas*, for so many *pods*, *ready* ones among them.
+    """Recommend a replica count from an Object or External metric.
 
+    *replicas* is the current desired count, *pods* the number of active pods, and *ready* how many of them are Ready.
     Sources: getUsageRatioReplicaCount and GetObjectPerPodMetricReplicas.
     """
     ratio = total_milli / metric.target
     if metric.target_type == VALUE:
-        desired = replicas if replicas and tolerances.cover(ratio) else math.ceil(ratio * (ready if replicas else 1))
-        return Recommendation(desired, metric, total_milli)
+        if replicas and tolerances.cover(ratio):
+            return Recommendation(replicas, metric, total_milli)
+        return Recommendation(math.ceil(ratio * (ready if replicas else 1)), metric, total_milli)
     desired = pods if pods and tolerances.cover(ratio / pods) else math.ceil(ratio)
     return Recommendation(desired, metric, math.ceil(total_milli / pods) if pods else None)

@@ -1,8 +1,8 @@
-"""What stabilization windows, scaling policies and bounds make of the recommendation of an autoscaler.
+"""Apply an HPA's stabilization windows, scaling policies and replica limits to a recommendation.
 
 Source: normalizeDesiredReplicas and normalizeDesiredReplicasWithBehaviors in kubernetes
-pkg/controller/podautoscaler/horizontal.go. Real syncs are a little more than a period apart, so that what is as old as
-a window is outside it.
+pkg/controller/podautoscaler/horizontal.go. Real syncs are slightly more than a period apart, so an entry that is
+exactly as old as a window lies outside it.
 """
 
 import math
@@ -14,24 +14,27 @@ from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.hpa import Autoscaler, ScalingRules
 
-SCALE_UP_FACTOR, SCALE_UP_LEAST = 2, 4  # scaleUpLimitFactor and scaleUpLimitMinimum: of one sync, without a behavior
+# scaleUpLimitFactor and scaleUpLimitMinimum, which limit one sync of an HPA without ``behavior``.
+SCALE_UP_FACTOR, SCALE_UP_LEAST = 2, 4
 
 
 class ScalingBehavior:
-    """The rules of one *autoscaler*, with those of the control plane where it has none."""
+    """The scaling rules of one HPA, with the control plane's defaults filled in."""
 
     def __init__(self, autoscaler: Autoscaler, control_plane: ControlPlane):
         self.autoscaler, behavior = autoscaler, autoscaler.behavior
         up, down = (behavior.up, behavior.down) if behavior else (ScalingRules(policies=()),) * 2
         tolerance = control_plane.horizontal_pod_autoscaler_tolerance
-        self.tolerances = Tolerances(*(tolerance if one.tolerance is None else one.tolerance for one in (down, up)))
+        self.tolerances = Tolerances(
+            *(tolerance if rules.tolerance is None else rules.tolerance for rules in (down, up))
+        )
         self.up_window_s = up.window_s or 0.0
         default_s = control_plane.horizontal_pod_autoscaler_downscale_stabilization_s
         self.down_window_s = default_s if down.window_s is None else down.window_s
         self.periods_s = [policy.period_s for policy in (*up.policies, *down.policies)]
 
     def desired(self, history: SyncHistory, replicas: int, recommended: int, now: float) -> tuple[int, str]:
-        """The replicas in place of *replicas*, and what keeps them from being those *recommended*, if anything."""
+        """Return the new replica count, and the rule that kept it from being *recommended* (empty if none did)."""
         autoscaler, behavior = self.autoscaler, self.autoscaler.behavior
         highest = max([recommended, *_within(history.recommendations, self.down_window_s, now)])
         lowest = min([recommended, *_within(history.recommendations, self.up_window_s, now)])
@@ -52,13 +55,13 @@ class ScalingBehavior:
         return desired, WINDOW if allowed == stabilized else POLICY
 
     def forget(self, history: SyncHistory, now: float) -> None:
-        """Drop from *history* what no window and no period holds any more."""
+        """Drop the entries of *history* that are older than every stabilization window and policy period."""
         window_s, period_s = max(self.up_window_s, self.down_window_s), max(self.periods_s, default=0.0)
         history.recommendations = [entry for entry in history.recommendations if entry[0] >= now - window_s]
         history.changes = [entry for entry in history.changes if entry[0] >= now - period_s]
 
     def next_expiry_s(self, history: SyncHistory, now: float) -> float:
-        """When next an earlier recommendation leaves a window, or a change the period of a policy."""
+        """Return when the next entry of *history* leaves a stabilization window or a policy period."""
         windows_s = (self.up_window_s, self.down_window_s)
         ends_s = [time_s + window_s for time_s, _ in history.recommendations[:-1] for window_s in windows_s]
         ends_s += [time_s + period_s for time_s, _ in history.changes for period_s in self.periods_s]
@@ -70,7 +73,10 @@ def _within(entries: list[tuple[float, int]], window_s: float, now: float) -> It
 
 
 def _most_change(rules: ScalingRules, sign: int, history: SyncHistory, replicas: int, now: float) -> int:
-    """How many replicas *rules* let come (*sign* 1) or go (-1) now (calculateScaleUpLimitWithScalingRules)."""
+    """Return how many replicas *rules* allow to be added (*sign* 1) or removed (*sign* -1) now.
+
+    See calculateScaleUpLimitWithScalingRules.
+    """
     if rules.select_policy == "Disabled":
         return 0
     changes = []

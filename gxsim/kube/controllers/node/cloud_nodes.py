@@ -1,4 +1,4 @@
-"""The cloud's own node lifecycle controller: it deletes the Node object of an instance that no longer exists.
+"""The cloud node lifecycle controller, which deletes the Node objects of terminated instances.
 
 Source: MonitorNodes in k8s.io/cloud-provider controllers/nodelifecycle/node_lifecycle_controller.go.
 """
@@ -12,16 +12,18 @@ from gxsim.model.k8s.control_plane import ControlPlane
 
 
 class CloudNodes:
-    """Asks the cloud every ``node_monitor_period_s`` about each node that is not Ready, first at *first_pass_s*."""
+    """Checks the instances of nodes that are not Ready every ``node_monitor_period_s`` from *first_pass_s* on."""
 
     def __init__(self, state: ClusterState, control_plane: ControlPlane, *, first_pass_s: float):
         self.control_plane, self.first_pass_s = control_plane, first_pass_s
         self._gone = state.records.take(GoneInstances).nodes
-        self._asks_s: dict[int, float] = {}  # node of a gone instance: the pass that asks about it
+        self._asks_s: dict[int, float] = {}  # Node of a terminated instance -> time of the pass that checks it
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        lost = [node for node in sorted(self._gone) if state.node_exists[node] and state.node_ready[node] != READY]
-        self._asks_s = {node: self._asks_s.get(node, self._next_pass_s(now)) for node in lost}
+        terminated = [
+            node for node in sorted(self._gone) if state.node_exists[node] and state.node_ready[node] != READY
+        ]
+        self._asks_s = {node: self._asks_s.get(node, self._next_pass_s(now)) for node in terminated}
         due = [node for node, time_s in self._asks_s.items() if time_s <= now + TOLERANCE_S]
         for node in due:
             name = state.nodes[node].name

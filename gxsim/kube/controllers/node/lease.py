@@ -1,6 +1,6 @@
-"""Node leases: when each kubelet last renewed its own, and which renewals the control plane has seen.
+"""Node Leases: when each kubelet last renewed its Lease, and which renewals the controllers have seen.
 
-Renewals that are not missed are arithmetic.
+Regular renewals are computed from a phase and a period rather than simulated as events.
 """
 
 import math
@@ -15,22 +15,24 @@ from gxsim.kube.state.columns import differ
 
 @dataclass
 class Leases:
-    """Last renewal of each node's Lease. ``online`` is where a kubelet lives and reaches a working API server.
+    """State record of each node's Lease.
 
-    A controller that outlives its API server is ``blind`` until its watches are connected again: it goes by the
-    renewals it saw before. It is a record of the state.
+    ``online`` marks the kubelets that are running and can reach a working API server.
+
+    A controller that outlives the API server is "blind" until its watches reconnect. It then sees only the earlier
+    renewals.
     """
 
-    phases_s: NDArray[np.float64]  # (nodes,) a time at which the node renewed, or will
+    phases_s: NDArray[np.float64]  # (nodes,) any one time in the node's renewal schedule
     period_s: float
     alive: NDArray[np.bool_] = field(init=False)
     online: NDArray[np.bool_] = field(init=False)
-    informed: NDArray[np.bool_] = field(init=False)  # (nodes,) where the kubelet lives and has heard of its pods
-    since_s: NDArray[np.float64] = field(init=False)  # (nodes,) when the kubelet last went away or came back
-    seen_s: NDArray[np.float64] | None = None  # (nodes,) what a blind controller goes by
+    informed: NDArray[np.bool_] = field(init=False)  # (nodes,) the kubelet is running and has listed its pods
+    since_s: NDArray[np.float64] = field(init=False)  # (nodes,) when the kubelet last stopped or started
+    seen_s: NDArray[np.float64] | None = None  # (nodes,) the renewals that a blind controller last saw
     blind_until_s: float = -math.inf
-    served: tuple[bool, bool] = (True, True)  # whether the API server took renewals, and listed pods
-    starting_s: float = math.inf  # since when an API server takes connections without answering
+    served: tuple[bool, bool] = (True, True)  # Whether the API server accepted renewals and served reads.
+    starting_s: float = math.inf  # When a starting API server began to accept connections without responding.
 
     def __post_init__(self) -> None:
         self.phases_s = self.phases_s.copy()
@@ -38,9 +40,10 @@ class Leases:
         self.since_s = np.full(len(self.phases_s), -np.inf)
 
     def follow(self, now: float, alive: NDArray[np.bool_], *, api_up: bool, reads: bool = False) -> None:
-        """Take note of kubelets that can no longer renew, or can again (they renew at once).
+        """Update which kubelets can renew their Lease. A kubelet that comes back online renews immediately.
 
-        With *reads* the API server lists their pods, though it takes no renewal.
+        *alive* is a (nodes,) mask of the running, reachable kubelets. *reads* means that the API server serves pod
+        lists even though it accepts no writes.
         """
         if (api_up, reads) == self.served and not differ(alive, self.alive):
             return
@@ -56,23 +59,23 @@ class Leases:
         self.informed = (self.informed | online | reads) & self.alive
 
     def lose_watches(self, now: float) -> None:
-        """The API server is gone: what was seen until now is all that is known."""
+        """Freeze the controllers' view of the Leases because the API server is gone."""
         self.seen_s, self.blind_until_s = self.renewed_s(now), math.inf
 
     def regain_watches(self, time_s: float) -> None:
-        """Watches are connected again at *time_s*."""
+        """Unfreeze the controllers' view of the Leases at *time_s*."""
         self.blind_until_s = time_s
 
     def is_blind(self, now: float) -> bool:
-        """Whether the controllers see nothing new."""
+        """Return True if the controllers' watches are disconnected."""
         return now < self.blind_until_s - TOLERANCE_S
 
     def silent(self, now: float) -> NDArray[np.bool_]:
-        """(nodes,) True where the controllers see no renewals."""
+        """Return a (nodes,) mask of the nodes whose renewals the controllers do not see."""
         return np.ones(len(self.online), bool) if self.is_blind(now) else ~self.online
 
     def renewed_s(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) the last renewal of each Lease, as far as the controllers have seen."""
+        """Return the time of each node's last renewal that the controllers have seen, with shape (nodes,)."""
         if self.seen_s is not None and self.is_blind(now):
             return self.seen_s
         return np.where(self.online, self._floor(now), self.phases_s)

@@ -1,4 +1,8 @@
-"""Node lifecycle: from a silent Lease to Unknown, not-ready pods and taints (pkg/controller/nodelifecycle)."""
+"""The node lifecycle controller (pkg/controller/nodelifecycle).
+
+When a node's Lease is not renewed within the grace period, it marks the node Unknown, marks its pods not Ready and
+taints it.
+"""
 
 import math
 from collections.abc import Iterable
@@ -21,15 +25,19 @@ NOT_READY_KEY = "node.kubernetes.io/not-ready"
 UNREACHABLE_KEY = "node.kubernetes.io/unreachable"
 UNSCHEDULABLE_KEY = "node.kubernetes.io/unschedulable"
 UNREACHABLE = Taint(UNREACHABLE_KEY, "", "NoExecute")
-TAINT_KEYS = {NOT_READY: NOT_READY_KEY, UNKNOWN: UNREACHABLE_KEY}  # by condition
+TAINT_KEYS = {NOT_READY: NOT_READY_KEY, UNKNOWN: UNREACHABLE_KEY}  # By Ready condition.
 NO_SCHEDULE, NO_EXECUTE = "NoSchedule", "NoExecute"
-LEASE_NOT_NEWER = "LeaseNotNewer"  # the reason of the Event of a node whose clock has gone back
-EXCLUDED_LABEL = "node.kubernetes.io/exclude-disruption"  # it counts for no zone (labelNodeDisruptionExclusion)
+LEASE_NOT_NEWER = "LeaseNotNewer"  # Event reason for a node whose clock was set back.
+# Excludes a node from its zone's health (labelNodeDisruptionExclusion).
+EXCLUDED_LABEL = "node.kubernetes.io/exclude-disruption"
 NORMAL, PARTIAL, FULL = "Normal", "PartialDisruption", "FullDisruption"
 
 
 class NodeLifecycle:
-    """Node lifecycle controller, started at *now*; its passes begin then if it is *restarted*, else as *phases* say."""
+    """The node lifecycle controller, started at *now*.
+
+    Its first pass is at *now* if *restarted*, otherwise as *phases* specifies.
+    """
 
     def __init__(
         self,
@@ -48,17 +56,17 @@ class NodeLifecycle:
             MonitoredNodes, lambda: _unseen(state, first_pass_s, max(now, first_pass_s), restarted=restarted)
         )
         count = len(state.nodes)
-        places = {name: place for place, name in enumerate(phases.node_order)}
-        rows = sorted(range(count), key=lambda row: places.get(state.nodes[row].name, len(places)))
+        positions = {name: position for position, name in enumerate(phases.node_order)}
+        rows = sorted(range(count), key=lambda row: positions.get(state.nodes[row].name, len(positions)))
         self.order = np.array(rows, np.int64)
         self.zone_of = [_zone(node) for node in state.nodes]
         codes = {name: code for code, name in enumerate(dict.fromkeys(self.zone_of))}
         self._zone_names, self._zone_codes = list(codes), np.array([codes[name] for name in self.zone_of], np.intp)
-        self._nodes, self._tainted = NodeLog(), set[int]()  # those with a NoExecute taint, as of the last pass
+        self._nodes, self._tainted = NodeLog(), set[int]()  # _tainted: nodes with a NoExecute taint at the last pass
         self._counts_for_zone, self._label_revision = np.empty(0, bool), -1
         self._degradations_seen = -1
 
-    # ---- what it does -------------------------------------------------------------------------------------------
+    # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self._follow_clocks(state, now)
@@ -71,16 +79,22 @@ class NodeLifecycle:
         return self._execute_taints(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        """The next pass that will find something, the next pod to mark, or the next token for a waiting node."""
-        after = self._tick(max(now + TOLERANCE_S, self.seen.next_pass_s))
-        news = after if self._has_news(state) else math.inf
+        """Return when a pass next has work, a pod is marked not Ready, or a rate-limited taint is added."""
+        next_pass_s = self._tick(max(now + TOLERANCE_S, self.seen.next_pass_s))
+        changed_s = next_pass_s if self._has_news(state) else math.inf
         overdue = self._overdue_s(state, now)
-        late = max(after, self._tick(float(overdue.min()))) if len(overdue) else math.inf
-        return min(news, late, *(zone.next_s(now) for zone in self.seen.zones.values()), *self.seen.unmarked.values())
+        overdue_pass_s = max(next_pass_s, self._tick(float(overdue.min()))) if len(overdue) else math.inf
+        return min(
+            changed_s,
+            overdue_pass_s,
+            *(zone.next_s(now) for zone in self.seen.zones.values()),
+            *self.seen.unmarked.values(),
+        )
 
-    # ---- NoSchedule: at once, without a limit -------------------------------------------------------------------
+    # ---- NoSchedule taints: immediate and not rate-limited ------------------------------------------------------
 
     def _schedule_taints(self, state: ClusterState, now: float) -> bool:
+        """Sync each node's NoSchedule taints with its Ready condition and cordon. Return True if any changed."""
         if not (differ(state.node_ready, self.seen.tainted) or differ(state.unschedulable, self.seen.unschedulable)):
             return False
         changed = False
@@ -95,12 +109,12 @@ class NodeLifecycle:
         self.seen.unschedulable = state.unschedulable.copy()
         return changed
 
-    # ---- clocks that go back ------------------------------------------------------------------------------------
+    # ---- clock skew ---------------------------------------------------------------------------------------------
 
     def _follow_clocks(self, state: ClusterState, now: float) -> None:
-        """Hold on to the last renewal of each node whose clock is set, until one has a later renewTime.
+        """Pin the last renewal of each node whose clock changed, until a renewal has a later renewTime.
 
-        Only such a renewal counts (tryUpdateNodeHealth), and the kubelet takes the time from its own clock (newLease in
+        Only such a renewal counts (tryUpdateNodeHealth), and the kubelet uses its own clock for it (newLease in
         component-helpers apimachinery/lease/controller.go).
         """
         if state.degradations.revision == self._degradations_seen:
@@ -117,14 +131,14 @@ class NodeLifecycle:
         self.seen.clock_offsets_s = offsets_s
 
     def _stale(self, now: float) -> list[int]:
-        """Nodes whose last renewal is not newer than one before their clock was set."""
+        """Return the nodes whose latest renewal looks no newer than the one before their clock was set back."""
         if not self.seen.held:
             return []
         renewed_s = self.leases.renewed_s(now)
         return [node for node, held in self.seen.held.items() if renewed_s[node] <= held.until_s + TOLERANCE_S]
 
     def _renewed_s(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) the last renewal of each Lease that has counted."""
+        """Return the time of each node's last accepted Lease renewal, with shape (nodes,)."""
         renewed_s = self.leases.renewed_s(now).copy()
         for node in self._stale(now):
             renewed_s[node] = self.seen.held[node].renewed_s
@@ -133,7 +147,7 @@ class NodeLifecycle:
     # ---- the monitor pass ---------------------------------------------------------------------------------------
 
     def _end_hung_pass(self, state: ClusterState, now: float) -> None:
-        """Let a pass that hung on its first write go on now that the API answers; later passes follow from here."""
+        """Resume a pass that blocked on a write to a starting API server, and shift later passes to follow it."""
         began_s = self._tick(self.leases.starting_s)
         self.leases.starting_s = math.inf
         while began_s < now - TOLERANCE_S:
@@ -143,11 +157,11 @@ class NodeLifecycle:
             began_s += self.control_plane.node_monitor_period_s
 
     def _is_tick(self, now: float) -> bool:
-        """Whether a pass that has not been made yet begins now."""
+        """Return True if a monitor pass is scheduled for *now* and has not run yet."""
         return now >= self.seen.next_pass_s - TOLERANCE_S and self._tick(now) <= now + TOLERANCE_S
 
     def _tick(self, time_s: float) -> float:
-        """The first pass at or after *time_s*."""
+        """Return the time of the first monitor pass at or after *time_s*."""
         if math.isinf(time_s):
             return time_s
         period_s = self.control_plane.node_monitor_period_s
@@ -155,7 +169,10 @@ class NodeLifecycle:
         return self.seen.first_pass_s + passes * period_s
 
     def _probed_s(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) the pass that first saw each node's last renewal: grace counts from there, by the own clock."""
+        """Return when a pass first saw each node's last renewal, with shape (nodes,).
+
+        The grace period counts from then.
+        """
         renewed_s = self._renewed_s(now)
         period_s = self.control_plane.node_monitor_period_s
         passes = np.ceil((renewed_s - TOLERANCE_S - self.seen.first_pass_s) / period_s)
@@ -163,7 +180,7 @@ class NodeLifecycle:
         return np.where(renewed_s == self.seen.before[0], self.seen.before[1], probed_s)
 
     def _overdue_s(self, state: ClusterState, now: float) -> NDArray[np.float64]:
-        """Times after which silent nodes that do not count as Unknown yet will."""
+        """Return the grace period deadlines of the silent nodes that are not yet Unknown."""
         silent = self.leases.silent(now)
         for node in self._stale(now):
             silent[node] = True
@@ -177,29 +194,29 @@ class NodeLifecycle:
         return self._has_news(state) or bool((self._overdue_s(state, now) <= now + TOLERANCE_S).any())
 
     def _has_news(self, state: ClusterState) -> bool:
-        """Whether a condition changed since the last pass, or a node came or went."""
+        """Return True if a Ready condition changed, or a node was added or removed, since the last pass."""
         return differ(state.node_ready, self.seen.passed) or differ(state.node_exists, self.seen.exists)
 
     def _monitor(self, state: ClusterState, now: float) -> bool:
-        """One pass over all nodes (monitorNodeHealth)."""
+        """Run one pass over all nodes (monitorNodeHealth), and return True if it changed anything."""
         self.seen.next_pass_s = self._tick(now + TOLERANCE_S + self.control_plane.node_monitor_period_s / 2)
         changed = self._take_added(state, now)
         grace_s = self.control_plane.node_monitor_grace_period_s
         overdue = (now + TOLERANCE_S >= self._probed_s(now) + grace_s) & ~self._changed_unseen(now)
-        lost = np.flatnonzero(overdue & (state.node_ready != UNKNOWN) & state.node_exists).tolist()
-        for node in lost:
+        expired = np.flatnonzero(overdue & (state.node_ready != UNKNOWN) & state.node_exists).tolist()
+        for node in expired:
             self._mark_unknown(state, node, now)
             changed = True
         for node in self._suspects(state):
             changed |= self._sync_execute_taint(state, node, now)
         changed |= self._handle_disruption(state, now)
         self.seen.passed = state.node_ready.copy()
-        if lost and self.control_plane.node_monitor_marking_s:
+        if expired and self.control_plane.node_monitor_marking_s:
             self._put_off_passes(now, self.seen.next_pass_s + self.control_plane.node_monitor_marking_s)
         return changed
 
     def _suspects(self, state: ClusterState) -> list[int]:
-        """The nodes for which a pass may have something to do, in its order."""
+        """Return the nodes that are not Ready or that have or await a NoExecute taint, in monitoring order."""
         revised = self._nodes.news(state.revised_nodes, len(state.nodes))
         self._tainted = {node for node in (*self._tainted, *revised) if execute_taints(state, node)}
         is_suspect = state.node_ready != READY
@@ -207,12 +224,15 @@ class NodeLifecycle:
         return list(self.order[(is_suspect & state.node_exists)[self.order]].tolist())
 
     def _put_off_passes(self, now: float, next_pass_s: float) -> None:
-        """Let passes follow from *next_pass_s*; renewals that have been seen keep the time of the pass that did."""
+        """Restart the pass schedule at *next_pass_s*, preserving when earlier renewals were observed."""
         self.seen.before = (self._renewed_s(now), self._probed_s(now))
         self.seen.first_pass_s = self.seen.next_pass_s = next_pass_s
 
     def _changed_unseen(self, now: float) -> NDArray[np.bool_]:
-        """(nodes,) True where the Node changed since a blind controller saw it: its write conflicts, it looks again."""
+        """Return a (nodes,) mask of the Nodes changed while watches were down.
+
+        Writes to them conflict and force a re-read.
+        """
         if not self.leases.is_blind(now):
             self.seen.marked_blind.clear()
         changed = np.zeros(len(self.seen.passed), bool)
@@ -220,7 +240,7 @@ class NodeLifecycle:
         return changed
 
     def _take_added(self, state: ClusterState, now: float) -> bool:
-        """Nodes new to this process count as reachable, so a NoExecute taint they carry goes first."""
+        """Treat nodes that this process has not seen yet as reachable, removing their NoExecute taints."""
         changed = False
         for node in np.flatnonzero(state.node_exists & ~self.seen.exists):
             changed |= self._mark_reachable(state, int(node), now)
@@ -229,12 +249,13 @@ class NodeLifecycle:
         return changed
 
     def _mark_unknown(self, state: ClusterState, node: int, now: float) -> None:
+        """Set the node's Ready condition to Unknown, and start marking its pods not Ready."""
         was_ready = state.node_ready[node] == READY
         if self.leases.is_blind(now):
             self.seen.marked_blind.add(node)
         state.mark_ready(node, UNKNOWN)
         is_renewed = node in self._stale(now) and not self.leases.silent(now)[node]
-        self.seen.held.pop(node, None)  # with the condition the Lease is saved as it is, so that the next one is newer
+        self.seen.held.pop(node, None)  # The current Lease is saved with the condition, so the next renewal counts.
         if not was_ready:
             return
         name = state.nodes[node].name
@@ -247,7 +268,10 @@ class NodeLifecycle:
         self._mark_pods(state, now)
 
     def _mark_pods(self, state: ClusterState, now: float) -> bool:
-        """Mark the pods of a lost node one after another; the pass ends with the last (MarkPodsNotReady)."""
+        """Mark the pods of failed nodes not Ready, one at a time.
+
+        The pass ends with the last one (MarkPodsNotReady).
+        """
         pods = [pod for pod, time_s in self.seen.unmarked.items() if time_s <= now + TOLERANCE_S]
         for pod in pods:
             del self.seen.unmarked[pod]
@@ -257,17 +281,17 @@ class NodeLifecycle:
         return bool(pods)
 
     def _sync_execute_taint(self, state: ClusterState, node: int, now: float) -> bool:
-        """Queue the node for NoExecute, or take the taint away (processTaintBaseEviction).
+        """Queue the node for a NoExecute taint, or remove the taint if the node is Ready (processTaintBaseEviction).
 
-        Each pass queues a waiting node anew (markNodeForTainting), so that to have waited longer is no advantage.
+        Every pass requeues a waiting node (markNodeForTainting), so waiting longer gives it no priority.
         """
         condition = int(state.node_ready[node])
         if condition == READY:
             return self._mark_reachable(state, node, now)
-        controller = [key for key in TAINT_KEYS.values() if _has_taint(state, node, key, NO_EXECUTE)]
-        if TAINT_KEYS[condition] in controller:
+        existing_keys = [key for key in TAINT_KEYS.values() if _has_taint(state, node, key, NO_EXECUTE)]
+        if TAINT_KEYS[condition] in existing_keys:
             return False
-        if controller:  # a taint for the other condition is swapped straight away
+        if existing_keys:  # A taint for the other condition is swapped immediately.
             return self._put_execute(state, node, now)
         waiting = self._zone(node).waiting
         waiting.pop(node, None)
@@ -279,24 +303,26 @@ class NodeLifecycle:
         removed = [_set_taint(state, node, key, NO_EXECUTE, now, present=False) for key in TAINT_KEYS.values()]
         return any(removed)
 
-    # ---- NoExecute: rate limited per zone -----------------------------------------------------------------------
+    # ---- NoExecute taints: rate-limited per zone ----------------------------------------------------------------
 
     def _zone(self, node: int) -> Zone:
         return self.seen.zones.setdefault(self.zone_of[node], Zone(rate=self.control_plane.node_eviction_rate))
 
     def _execute_taints(self, state: ClusterState, now: float) -> bool:
+        """Taint the queued nodes as far as each zone's rate limit allows. Return True if any taint changed."""
         changed = False
         for zone in self.seen.zones.values():
             while zone.next_s(now) <= now + TOLERANCE_S:
                 node = min(zone.waiting, key=lambda n: zone.waiting[n])
                 del zone.waiting[node]
                 zone.tokens -= 1
-                # a worker that sees an old node object takes it for ready and drops the request
+                # A worker with a stale Node object considers it Ready and drops the request.
                 if state.node_exists[node] and state.node_ready[node] != READY and not self.leases.is_blind(now):
                     changed |= self._put_execute(state, node, now)
         return changed
 
     def _put_execute(self, state: ClusterState, node: int, now: float) -> bool:
+        """Set the NoExecute taint that matches the node's condition, and remove the other one."""
         condition = int(state.node_ready[node])
         changed = [
             _set_taint(state, node, key, NO_EXECUTE, now, present=other == condition)
@@ -307,18 +333,18 @@ class NodeLifecycle:
     # ---- disruption modes ---------------------------------------------------------------------------------------
 
     def _zone_states(self, state: ClusterState) -> dict[str, tuple[str, int]]:
-        """Each zone's state and number of nodes (ComputeZoneState)."""
+        """Return each zone's disruption state and node count (ComputeZoneState)."""
         if state.label_revision != self._label_revision:
             self._label_revision = state.label_revision
             self._counts_for_zone = np.array([EXCLUDED_LABEL not in node.labels for node in state.nodes], bool)
         counted = state.node_exists & self._counts_for_zone
-        sizes, bad_ones = (self._by_zone(nodes) for nodes in (counted, counted & (state.node_ready != READY)))
+        sizes, unready_counts = (self._by_zone(nodes) for nodes in (counted, counted & (state.node_ready != READY)))
         result = {}
         for name, size in sizes.items():
-            bad = bad_ones.get(name, 0)
-            if bad == size:
+            unready = unready_counts.get(name, 0)
+            if unready == size:
                 mode = FULL
-            elif bad > 2 and bad / size >= self.control_plane.unhealthy_zone_threshold:
+            elif unready > 2 and unready / size >= self.control_plane.unhealthy_zone_threshold:
                 mode = PARTIAL
             else:
                 mode = NORMAL
@@ -326,14 +352,15 @@ class NodeLifecycle:
         return result
 
     def _by_zone(self, nodes: NDArray[np.bool_]) -> dict[str, int]:
-        """How many of *nodes*, a mask, each zone has that has any."""
+        """Count the nodes in the mask *nodes* by zone, omitting zones that have none."""
         counts = np.bincount(self._zone_codes[nodes]).tolist()
         return {self._zone_names[code]: count for code, count in enumerate(counts) if count}
 
     def _handle_disruption(self, state: ClusterState, now: float) -> bool:
-        """Give each zone the rate of its state; when a node answers again, also those still lost (handleDisruption).
+        """Set each zone's eviction rate from its disruption state (handleDisruption).
 
-        A zone of excluded nodes only has no state, and keeps the normal rate.
+        When the cluster leaves full disruption, every node gets a new grace period. A zone with only excluded nodes has
+        no state and keeps the normal rate.
         """
         states = self._zone_states(state)
         for name in states:
@@ -357,17 +384,17 @@ class NodeLifecycle:
         return changed
 
     def _outruns(self, state: ClusterState, node: int, zone: Zone, now: float) -> bool:
-        """Whether the NoExecute worker taints *node* during the pass that ends evictions.
+        """Return True if the NoExecute worker taints *node* during the pass that stops evictions.
 
-        The worker runs every 100 ms, and a pass cuts the rate and cancels taints only at its end, by the nodes as it
-        read them at its start. So the node that completes a disruption is tainted all the same if a token is free, as
-        recordings show. ``raced`` names such nodes where it is known which they were.
+        The worker runs every 100 ms. A pass lowers the rate and cancels taints only at its end, using the nodes as it
+        read them at its start. Recordings show that the node that completes a disruption is therefore still tainted if
+        a token is available. ``raced`` names these nodes when they are known.
         """
         named = not self.leases.is_blind(now) if self.raced is None else state.nodes[node].name in self.raced
         return named and node in zone.waiting and zone.accepts(now + self.control_plane.taint_retry_s)
 
     def _execute_meanwhile(self, state: ClusterState, zone: Zone, now: float) -> bool:
-        """One taint for a free token before the zone's rate is cut."""
+        """Taint the first node that wins the race against the zone's rate being lowered, if any."""
         node = next((node for node in zone.waiting if self._outruns(state, node, zone, now)), None)
         return node is not None and self._execute_outrun(state, node, zone, now)
 
@@ -377,9 +404,10 @@ class NodeLifecycle:
         return self._put_execute(state, node, now)
 
     def _stop_evictions(self, state: ClusterState, zones: Iterable[str], now: float) -> bool:
-        """No node answers: more likely the control plane is cut off than that all are dead (master disruption).
+        """Remove NoExecute taints and stop evictions because every node is unhealthy (master disruption).
 
-        Nodes that the worker taints meanwhile keep their taint (``_outruns``).
+        A partitioned control plane is more likely than the failure of all nodes. Nodes that the worker taints during
+        this pass keep their taint.
         """
         changed = False
         for node in self.order[state.node_exists[self.order]].tolist():
@@ -394,6 +422,7 @@ class NodeLifecycle:
         return changed
 
     def _rate(self, mode: str, size: int) -> float:
+        """Return the eviction rate, in nodes per second, for a zone of *size* nodes in the disruption state *mode*."""
         if mode != PARTIAL:
             return self.control_plane.node_eviction_rate
         large = size > self.control_plane.large_cluster_size_threshold
@@ -401,10 +430,10 @@ class NodeLifecycle:
 
 
 def _unseen(state: ClusterState, first_pass_s: float, next_pass_s: float, *, restarted: bool) -> MonitoredNodes:
-    """Nodes as a process sees them before its first pass; one that is *restarted* has seen none.
+    """Return the controller's memory before its first pass.
 
-    It has seen no Lease either, so that each node gets a full grace period from its first pass. What a snapshot says of
-    a node that is not ready may still have to be acted on.
+    A *restarted* controller has seen no nodes or Leases, so every node gets a full grace period. Otherwise, nodes that
+    the snapshot shows as not Ready are still processed in the first pass.
     """
     count = len(state.nodes)
     nan = np.full(count, np.nan)
@@ -415,14 +444,17 @@ def _unseen(state: ClusterState, first_pass_s: float, next_pass_s: float, *, res
         passed=np.where((state.node_ready == READY) & (not restarted), READY, -1).astype(np.int8),
         tainted=np.full(count, -1, np.int8),
         exists=np.zeros(count, bool) if restarted else state.node_exists.copy(),
-        unschedulable=~state.unschedulable,  # at first it looks at all
+        unschedulable=~state.unschedulable,  # Inverted, so that the first sync visits every node.
         before=(nan, nan),
         clock_offsets_s=state.degradations.clock_offsets_s(),
     )
 
 
 def _zone(node: Node) -> str:
-    """Region and zone labels together (GetZoneKey); a cluster without them is one zone."""
+    """Return the node's zone key, built from its region and zone labels (GetZoneKey).
+
+    Unlabeled nodes share one zone.
+    """
     region = node.labels.get("topology.kubernetes.io/region", "")
     zone = node.labels.get("topology.kubernetes.io/zone", "")
     return f"{region}:\x00:{zone}" if region or zone else ""
@@ -433,7 +465,7 @@ def _has_taint(state: ClusterState, node: int, key: str, effect: str) -> bool:
 
 
 def _set_taint(state: ClusterState, node: int, key: str, effect: str, now: float, *, present: bool) -> bool:
-    """Put or remove a taint; whether that changed anything."""
+    """Add or remove a taint, and return True if that changed the node."""
     if _has_taint(state, node, key, effect) == present:
         return False
     if present:

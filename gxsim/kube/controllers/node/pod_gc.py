@@ -1,4 +1,7 @@
-"""Pod GC: pods of nodes that are gone or declared out of service (pkg/controller/podgc)."""
+"""The pod garbage collector (pkg/controller/podgc).
+
+It deletes pods on deleted or out-of-service nodes, and old finished pods.
+"""
 
 import math
 
@@ -15,9 +18,10 @@ OUT_OF_SERVICE_KEY = "node.kubernetes.io/out-of-service"
 
 
 class PodGC:
-    """Looks every ``pod_gc_period_s``, first at *first_pass_s*.
+    """Runs a pass every ``pod_gc_period_s``, starting at *first_pass_s*.
 
-    A quarantine of whole periods ends in the instant of a pass; unless *quarantine_first*, that pass misses it.
+    A quarantine of a whole number of periods ends exactly at a pass. That pass sees it only if *quarantine_first* is
+    set.
     """
 
     def __init__(
@@ -36,9 +40,9 @@ class PodGC:
         )
         self._lead_s = TOLERANCE_S if quarantine_first else -TOLERANCE_S
         self._nodes = NodeLog()
-        self._off: list[int] = []  # nodes declared out of service
-        self._gone: list[int] = []  # nodes without a Node object
-        self._pods: Log | None = None  # from when on there can be more finished pods than the threshold
+        self._off: list[int] = []  # Nodes with the out-of-service taint.
+        self._gone: list[int] = []  # Nodes whose Node object was deleted.
+        self._pods: Log | None = None  # None until there could be more finished pods than the threshold.
         self._finished: set[int] = set()
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
@@ -60,7 +64,7 @@ class PodGC:
         return max(self._seen.next_pass_s, self._tick(now + TOLERANCE_S))
 
     def _has_work(self, state: ClusterState) -> bool:
-        """Whether a pass could find something now or later."""
+        """Return True if a pass now or later could find a pod to delete."""
         if revised := self._nodes.news(state.revised_nodes, len(state.nodes)):
             tainted = sorted(node for node in {*self._off, *revised} if state.taints[node])
             self._off = [node for node in tainted if is_out_of_service(state, node)]
@@ -74,17 +78,17 @@ class PodGC:
         return any(self._orphans(state, n) for n in self._gone) or any(self._stuck(state, n) for n in self._off)
 
     def _orphans(self, state: ClusterState, node: int) -> list[int]:
-        """Pods of a node without Node object; kubelets make the mirrors of static ones anew, so these stay."""
+        """Return the pods on a deleted node, excluding static pods, whose mirror pods the kubelet recreates."""
         return [pod for pod in self.informer.pods_on(node) if not state.details.pod_static[pod]]
 
     def _stuck(self, state: ClusterState, node: int) -> list[int]:
-        """Terminating pods of an out-of-service node, unless it is ready after all."""
+        """Return the terminating pods on an out-of-service node, or none if the node is Ready."""
         if state.node_ready[node] == READY:
             return []
         return [pod for pod in self.informer.pods_on(node) if state.pod_terminating[pod]]
 
     def _surplus(self, state: ClusterState) -> int:
-        """How many finished pods there are beyond the threshold."""
+        """Return the number of finished pods minus the GC threshold, or 0 if the threshold cannot be reached."""
         threshold = self.control_plane.terminated_pod_gc_threshold
         if not 0 < threshold < len(state.pod_names):
             return 0
@@ -107,10 +111,12 @@ class PodGC:
         return surplus > 0
 
     def _tick(self, time_s: float) -> float:
+        """Return the time of the first pass at or after *time_s*."""
         first_s, period_s = self._seen.first_pass_s, self.control_plane.pod_gc_period_s
         return first_s + math.ceil((time_s - TOLERANCE_S - first_s) / period_s) * period_s
 
     def _collect_orphans(self, state: ClusterState, now: float) -> bool:
+        """Force-delete the pods of deleted nodes once their quarantine has passed."""
         changed = False
         for node in range(len(state.nodes)):
             if state.node_exists[node]:
@@ -135,11 +141,11 @@ class PodGC:
         state.emit(Event(now, "Pod", state.pod_key(pod), "DeletionByPodGC", message))
         if not state.pod_terminating[pod]:
             state.terminate(pod, now, 0.0)
-        if state.pod_phase[pod] < PHASE_FAILED - 1:
+        if state.pod_phase[pod] <= PHASE_RUNNING:
             state.finish(pod, PHASE_FAILED)
         remove_pod(state, pod, now)
 
 
 def is_out_of_service(state: ClusterState, node: int) -> bool:
-    """Whether a taint says that the node is switched off."""
+    """Return True if the node has the ``node.kubernetes.io/out-of-service`` taint."""
     return any(taint.key == OUT_OF_SERVICE_KEY for taint in state.taints[node])

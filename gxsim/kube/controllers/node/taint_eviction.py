@@ -1,4 +1,4 @@
-"""Taint eviction: pods leave a node whose NoExecute taints they do not tolerate (pkg/controller/tainteviction)."""
+"""Evict pods from nodes whose NoExecute taints they do not tolerate (pkg/controller/tainteviction)."""
 
 import heapq
 import math
@@ -13,16 +13,16 @@ from gxsim.kube.state.control_plane import SeenTaints
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import Toleration
 
-OVERDUE_S = 60.0  # a pod that should have left so long before the start is kept by something else
-# Chosen: the least life of a pod that comes to a node which evicts it, by nodeName or with tolerationSeconds: 0. Its
-# controller replaces it without end; a real one as fast as its client may (--kube-api-qps), so a run makes fewer pods.
+OVERDUE_S = 60.0  # A pod this far past its eviction time at t = 0 is assumed to be kept by something else.
+# Assumed minimum lifetime of a pod that lands on a node that evicts it, through nodeName or tolerationSeconds: 0. Its
+# controller replaces it forever. A real one does so as fast as --kube-api-qps allows, so a run creates fewer pods.
 BOUND_LIVES_S = 1.0
 
 
 class TaintEviction:
-    """Timers count from the moment this controller sees the taint, by its own clock; a restart begins them anew.
+    """The taint eviction controller. Timers start when it sees a taint, and start over when it restarts.
 
-    They are in the state's columns ``pod_tolerates_s`` and ``pod_evicted_s``.
+    The timers are stored in the columns ``pod_tolerates_s`` and ``pod_evicted_s``.
     """
 
     def __init__(
@@ -34,9 +34,10 @@ class TaintEviction:
         order: Callable[[int], float] | None = None,
         evicting_s: float = 0.0,
     ):
-        """*order* decides among pods that are due at once, lowest first; None: the older one.
+        """Resume the timers stored in *state*, or reset them if *restarted*.
 
-        A pod is deleted *evicting_s* after its timer has ended.
+        *order* is a sort key for pods that are due at the same time; by default the oldest goes first. A pod is deleted
+        *evicting_s* after its timer expires.
         """
         self._evicting_s = evicting_s
         self.informer, self._order = informer, order or (lambda pod: 0.0)
@@ -64,14 +65,15 @@ class TaintEviction:
         return self.fires_s(state)
 
     def fires_s(self, state: ClusterState) -> float:
-        """When the next timer ends."""
+        """Return when the next eviction timer expires, or inf."""
         while self._heap and state.details.pod_evicted_s[self._heap[0][2]] != self._heap[0][0]:
             heapq.heappop(self._heap)
         return self._heap[0][0] if self._heap else math.inf
 
     def _see_node(self, state: ClusterState, node: int, now: float) -> None:
+        """Update the timers of the pods on *node* if its NoExecute taints changed."""
         if not state.node_exists[node]:
-            self.taints[node] = ()  # timers of its pods go on
+            self.taints[node] = ()  # The timers of its pods keep running.
             return
         execute = execute_taints(state, node)
         if execute == self.taints[node]:
@@ -79,16 +81,17 @@ class TaintEviction:
         self.taints[node] = execute
         for pod in self.informer.pods_on(node):
             if state.details.pod_tolerates_s[pod] == -math.inf:
-                self._cancel(state, pod)  # what kept it at the start says nothing of another taint
+                self._cancel(state, pod)  # Whatever kept it at t = 0 may not apply to a new taint.
             self._see_pod(state, pod, now)
 
     def _see_pod(self, state: ClusterState, pod: int, now: float) -> None:
+        """Start, update or cancel the eviction timer of *pod*."""
         node = int(state.pod_node[pod])
         if not state.pod_exists[pod]:
             self._cancel(state, pod)
             return
         if node == PENDING or not state.node_exists[node] or state.details.pod_static[pod]:
-            return  # a static pod tolerates every NoExecute taint (applyDefaults in pkg/kubelet/config/common.go)
+            return  # Static pods tolerate all NoExecute taints (applyDefaults in pkg/kubelet/config/common.go).
         if not self.taints[node]:
             if self._cancel(state, pod):
                 message = f"Cancelling deletion of Pod {state.pod_key(pod)}"
@@ -108,9 +111,9 @@ class TaintEviction:
             heapq.heappush(self._heap, (float(state.details.pod_evicted_s[pod]), self._order(pod), pod))
 
     def _since_s(self, state: ClusterState, pod: int, now: float) -> float:
-        """When the timer of *pod* was made: with the first taint it did not tolerate for ever.
+        """Return when the pod's timer started, which is at the first taint it does not tolerate indefinitely.
 
-        -inf for a pod that no timer ends, although one should have done so long before the start.
+        Return -inf for a pod that should have been evicted long before t = 0. It gets no timer.
         """
         if not math.isnan(state.details.pod_tolerates_s[pod]):
             return float(state.details.pod_tolerates_s[pod])
@@ -119,7 +122,7 @@ class TaintEviction:
         return -math.inf if is_overdue(state, pod, now) else _tolerates_s(state, pod)
 
     def _cancel(self, state: ClusterState, pod: int) -> bool:
-        """Whether there was a timer."""
+        """Cancel the pod's eviction timer, and return True if one was running."""
         runs = math.isfinite(state.details.pod_tolerates_s[pod])
         state.details.pod_tolerates_s[pod], state.details.pod_evicted_s[pod] = math.nan, math.inf
         return runs
@@ -130,7 +133,7 @@ class TaintEviction:
         while self.due(state, now) <= now + TOLERANCE_S:
             pod = heapq.heappop(self._heap)[2]
             self._cancel(state, pod)
-            if not state.pod_exists[pod]:  # a controller without watches has not seen it go
+            if not state.pod_exists[pod]:  # A controller without watches did not see the deletion.
                 continue
             key = state.pod_key(pod)
             state.emit(Event(now, "Pod", key, "TaintManagerEviction", f"Marking for deletion Pod {key}"))
@@ -141,19 +144,19 @@ class TaintEviction:
 
 
 def execute_taints(state: ClusterState, node: int) -> tuple[Taint, ...]:
-    """The taints of *node* that evict pods."""
+    """Return the NoExecute taints of *node*."""
     return tuple(taint for taint in state.taints[node] if taint.effect == "NoExecute")
 
 
 def _tolerates_s(state: ClusterState, pod: int) -> float:
-    """Since when *pod* is on its node together with a taint that evicts."""
+    """Return the later of the pod's creation time and the time of its node's first NoExecute taint."""
     node = int(state.pod_node[pod])
     tainted_s = min((state.tainted_s(node, taint) for taint in execute_taints(state, node)), default=math.inf)
     return max(float(state.pod_created_s[pod]), tainted_s)
 
 
 def is_overdue(state: ClusterState, pod: int, now: float = 0.0) -> bool:
-    """Whether a snapshot shows *pod* on a node whose taints should have evicted it long before."""
+    """Return True if the taints on the pod's node should have evicted it long before *now*."""
     taints = execute_taints(state, int(state.pod_node[pod]))
     if not taints or state.pod_terminating[pod] or state.details.pod_static[pod]:
         return False
@@ -162,10 +165,10 @@ def is_overdue(state: ClusterState, pod: int, now: float = 0.0) -> bool:
 
 
 def toleration_s(tolerations: Sequence[Toleration], taints: Sequence[Taint]) -> float:
-    """How long a pod stays under NoExecute *taints*: 0 where one is not tolerated, inf where nothing ends it.
+    """Return how long a pod may stay under NoExecute *taints*: 0 if one is not tolerated, inf if there is no limit.
 
-    Of each taint the first toleration that matches counts, of several taints the shortest time (GetMatchingTolerations
-    in pkg/apis/core/v1/helper/helpers.go, getMinTolerationTime in pkg/controller/tainteviction/taint_eviction.go).
+    Each taint uses its first matching toleration, and the shortest time wins (GetMatchingTolerations in
+    pkg/apis/core/v1/helper/helpers.go, getMinTolerationTime in pkg/controller/tainteviction/taint_eviction.go).
     """
     shortest = math.inf
     for taint in taints:

@@ -1,4 +1,7 @@
-"""Network volumes: attached to one node at a time, and slow to leave a node that does not answer (attachdetach)."""
+"""The attach/detach controller (pkg/controller/volume/attachdetach).
+
+Most network volumes attach to one node at a time and detach from an unresponsive node only after a timeout.
+"""
 
 import heapq
 import math
@@ -18,14 +21,14 @@ from gxsim.model.k8s.volume_drivers import is_attached_first, is_exclusive
 
 
 class AttachedVolumes:
-    """Says which volumes a pod needs attached, and changes the VolumeAttachment objects."""
+    """Reads and updates the VolumeAttachment objects, and finds the PVs that a pod needs attached."""
 
     def __init__(self, attachments: Attachments):
         self.attachments = attachments
         self.since_s = attachments.since_s
         self._attachable: dict[str, bool] = {}
         self.on_node = defaultdict[int, set[str]](set)
-        self._changed_nodes: list[int] = []  # of the latest revisions, one each
+        self._changed_nodes: list[int] = []  # The node changed by each recent revision.
         for volume, nodes in self.since_s.items():
             for node in nodes:
                 self.on_node[node].add(volume)
@@ -35,7 +38,7 @@ class AttachedVolumes:
         return self.attachments.revision
 
     def nodes_changed_since(self, revision: int) -> set[int] | None:
-        """The nodes whose volumes have changed after *revision*; None where that is not known."""
+        """Return the nodes whose attachments changed after *revision*, or None if that revision is too old to tell."""
         first = len(self._changed_nodes) - (self.revision - revision)
         return set(self._changed_nodes[first:]) if first >= 0 else None
 
@@ -56,22 +59,25 @@ class AttachedVolumes:
         self._changed_nodes.append(node)
 
     def volumes_of(self, state: ClusterState, template: PodTemplate) -> list[str]:
-        """Names of the bound volumes of *template* that have to be attached."""
+        """Return the names of the template's bound PVs that require attachment."""
         claims = map(state.storage.claims.get, template.claim_keys)
         return [c.volume for c in claims if c is not None and c.bound and self._is_attachable(state, c.volume)]
 
     def mountable_s(self, state: ClusterState, template: PodTemplate, node: int) -> float:
-        """Since when all volumes of *template* are attached to *node*; inf while one is not."""
+        """Return when the last of the template's PVs was attached to *node*.
+
+        The result is inf if one is not attached yet, and -inf if none needs attaching.
+        """
         volumes = self.volumes_of(state, template) if template.claims else ()
         return max((self.since_s.get(v, {}).get(node, math.inf) for v in volumes), default=-math.inf)
 
     def is_elsewhere(self, state: ClusterState, volume: str, node: int) -> bool:
-        """Whether another node has *volume*, which only one can have."""
+        """Return True if *volume* is exclusive and attached to a node other than *node*."""
         nodes = self.since_s.get(volume, {})
         return bool(nodes) and node not in nodes and self.is_exclusive(state, volume)
 
     def is_exclusive(self, state: ClusterState, name: str) -> bool:
-        """Whether only one node at a time can have a volume; one that is deleted has its last node."""
+        """Return True if the PV *name* can attach to only one node at a time. A deleted PV counts as exclusive."""
         volume = state.storage.volumes.get(name)
         return volume is None or is_exclusive(volume)
 
@@ -86,11 +92,11 @@ class AttachedVolumes:
 
 
 class AttachDetach:
-    """Attaches what pods on a node need; detaches what none needs any more.
+    """Attaches the PVs that bound pods need, and detaches those that are no longer used.
 
-    A node has to drop the volume from its ``status.volumesInUse`` first, which its kubelet posts every
-    *status_period_s* (MountedByNode in pkg/controller/volume/attachdetach/reconciler/reconciler.go). Without that a
-    volume is detached by force, after a time-out.
+    A PV detaches only after the kubelet removes it from ``status.volumesInUse``, which it posts every *status_period_s*
+    (MountedByNode in pkg/controller/volume/attachdetach/reconciler/reconciler.go). Otherwise the PV is force-detached
+    after a timeout.
     """
 
     def __init__(
@@ -109,16 +115,21 @@ class AttachDetach:
         self._unwanted_s, self._under_way = work.unwanted_s, work.under_way
         self._users = Counter((volume, node) for node, volumes in self._wants.values() for volume in volumes)
         self._turns = count()
-        self._lacking = {pod: next(self._turns) for pod in self._wants}  # pods that may wait for a volume, in turn
-        self._woken = set(self._lacking)  # those of them for which something has changed
-        self._waiting = defaultdict[str, set[int]](set)  # the others, by their volumes
-        self._revision = attachments.revision  # as this controller has left it
+        # Pods that may be waiting for a PV -> FIFO position
+        self._lacking = {pod: next(self._turns) for pod in self._wants}
+        self._woken = set(self._lacking)  # Pending pods to re-examine.
+        self._waiting = defaultdict[str, set[int]](set)  # The other pending pods, by PV.
+        self._revision = attachments.revision  # Revision after this controller's last change.
         # Attachments that may have lost their last user.
         self._loose = [(volume, node) for volume, nodes in attachments.since_s.items() for node in nodes]
-        self._ends = sorted((time_s, next(self._turns), one) for one, (time_s, _) in self._under_way.items())  # a heap
+        # Heap of running operations by completion time.
+        self._ends = sorted(
+            (time_s, next(self._turns), attachment) for attachment, (time_s, _) in self._under_way.items()
+        )
         self._moving = Counter(volume for volume, _ in self._under_way)
-        self._releases: list[tuple[float, float, Attachment]] = []  # a heap: when it may go, since when it is unwanted
-        self._nodes: tuple[object, ...] = ()  # what these times were worked out from
+        # Heap of (earliest detach time, unused since, attachment).
+        self._releases: list[tuple[float, float, Attachment]] = []
+        self._nodes: tuple[object, ...] = ()  # The node state that those times were computed from.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for pod in self._pods.news(state.touched):
@@ -140,6 +151,7 @@ class AttachDetach:
         return min(self._ends[0][0] if self._ends else math.inf, max(release_s, now))
 
     def _see(self, state: ClusterState, pod: int, now: float) -> None:
+        """Update which attachments *pod* needs, and emit a Multi-Attach error if another node holds one of its PVs."""
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
         if pod in self._wants:
             before, volumes = self._wants.pop(pod)
@@ -160,7 +172,7 @@ class AttachDetach:
                 message = f'Multi-Attach error for volume "{volume}" Volume is already exclusively attached to one node'
                 state.emit(Event(now, "Pod", state.pod_key(pod), "FailedAttachVolume", message))
             elif state.pod_running[pod] and node not in self.attachments.since_s.get(volume, ()):
-                self.attachments.put(volume, node, -math.inf)  # it runs, so it was attached before the start
+                self.attachments.put(volume, node, -math.inf)  # A running pod's PV was attached before t = 0.
 
     def _begin(self, attachment: Attachment, until_s: float, *, attaches: bool) -> None:
         self._under_way[attachment] = (until_s, attaches)
@@ -168,10 +180,11 @@ class AttachDetach:
         heapq.heappush(self._ends, (until_s, next(self._turns), attachment))
 
     def _finish(self, now: float) -> bool:
-        over = []
+        """Complete the attach and detach operations that are due, and return True if there were any."""
+        completed = []
         while self._ends and self._ends[0][0] <= now + TOLERANCE_S:
-            over.append(heapq.heappop(self._ends)[1:])
-        for _, (volume, node) in sorted(over):
+            completed.append(heapq.heappop(self._ends)[1:])
+        for _, (volume, node) in sorted(completed):
             _, attached = self._under_way.pop((volume, node))
             self._moving[volume] -= 1
             self._woken |= self._waiting.pop(volume, set())
@@ -180,9 +193,10 @@ class AttachDetach:
                 self._loose.append((volume, node))
             else:
                 self.attachments.remove(volume, node)
-        return bool(over)
+        return bool(completed)
 
     def _detach(self, state: ClusterState, now: float) -> None:
+        """Start detaching the unused PVs that their node has released or that have timed out."""
         for attachment in self._loose:
             if not self._users[attachment] and self._is_attached(*attachment) and attachment not in self._unwanted_s:
                 self._unwanted_s[attachment] = now
@@ -194,7 +208,7 @@ class AttachDetach:
             self._begin(attachment, now + self.control_plane.detach_s, attaches=False)
 
     def _first_release_s(self, state: ClusterState) -> float:
-        """When the next unwanted volume may be detached, as the nodes are now; it is the first of ``_releases``."""
+        """Return when the next unused PV may be detached, leaving it at the top of the ``_releases`` heap."""
         nodes = (
             state.node_revision,
             state.node_ready.tobytes(),
@@ -204,19 +218,20 @@ class AttachDetach:
         if nodes != self._nodes:
             unwanted = self._unwanted_s.items()
             self._releases = sorted(
-                (self._release_s(state, one[1], since_s), since_s, one) for one, since_s in unwanted
+                (self._release_s(state, attachment[1], since_s), since_s, attachment)
+                for attachment, since_s in unwanted
             )
             self._nodes = nodes
         while self._releases and self._unwanted_s.get(self._releases[0][2]) != self._releases[0][1]:
-            heapq.heappop(self._releases)  # a pod has come that needs it
+            heapq.heappop(self._releases)  # A new pod needs it again.
         return self._releases[0][0] if self._releases else math.inf
 
     def _is_attached(self, volume: str, node: int) -> bool:
-        """Whether *volume* is attached to *node*, and not about to leave it."""
+        """Return True if *volume* is attached to *node* and is not being detached."""
         return node in self.attachments.since_s.get(volume, ()) and (volume, node) not in self._under_way
 
     def _release_s(self, state: ClusterState, node: int, since_s: float) -> float:
-        """When a volume may leave *node*, which says when it has unmounted; of a silent one it is taken by force."""
+        """Return when a PV unused since *since_s* may detach from *node*, either cleanly or by force."""
         if is_out_of_service(state, node):
             return since_s
         is_forced = state.node_ready[node] != READY or not state.node_exists[node]
@@ -224,14 +239,17 @@ class AttachDetach:
         return min(self._dropped_s(state, node, since_s), forced_s)
 
     def _dropped_s(self, state: ClusterState, node: int, since_s: float) -> float:
-        """When *node* posts that it no longer uses a volume that no pod needs *since_s*; inf while it cannot."""
+        """Return when the kubelet reports a PV unused since *since_s* as unmounted, or inf while it is offline."""
         if not (self.leases.online[node] and state.node_exists[node]):
             return math.inf
         since_s = max(since_s, float(self.leases.since_s[node]))
         return float(tick_s(self.status_s[node], self.status_period_s, since_s))
 
     def _attach(self, state: ClusterState, now: float) -> None:
-        """Attach what is not yet: an exclusive volume once no other node has it or gets it."""
+        """Start attaching the PVs of waiting pods.
+
+        An exclusive PV waits until no other node holds or is attaching it.
+        """
         woken, self._woken = self._woken, set()
         for pod in sorted(filter(self._lacking.__contains__, woken), key=self._lacking.__getitem__):
             node, volumes = self._wants[pod]
@@ -251,23 +269,23 @@ class AttachDetach:
 
 
 class VolumeHolders:
-    """Which node has each volume that only one can attach, where no clock runs: that of the first pod to use it."""
+    """Tracks which node holds each exclusive PV in analyses without a clock. The first pod to use a PV decides."""
 
     def __init__(self, state: ClusterState, pods: Iterable[int], held: Mapping[str, int] | None = None):
-        """*pods* have their volumes already, but for those *held* by other nodes, as ``nodes`` has them."""
+        """Assign the PVs of *pods* to their nodes, except those that *held* (PV name -> node row) assigns elsewhere."""
         self.state, self._volumes, self.nodes = state, AttachedVolumes(Attachments()), dict(held or {})
         for pod in pods:
             self.take(pod)
 
     def take(self, pod: int) -> int | None:
-        """Give the node of *pod* its volumes; where another node has one of them, that node is returned instead."""
+        """Assign the pod's exclusive PVs to its node and return None.
+
+        If another node holds one, return that node instead.
+        """
         state, node = self.state, int(self.state.pod_node[pod])
         template = state.templates[state.pod_template[pod]]
-        names = (
-            [name for name in self._volumes.volumes_of(state, template) if self._is_held(name)]
-            if template.claims
-            else []
-        )
+        volumes = self._volumes.volumes_of(state, template) if template.claims else []
+        names = [name for name in volumes if self._is_held(name)]
         other = next((self.nodes[name] for name in names if self.nodes.get(name, node) != node), None)
         if other is None:
             self.nodes |= dict.fromkeys(names, node)

@@ -1,4 +1,4 @@
-"""The claims of generic ephemeral volumes: each pod has its own, which go with it.
+"""The PVCs of generic ephemeral volumes, which are created and deleted with their pod.
 
 Source: handleVolume in kubernetes pkg/controller/volume/ephemeral/controller.go.
 """
@@ -13,13 +13,13 @@ from gxsim.model.k8s.pod import ClaimTemplate, PodTemplate
 
 @dataclass(slots=True)
 class AwaitedClaims:
-    """Rows of the pods that wait because a claim of theirs was refused; a record of the state."""
+    """State record of the pods that are waiting because an ephemeral PVC was rejected."""
 
     pods: list[int] = field(default_factory=list)
 
 
 def claim_from(state: ClusterState, template: ClaimTemplate, namespace: str, name: str) -> Claim:
-    """The new claim *name* as *template* says, of the default class where that names none."""
+    """Build a PVC from *template*, using the default StorageClass if it names none."""
     storage_class, spec = template.storage_class, template.manifest.get("spec") or {}
     if storage_class is None:
         storage_class = next((known.name for known in state.cluster.storage_classes if known.default), None)
@@ -37,7 +37,7 @@ def claim_from(state: ClusterState, template: ClaimTemplate, namespace: str, nam
 
 
 def lacking_claims(state: ClusterState, pod: int) -> list[Claim]:
-    """The claims of the ephemeral volumes of *pod* that do not exist."""
+    """Return the PVCs of the pod's ephemeral volumes that do not exist yet."""
     template = state.templates[state.pod_template[pod]]
     return [
         replace(claim_from(state, volume, template.namespace, name), pod=state.pod_names[pod], pod_row=pod)
@@ -49,7 +49,7 @@ def lacking_claims(state: ClusterState, pod: int) -> list[Claim]:
 def trial_pod(
     state: ClusterState, name: str, template: PodTemplate, *, owner: int = NO_OWNER, ordinal: int = -1
 ) -> int:
-    """The row of a new pod with new ephemeral volumes, to ask the scheduler about; admission does not see it."""
+    """Create a pod and its ephemeral PVCs for a scheduling trial, bypassing admission, and return its row."""
     pod = state.create(name, template, owner=owner, ordinal=ordinal)
     if template.ephemeral_volumes:
         for claim in lacking_claims(state, pod):
@@ -59,7 +59,7 @@ def trial_pod(
 
 
 def delete_ownerless_claims(state: ClusterState) -> None:
-    """Delete the claims that an earlier state made for pods which the input no longer has."""
+    """Delete the ephemeral PVCs of pods that are no longer in the input."""
     for claim in state.cluster.claims:
         if claim.pod and (claim.namespace, claim.pod) not in state.names_of_input:
             state.storage.release_claim(claim.key)

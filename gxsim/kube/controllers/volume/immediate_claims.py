@@ -1,6 +1,6 @@
-"""Claims that wait for no consumer: the PV controller binds them, or has volumes made for them, as soon as they exist.
+"""Bind or provision PVCs with the Immediate volume binding mode.
 
-Those of a snapshot that are still unbound stay so: something that the input does not show is in their way.
+PVCs that are unbound in a snapshot stay unbound, because something that the input does not show is blocking them.
 """
 
 from dataclasses import replace
@@ -14,18 +14,18 @@ from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.selectors import NodeSelector
 from gxsim.model.k8s.volume_drivers import why_not_provisioned
 
-FNV_OFFSET, FNV_PRIME = 2166136261, 16777619  # FNV-1 with 32 bits, as Go's hash/fnv New32
+FNV_OFFSET, FNV_PRIME = 2166136261, 16777619  # 32-bit FNV-1, as in Go's hash/fnv New32.
 
 
 def immediate_claims(state: ClusterState) -> list[Claim]:
-    """The new claims that are not bound, although they wait for no pod."""
+    """Return the new, unbound PVCs that do not wait for a first consumer."""
     delayed = {c.name for c in state.cluster.storage_classes if c.binding_mode == "WaitForFirstConsumer"}
     unbound = (c for c in state.storage.claims.values() if not (c.bound or c.uid or c.lost or c.deleting))
     return [claim for claim in unbound if claim.storage_class not in delayed]
 
 
 def bind_immediately(state: ClusterState) -> None:
-    """Give each of these claims the volume that it finds, or a new one; without either it stays unbound."""
+    """Bind each new Immediate PVC to a matching or newly provisioned PV, if there is one."""
     for claim in immediate_claims(state):
         volume = matching_volume(state, claim) or made_volume(state, claim)
         if volume is not None:
@@ -39,7 +39,7 @@ def bind(state: ClusterState, claim: Claim, volume: Volume) -> None:
 
 
 def matching_volume(state: ClusterState, claim: Claim) -> Volume | None:
-    """The volume that *claim* names, else one that is reserved for it, else the smallest that fits."""
+    """Find an existing PV for *claim*: the one it names, else one reserved for it, else the smallest that fits."""
     volumes = (*state.storage.volumes_of(claim.key), *state.storage.unclaimed.values())
     fitting = [volume for volume in volumes if could_serve(volume, claim)]
     if claim.volume:
@@ -49,7 +49,7 @@ def matching_volume(state: ClusterState, claim: Claim) -> Volume | None:
 
 
 def made_volume(state: ClusterState, claim: Claim) -> Volume | None:
-    """A new volume of the claim's class; None where nothing makes one."""
+    """Build a new PV for an Immediate *claim*, or return None if its StorageClass cannot provision one."""
     storage_class = next((c for c in state.cluster.storage_classes if c.name == claim.storage_class), None)
     if (
         storage_class is None
@@ -62,10 +62,10 @@ def made_volume(state: ClusterState, claim: Claim) -> Volume | None:
 
 
 def _affinity(state: ClusterState, claim: Claim, storage_class: StorageClass) -> NodeSelector | None:
-    """Which nodes reach the new volume: those of one zone, where its provisioner keeps to zones, else all."""
+    """Return the node affinity of a new PV: one zone if its provisioner is zonal, otherwise None."""
     allowed, topologies = storage_class.allowed_topologies, set[tuple[tuple[str, str], ...]]()
-    keys_of_nodes = topology_keys(state, claim, storage_class.provisioner, state.nodes)
-    for node, keys in zip(state.nodes, keys_of_nodes, strict=True):
+    keys_by_node = topology_keys(state, claim, storage_class.provisioner, state.nodes)
+    for node, keys in zip(state.nodes, keys_by_node, strict=True):
         labels = tuple((key, node.labels[key]) for key in sorted({*(keys or ())} - {HOSTNAME}) if key in node.labels)
         if labels and (allowed is None or allowed.matches(node.name, node.labels)):
             topologies.add(labels)
@@ -73,7 +73,7 @@ def _affinity(state: ClusterState, claim: Claim, storage_class: StorageClass) ->
 
 
 def _place(name: str) -> int:
-    """Which of the zones in order the volume of the claim *name* gets: those of a StatefulSet are spread.
+    """Hash a PVC name to choose its zone. The PVCs of one StatefulSet get consecutive values, which spreads them.
 
     Source: getPVCNameHashAndIndexOffset and sortAndShift in external-provisioner pkg/controller/topology.go.
     """

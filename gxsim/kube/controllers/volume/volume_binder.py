@@ -1,4 +1,4 @@
-"""PersistentVolumes for new claims: at once, or on the node that the scheduler chose for their first consumer."""
+"""Provision PVs for new PVCs, either immediately or on the node selected for their first consumer."""
 
 import math
 from dataclasses import replace
@@ -15,12 +15,12 @@ from gxsim.model.k8s.control_plane import ControlPlane
 
 
 class VolumeBinder:
-    """Binds claims and makes volumes for them (the PV controller and the provisioner together)."""
+    """The PV controller and external provisioner combined: it provisions, binds and reclaims PVs."""
 
     def __init__(self, control_plane: ControlPlane, leases: Leases, claims: ProvisionedClaims):
         self.control_plane, self.leases, self.claims = control_plane, leases, claims
         self._revision = -1
-        self._orphans: list[str] = []  # volumes to delete once their node answers
+        self._orphans: list[str] = []  # PVs to delete once their node is online.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         if state.storage.revision != self._revision:
@@ -28,8 +28,8 @@ class VolumeBinder:
             new = (claim for claim in state.storage.claims.values() if claim.selected_node and not claim.bound)
             desired = [claim.key for claim in new if has_class(state, claim)]
             desired += [c.key for c in immediate_claims(state) if matching_volume(state, c) or made_volume(state, c)]
-            made_s = now + self.control_plane.provision_s
-            self.claims.ready_s = {key: self.claims.ready_s.get(key, made_s) for key in desired}
+            provisioned_s = now + self.control_plane.provision_s
+            self.claims.ready_s = {key: self.claims.ready_s.get(key, provisioned_s) for key in desired}
             self._orphans = [volume.name for volume in state.storage.volumes.values() if _is_orphan(volume)]
         changed = self._reclaim(state)
         ready = [key for key in self.claims.ready_s if self._time_s(state, key) <= now + TOLERANCE_S]
@@ -43,7 +43,10 @@ class VolumeBinder:
         return bool(ready) or changed
 
     def _reclaim(self, state: ClusterState) -> bool:
-        """Delete released volumes; one that is on a node needs that node's kubelet for it."""
+        """Delete released PVs, and return True if there were any.
+
+        A PV with node affinity needs a matching node online.
+        """
         to_delete = [name for name in self._orphans if self._reachable(state, state.storage.volumes[name])]
         for name in to_delete:
             self._orphans.remove(name)
@@ -60,7 +63,7 @@ class VolumeBinder:
         return min((self._time_s(state, key) for key in self.claims.ready_s), default=math.inf)
 
     def _time_s(self, state: ClusterState, key: str) -> float:
-        """When the helper pod on the chosen node can have made the volume; inf while that node is away."""
+        """Return when the PV for the PVC *key* is provisioned, or inf while its selected node is offline."""
         if not state.storage.claims[key].selected_node:
             return self.claims.ready_s[key]
         node = state.node_index.get(state.storage.claims[key].selected_node, -1)
@@ -70,17 +73,17 @@ class VolumeBinder:
 
 
 def _is_orphan(volume: Volume) -> bool:
-    """Whether the claim of a volume is gone and its class says Delete."""
+    """Return True if the PV is Released and has the reclaim policy Delete."""
     return volume.phase == RELEASED and volume.reclaim_policy == "Delete"
 
 
 def has_class(state: ClusterState, claim: Claim) -> bool:
-    """Whether the class of *claim* exists, without which nothing makes a volume for it."""
+    """Return True if the PVC's StorageClass exists, which dynamic provisioning requires."""
     return any(storage_class.name == claim.storage_class for storage_class in state.cluster.storage_classes)
 
 
 def provision(state: ClusterState, claim: Claim, node: int) -> None:
-    """Make a volume of the claim's class on *node* and bind the claim to it."""
+    """Provision a PV for *claim* on *node*, and bind the PVC to it."""
     volume = provisioned_volume(state, claim, node)
     state.storage.put_volume(volume)
     state.storage.put_claim(replace(claim, volume=volume.name, bound=True, selected_node=state.nodes[node].name))

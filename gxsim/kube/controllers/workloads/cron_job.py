@@ -1,4 +1,8 @@
-"""CronJob: a Job each time its schedule comes round (pkg/controller/cronjob)."""
+"""The CronJob controller (pkg/controller/cronjob).
+
+A CronJob's Jobs share its pod template. Adding the Job name labels would create one template per Job, and nothing here
+selects by them. A skipped run emits one Event, whereas Kubernetes repeats JobAlreadyActive on every sync.
+"""
 
 import math
 from dataclasses import replace
@@ -14,19 +18,19 @@ from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.cluster import CronSchedule
 from gxsim.model.k8s.control_plane import ControlPlane
 
-SAME_TIME_S = 60.0  # what rounding may lose
-MANY_MISSED = 100  # starts; more lead to a warning, and only the last one is made up for
+SAME_TIME_S = 60.0  # Tolerance for rounding between the start time and the snapshot time.
+MANY_MISSED = 100  # More missed starts than this cause a warning. Only the last one is run.
 
 
 class CronJob:
-    """Makes up for the last start that was missed, if it still may."""
+    """Creates Jobs on schedule, and runs the most recent missed start if its deadline allows."""
 
     def __init__(self, control_plane: ControlPlane, *, admission: Admission, began_unix_s: float = 0.0):
-        """The clock's zero is *began_unix_s* after 1970."""
+        """Create the controller. Simulation time 0 is the Unix time *began_unix_s*."""
         self.control_plane, self.admission, self.began_unix_s = control_plane, admission, began_unix_s
         self.queue = WorkQueue("CronJob", control_plane)
-        self._schedules: dict[tuple[str, str | None], Schedule] = {}  # by text and time zone
-        self._made: dict[int, list[int]] = {}  # CronJob: its Jobs, oldest first
+        self._schedules: dict[tuple[str, str | None], Schedule] = {}  # Keyed by (expression, time zone).
+        self._made: dict[int, list[int]] = {}  # CronJob -> its Jobs, oldest first
         self._seen_owners = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
@@ -54,12 +58,12 @@ class CronJob:
         return self._start_missed(state, owner, schedule, now) or changed
 
     def _schedule(self, state: ClusterState, owner: int, cron: CronSchedule, now: float) -> Schedule | None:
-        """The schedule, or None in an unknown time zone."""
+        """Return the parsed schedule. If its time zone is unknown, emit an Event and return None."""
         key = (cron.schedule, cron.time_zone or self.control_plane.time_zone)
         if key not in self._schedules:
             try:
                 self._schedules[key] = Schedule(*key)
-            except (ValueError, KeyError):  # what zoneinfo raises for bad and for unknown names
+            except (ValueError, KeyError):  # zoneinfo raises these for invalid and unknown names.
                 self._tell(state, owner, "UnknownTimeZone", f"invalid timeZone: {cron.time_zone}", now)
                 return None
         return self._schedules[key]
@@ -67,6 +71,10 @@ class CronJob:
     # ---- starts -------------------------------------------------------------------------------------------------
 
     def _start_missed(self, state: ClusterState, owner: int, schedule: Schedule, now: float) -> bool:
+        """Start the most recent due run, subject to the deadline and concurrency policy, and queue the next sync.
+
+        Return True if a Job was created or deleted.
+        """
         controller = state.owners[owner]
         cron = controller.workload.cron
         assert cron is not None
@@ -77,7 +85,7 @@ class CronJob:
         jobs = state.records.take(Jobs)
         known_s = jobs.scheduled_unix_s.get(owner, self.began_unix_s + max(controller.created_s, 0.0))
         if abs(self.began_unix_s - (state.cluster.taken_unix_s or self.began_unix_s)) > SAME_TIME_S:
-            known_s = max(known_s, self.began_unix_s)  # the run begins at another hour than its snapshot was taken at
+            known_s = max(known_s, self.began_unix_s)  # The run starts at a different time from the snapshot.
         since_s = known_s if cron.starting_deadline_s is None else max(known_s, unix_s - cron.starting_deadline_s)
         due_s = schedule.last(unix_s, since_s)
         if math.isinf(due_s):
@@ -109,7 +117,7 @@ class CronJob:
         return True
 
     def _create(self, state: ClusterState, owner: int, due_s: float, now: float) -> bool:
-        """Create a Job named after the minute it was due in; False where a quota refuses it."""
+        """Create a Job named after its scheduled minute. Return False if a quota rejects it."""
         job = job_of(state, owner, f"{state.owners[owner].name}-{int(due_s // 60)}", now)
         if not admit_owner(state, job, self.admission, now):
             return False
@@ -117,15 +125,15 @@ class CronJob:
         self._tell(state, owner, "SuccessfulCreate", f"Created job {job.name}", now)
         return True
 
-    # ---- what is left of them -----------------------------------------------------------------------------------
+    # ---- history ------------------------------------------------------------------------------------------------
 
     def _forget_history(self, state: ClusterState, cron: CronSchedule, jobs: list[int]) -> bool:
-        """Delete the oldest Jobs that are over, beyond the limits for those that succeeded and those that failed."""
+        """Delete the oldest finished Jobs beyond the successful and failed history limits."""
         records = state.records.take(Jobs)
-        over = [job for job in jobs if records.is_over(job)]
+        finished = [job for job in jobs if records.is_over(job)]
         old: list[int] = []
         for complete, limit in ((True, cron.successful_history), (False, cron.failed_history)):
-            ended = [job for job in over if records.statuses[job].complete == complete]
+            ended = [job for job in finished if records.statuses[job].complete == complete]
             old += ended[: max(0, len(ended) - limit)]
         for job in old:
             state.disown(job)
@@ -137,21 +145,21 @@ class CronJob:
 
 
 def _is_first_refusal(jobs: Jobs, cron_job: int, due_unix_s: float) -> bool:
-    """Take note that the start at *due_unix_s* is left out; returns whether that is new, so that it has one Event."""
+    """Record that the run due at *due_unix_s* was skipped, and return True the first time so that it gets one Event."""
     is_new = jobs.left_out_unix_s.get(cron_job) != due_unix_s
     jobs.left_out_unix_s[cron_job] = due_unix_s
     return is_new
 
 
 def _missed(schedule: Schedule, since_s: float, unix_s: float) -> float:
-    """How many starts were missed, by the distance of the first two (mostRecentScheduleTime)."""
+    """Estimate the number of missed starts from the interval between the first two (mostRecentScheduleTime)."""
     first_s = schedule.after(since_s)
     second_s = schedule.after(first_s)
     return 0.0 if unix_s < second_s else (unix_s - first_s) // (second_s - first_s) + 1
 
 
 def job_of(state: ClusterState, cron_job: int, name: str, now: float) -> Owner:
-    """A new Job of a CronJob, whose template it shares."""
+    """Build a Job called *name* that shares the pod template of *cron_job*."""
     owner = state.owners[cron_job]
     workload = replace(
         owner.workload, kind="Job", name=name, cron=None, template=owner.template, replicas=owner.replicas

@@ -1,4 +1,7 @@
-"""When a CronJob's schedule comes round: instants in seconds since 1970, as ``robfig/cron`` finds them."""
+"""Compute the Unix times at which a cron schedule fires, as ``robfig/cron`` does.
+
+Python's cron libraries run a job later if daylight saving time skips its hour, whereas Kubernetes skips the run.
+"""
 
 import math
 from bisect import bisect_right
@@ -9,14 +12,17 @@ from zoneinfo import ZoneInfo
 from gxsim.kube.apiserver.cron import EVERY, schedule_fields
 from gxsim.util.units import duration_s
 
-FARTHEST = timedelta(days=5 * 366)  # a schedule that finds no day in so long has none, as 30 February
+FARTHEST = timedelta(days=5 * 366)  # Search limit for schedules that never fire, such as 30 February.
 
 
 class Schedule:
-    """A schedule in a time zone; local times that a change of clocks skips never come, those it repeats come twice."""
+    """A cron schedule in a time zone.
+
+    Local times that a clock change skips never fire, and repeated ones fire twice.
+    """
 
     def __init__(self, schedule: str, time_zone: str | None = None):
-        """Raises ValueError for a time zone that this computer does not know."""
+        """Parse *schedule*. Raise ValueError or KeyError if *time_zone* is invalid or unknown."""
         self.zone = UTC if time_zone is None or time_zone == "UTC" else ZoneInfo(time_zone)
         self.every_s = 0.0
         if schedule.startswith(EVERY):
@@ -26,7 +32,7 @@ class Schedule:
         self._instants = lru_cache(maxsize=64)(self._instants_of)
 
     def after(self, unix_s: float) -> float:
-        """The first instant later than *unix_s*; inf if there is none."""
+        """Return the first firing time after *unix_s*, or inf if there is none."""
         if self.every_s:
             return math.floor(unix_s) + self.every_s
         day = self._day(unix_s)
@@ -39,7 +45,7 @@ class Schedule:
         return math.inf
 
     def last(self, unix_s: float, since_s: float) -> float:
-        """The last instant up to *unix_s* and later than *since_s*; -inf if there is none."""
+        """Return the last firing time in (*since_s*, *unix_s*], or -inf if there is none."""
         if self.every_s:
             rounds = math.floor((unix_s - math.floor(since_s)) / self.every_s)
             return math.floor(since_s) + rounds * self.every_s if rounds > 0 else -math.inf
@@ -56,26 +62,26 @@ class Schedule:
         return datetime.fromtimestamp(unix_s, self.zone).date()
 
     def _instants_of(self, day: date) -> tuple[float, ...]:
-        """All instants of one local day, in order."""
+        """Return the sorted firing times on one local day."""
         if not self._takes(day):
             return ()
         hours = (_of_hour(day, hour, self.minutes.numbers, self.zone) for hour in self.hours.numbers)
         return tuple(sorted({instant for instants in hours for instant in instants}))
 
     def _takes(self, day: date) -> bool:
-        """Whether the day counts: by both day fields if one of them is open, else by either."""
+        """Return True if the schedule fires on *day*. Either day field may match, unless one of them is ``*``."""
         if day.month not in self.months.numbers:
             return False
         by_month, by_week = day.day in self.days.numbers, day.isoweekday() % 7 in self.weekdays.numbers
         return by_month and by_week if self.days.star or self.weekdays.star else by_month or by_week
 
 
-@lru_cache(maxsize=1024)  # each future of a cluster makes its own schedules, and they ask about the same days
+@lru_cache(maxsize=1024)  # Every run builds its own schedules but queries the same days.
 def _of_hour(day: date, hour: int, minutes: frozenset[int], zone: tzinfo) -> tuple[float, ...]:
-    """The instants at which clocks in *zone* show these *minutes* of the *hour*."""
+    """Return the Unix times at which clocks in *zone* show the given *minutes* of *hour* on *day*."""
     instants = []
     for minute in minutes:
-        for fold in (0, 1):  # the second one where clocks go back over this time
+        for fold in (0, 1):  # Fold 1 is the second occurrence when clocks go back.
             local = datetime(day.year, day.month, day.day, hour, minute, tzinfo=zone, fold=fold)
             instant = local.timestamp()
             if datetime.fromtimestamp(instant, zone).replace(tzinfo=None) == local.replace(tzinfo=None):

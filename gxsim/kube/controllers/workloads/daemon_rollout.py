@@ -1,4 +1,4 @@
-"""What a rolling update of a DaemonSet has to know of its nodes, worked out anew only where something has changed."""
+"""Incremental per-node bookkeeping for the rolling update of a DaemonSet."""
 
 from bisect import bisect_left, insort
 from collections import Counter
@@ -11,15 +11,18 @@ from gxsim.kube.state import ClusterState
 
 
 class OldPod(NamedTuple):
-    """The only pod of a node, of an earlier revision; pods are replaced in the order of these tuples."""
+    """An old-revision pod that is the only live pod on its node.
+
+    Pods are replaced in the sort order of these tuples.
+    """
 
     uid: str
-    first_row: int  # of the node's pods
+    first_row: int  # The lowest pod row on the node.
     pod: int
 
 
 class _Node(NamedTuple):
-    """What a node adds to the counts, and its old pod with the list that holds it."""
+    """A node's contribution to the counts, its old pod, and the sorted list that holds that pod."""
 
     counts: tuple[str, ...]
     old: OldPod | None = None
@@ -27,11 +30,13 @@ class _Node(NamedTuple):
 
 
 class DaemonRollout:
-    """The nodes of the DaemonSet *owner* as its rolling update counts them; a cache that any state rebuilds.
+    """The rollout status of the DaemonSet *owner*. This is a cache that can be rebuilt from the state.
 
-    ``counts`` are of nodes: ``empty`` (``wanted`` and without a pod), ``outdated`` (with any pod of an earlier
-    revision), ``serving``, ``doubled`` (old and new side by side), ``unavailable``. Old pods are ``broken``, or
-    available: ``spare`` on wanted nodes, ``astray`` on others. ``maturing`` are ready pods within ``minReadySeconds``.
+    ``wanted`` holds the nodes that should run a pod. ``counts`` counts the nodes that are ``empty`` (wanted but without
+    a pod), ``outdated`` (have an old pod), ``serving``, ``doubled`` (have an old and a new pod) or ``unavailable``.
+
+    Old pods are ``broken`` if unavailable. Available ones are ``spare`` on wanted nodes and ``astray`` on others.
+    ``maturing`` holds the Ready pods that are still within ``minReadySeconds``.
     """
 
     def __init__(self, owner: int, nodes: Iterable[int], new_uid: Callable[[int], str]):
@@ -46,12 +51,15 @@ class DaemonRollout:
         self.maturing: dict[int, list[int]] = {}  # by node
 
     def see(self, state: ClusterState, node: int, pods: Sequence[int], now: float, *, is_wanted: bool) -> None:
-        """Count *node* as it is now, with these *pods*."""
+        """Recount *node*, which currently has *pods*."""
         before = self._nodes.get(node, _Node(()))
         self.counts.subtract(before.counts)
         if before.old is not None and before.among is not None:
             del before.among[bisect_left(before.among, before.old)]
-        (self.wanted.add if is_wanted else self.wanted.discard)(node)
+        if is_wanted:
+            self.wanted.add(node)
+        else:
+            self.wanted.discard(node)
         after = self._nodes[node] = self._node(state, node, pods, now)
         self.counts.update(after.counts)
         if after.old is not None and after.among is not None:
@@ -78,10 +86,10 @@ class DaemonRollout:
             return _Node(counts)
         if not available:
             return _Node(counts, OldPod("", pods[0], live[0]), self.broken)
-        among = self.spare if node in self.wanted else self.astray
-        return _Node(counts, OldPod(self._new_uid(live[0]), pods[0], live[0]), among)
+        bucket = self.spare if node in self.wanted else self.astray
+        return _Node(counts, OldPod(self._new_uid(live[0]), pods[0], live[0]), bucket)
 
 
 def revision_of(state: ClusterState, pod: int) -> str:
-    """The revision of its DaemonSet that *pod* was made from."""
+    """Return the pod's ``controller-revision-hash`` label, or an empty string."""
     return state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "")

@@ -1,4 +1,4 @@
-"""DaemonSet: one pod on every node that may run it (pkg/controller/daemon)."""
+"""The DaemonSet controller, which runs one pod on every eligible node (pkg/controller/daemon)."""
 
 import heapq
 import math
@@ -26,7 +26,7 @@ from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate, Toleration, is_tolerated
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
-TOLERATED = (  # added to every daemon pod (daemonset_util.go): it outlives its node's loss
+TOLERATED = (  # Added to every daemon pod (daemonset_util.go), so that a node failure does not evict it.
     ("node.kubernetes.io/not-ready", "NoExecute"),
     ("node.kubernetes.io/unreachable", "NoExecute"),
     ("node.kubernetes.io/disk-pressure", "NoSchedule"),
@@ -38,7 +38,7 @@ HOST_NETWORK_TOLERATED = ("node.kubernetes.io/network-unavailable", "NoSchedule"
 
 
 class DaemonSet:
-    """Its pods name their node in an affinity; the scheduler binds them like any other."""
+    """Creates pods that are pinned to their node by a node affinity and then bound by the scheduler."""
 
     def __init__(
         self,
@@ -48,12 +48,16 @@ class DaemonSet:
         admission: Admission,
         new_uid: Callable[[int], str] | None = None,
     ):
-        """A rollout replaces pods in the order of a Go map, which is chance: here by *new_uid*; None: by their rows."""
+        """Create the controller.
+
+        A real rollout replaces pods in random Go map order. Here they are ordered by *new_uid*, or by row if it is
+        None.
+        """
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.new_uid = new_uid or (lambda pod: "")
         self.queue = WorkQueue("DaemonSet", control_plane)
-        self._rollouts: dict[int, DaemonRollout | None] = {}  # by owner; None where it has no old pod
-        self._without_node: dict[int, list[int]] = {}  # by owner: pods of a snapshot that name no node
+        self._rollouts: dict[int, DaemonRollout | None] = {}  # By owner; None if it has no old pods.
+        self._without_node: dict[int, list[int]] = {}  # By owner: snapshot pods that target no node.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
@@ -73,34 +77,34 @@ class DaemonSet:
         return self.queue.due_s
 
     def _changed_nodes(self, state: ClusterState, record: DaemonNodes) -> list[int]:
-        """Nodes whose labels, taints or existence changed since the last look."""
+        """Return the nodes whose labels, taints or existence changed since the last call."""
         revised = record.nodes.news(state.revised_nodes, len(state.nodes))
         if not revised:
             return []
         present = {node: (state.taints[node], bool(state.node_exists[node])) for node in revised}
         changed = [node for node in revised if record.seen.get(node, present[node]) != present[node]]
-        if record.seen and state.label_revision != record.label_revision:  # a new process syncs all owners anyway
+        if record.seen and state.label_revision != record.label_revision:  # A new process syncs all owners regardless.
             changed = list(range(len(state.nodes)))
         record.seen |= present
         record.label_revision = state.label_revision
         return changed
 
     def _open(self, state: ClusterState, record: DaemonNodes, nodes: list[int]) -> None:
-        """Take note of where syncs have to look: at *nodes*, where pods changed, and everywhere for a changed owner."""
+        """Mark nodes for the next sync: *nodes*, the nodes of changed pods, and all nodes of a changed DaemonSet."""
         for owner in record.owners.news(state.revised):
             record.open_nodes.pop(owner, None)
             if state.owners[owner].kind == "DaemonSet" and owner not in record.daemon_sets:
                 record.daemon_sets.append(owner)
         for pod in record.pods.news(state.touched):
-            if (own := record.open_nodes.get(int(state.pod_owner[pod]))) is not None:
-                own.update({int(state.pod_ordinal[pod])} - {PENDING})
-        for own in record.open_nodes.values():
-            own.update(nodes)
+            if (dirty := record.open_nodes.get(int(state.pod_owner[pod]))) is not None:
+                dirty.update({int(state.pod_ordinal[pod])} - {PENDING})
+        for dirty in record.open_nodes.values():
+            dirty.update(nodes)
 
     def _sync(self, state: ClusterState, owner: int, nodes: Sequence[int], now: float) -> bool:
-        """Put one node after another right; when nothing is left to do there, go on with a rolling update.
+        """Create and delete pods on *nodes*, then continue the rolling update if nothing changed.
 
-        A pod that is refused ends the sync before that (updateDaemonSet).
+        A rejected pod ends the sync before the rolling update (updateDaemonSet). Return True if any pod changed.
         """
         open_nodes = state.records.take(DaemonNodes).open_nodes
         if owner not in open_nodes:
@@ -108,32 +112,32 @@ class DaemonSet:
             self._rollouts.pop(owner, None)
         if rollout := self._rollouts.get(owner):
             rollout.changed.update(nodes)
-        own, by_node = open_nodes[owner], self._pods_by_node(state, self.informer.pods_for(owner, nodes))
+        dirty, by_node = open_nodes[owner], self._pods_by_node(state, self.informer.pods_for(owner, nodes))
         tolerations = daemon_tolerations(state.owners[owner].template)
-        changed, refused, surging = False, False, _surges(state, owner)
+        changed, rejected, surging = False, False, _surges(state, owner)
         for node in nodes:
-            if not state.node_exists[node]:  # pod GC takes those that are bound (getUnscheduledPodsWithoutNode)
+            if not state.node_exists[node]:  # Pod GC deletes the bound pods (getUnscheduledPodsWithoutNode).
                 for pod in [pod for pod in by_node.get(node, ()) if state.pod_node[pod] == PENDING]:
                     delete_pod(state, pod, now)
                     changed = True
-                own.discard(node)
+                dirty.discard(node)
                 continue
             should_run, should_stay = wants(state, owner, node, tolerations)
             for pod in self._pods_to_delete(state, owner, node, by_node.get(node, ()), now, should_stay=should_stay):
                 delete_pod(state, pod, now)
                 changed = True
             present = [pod for pod in by_node.get(node, ()) if state.pod_exists[pod]]
-            # Only a DaemonSet that surges does not wait for a pod that terminates (podsShouldBeOnNode).
+            # Only a surging DaemonSet creates a pod while another is terminating (podsShouldBeOnNode).
             has_pod = any(not (surging and state.pod_terminating[pod]) for pod in present)
-            if should_run and not has_pod and not refused:
-                refused = not self._create(state, owner, node, now)
-                changed |= not refused
+            if should_run and not has_pod and not rejected:
+                rejected = not self._create(state, owner, node, now)
+                changed |= not rejected
             elif all(is_active(state, pod) for pod in present) and len(present) in (should_run, 1):
-                own.discard(node)
-        return changed or (not refused and self._roll(state, owner, now))
+                dirty.discard(node)
+        return changed or (not rejected and self._roll(state, owner, now))
 
     def _pods_by_node(self, state: ClusterState, pods: Iterable[int]) -> dict[int, list[int]]:
-        """*pods* of a DaemonSet by their nodes, which are their ordinals."""
+        """Group DaemonSet *pods* by their target node, which is stored as their ordinal."""
         by_node: dict[int, list[int]] = {}
         for pod in pods:
             by_node.setdefault(int(state.pod_ordinal[pod]), []).append(pod)
@@ -142,35 +146,39 @@ class DaemonSet:
     def _pods_to_delete(
         self, state: ClusterState, owner: int, node: int, pods: Iterable[int], now: float, *, should_stay: bool
     ) -> list[int]:
-        """Pods of one node to delete: all where none may stay, else those that are over and those too many."""
+        """Return the finished and excess *pods* of one node, or all of them if not *should_stay*."""
         live = [pod for pod in pods if not state.pod_terminating[pod]]
         if not should_stay:
             return live
-        over = [pod for pod in live if state.pod_phase[pod] > PHASE_RUNNING]
+        finished = [pod for pod in live if state.pod_phase[pod] > PHASE_RUNNING]
         active = [pod for pod in live if state.pod_phase[pod] <= PHASE_RUNNING]
-        failed = [pod for pod in over if state.pod_phase[pod] == PHASE_FAILED]
+        failed = [pod for pod in finished if state.pod_phase[pod] == PHASE_FAILED]
         if failed and not self._may_delete_failed(state, owner, node, now):
-            over = [pod for pod in over if pod not in failed]
-        return over + self._excess(state, owner, active, now)
+            finished = [pod for pod in finished if pod not in failed]
+        return finished + self._excess(state, owner, active, now)
 
     def _may_delete_failed(self, state: ClusterState, owner: int, node: int, now: float) -> bool:
-        """Whether the pause since the last failed pod there is over; it doubles, so as not to fight the kubelet.
+        """Return True if the back-off for failed pods on *node* has expired, and start the next one.
 
-        A node that failed none for twice the longest pause begins anew (client-go flowcontrol.Backoff).
+        The back-off doubles to avoid fighting the kubelet. It resets after twice the maximum passes without a failure
+        (client-go flowcontrol.Backoff).
         """
-        parameters, pauses = self.control_plane, state.records.take(DaemonNodes).pauses
-        pause_s, since_s = pauses.get((owner, node), (0.0, -math.inf))
+        parameters, backoffs = self.control_plane, state.records.take(DaemonNodes).pauses
+        backoff_s, since_s = backoffs.get((owner, node), (0.0, -math.inf))
         if now - since_s > 2 * parameters.daemon_backoff_cap_s:
-            pause_s = 0.0
-        if now < since_s + pause_s - TOLERANCE_S:
-            self.queue.add([owner], since_s + pause_s)
+            backoff_s = 0.0
+        if now < since_s + backoff_s - TOLERANCE_S:
+            self.queue.add([owner], since_s + backoff_s)
             return False
-        pause_s = min(parameters.daemon_backoff_cap_s, max(parameters.daemon_backoff_s, 2 * pause_s))
-        pauses[owner, node] = (pause_s, now)
+        backoff_s = min(parameters.daemon_backoff_cap_s, max(parameters.daemon_backoff_s, 2 * backoff_s))
+        backoffs[owner, node] = (backoff_s, now)
         return True
 
     def _excess(self, state: ClusterState, owner: int, pods: list[int], now: float) -> list[int]:
-        """All but the oldest pod; with a surge one old and one new pod may stay until the new one is available."""
+        """Return all pods but the oldest.
+
+        With maxSurge, one old pod may stay beside a new one until that is available.
+        """
         workload = state.owners[owner].workload
         if len(pods) < 2 or not _surges(state, owner):
             return pods[1:]
@@ -185,30 +193,31 @@ class DaemonSet:
     # ---- rolling update -----------------------------------------------------------------------------------------
 
     def _roll(self, state: ClusterState, owner: int, now: float) -> bool:
-        """Old pods that are unavailable at once, others while at most maxUnavailable nodes are without.
+        """Run one rolling update step, and return True if it changed any pod.
 
-        With maxSurge it is not their end that is brought about but the start of their successors beside them.
-        Source: rollingUpdate in kubernetes pkg/controller/daemon/update.go.
+        Unavailable old pods are deleted at once, and available ones within maxUnavailable. With maxSurge, replacement
+        pods are created first instead. Source: rollingUpdate in kubernetes pkg/controller/daemon/update.go.
         """
         workload = state.owners[owner].workload
         rollout = None if workload.update_strategy == "OnDelete" else self._rollout(state, owner, now)
         if rollout is None:
             return False
-        for pod in chain.from_iterable(rollout.maturing.values()):  # all of it from when it sees the pod ready
+        # It waits the full minReadySeconds after seeing the pod Ready.
+        for pod in chain.from_iterable(rollout.maturing.values()):
             self.queue.add([owner], float(state.pod_ready_since_s[pod]) + workload.min_ready_s)  # updateDaemonSetStatus
         counts, broken = rollout.counts, [old.pod for old in rollout.broken]
         if surge := resolve(workload.max_surge, len(rollout.wanted), math.ceil):
-            return self._surge(state, owner, now, rollout=rollout, room=surge - counts["doubled"])
+            return self._surge(state, owner, now, rollout=rollout, allowed=surge - counts["doubled"])
         waiting = counts["empty"] + counts["doubled"] + counts["unavailable"]  # updatedDesiredNodeCounts
-        most = max(1, resolve(workload.max_unavailable, len(rollout.wanted), math.ceil))
-        spare = islice(heapq.merge(rollout.spare, rollout.astray), max(0, most - waiting - len(broken)))
+        max_unavailable = max(1, resolve(workload.max_unavailable, len(rollout.wanted), math.ceil))
+        spare = islice(heapq.merge(rollout.spare, rollout.astray), max(0, max_unavailable - waiting - len(broken)))
         to_delete = broken + [old.pod for old in spare]
         for pod in to_delete:
             delete_pod(state, pod, now)
         return bool(to_delete)
 
     def _rollout(self, state: ClusterState, owner: int, now: float) -> DaemonRollout | None:
-        """The nodes of a DaemonSet as they are now; None where all its pods are of its revision."""
+        """Return the up-to-date rollout status of the DaemonSet, or None if it has no old pods."""
         if owner not in self._rollouts:
             pods, revision = self.informer.pods_of(owner), revision_name(state.owners[owner])
             is_outdated = any(revision_of(state, pod) != revision for pod in pods)
@@ -227,19 +236,19 @@ class DaemonSet:
             self._rollouts[owner] = None
         return self._rollouts[owner]
 
-    def _surge(self, state: ClusterState, owner: int, now: float, *, rollout: DaemonRollout, room: int) -> bool:
-        """Start successors beside all old pods that are broken, and beside *room* of the spare ones.
+    def _surge(self, state: ClusterState, owner: int, now: float, *, rollout: DaemonRollout, allowed: int) -> bool:
+        """Create replacement pods for all unavailable old pods and for up to *allowed* available ones.
 
-        A node that is not wanted, such as an unreachable one, gets none. A broken pod there is deleted; available ones
-        are, as far as more nodes are serving than wanted.
+        Nodes that should not run a pod, such as unreachable ones, get no replacement. Their unavailable pods are
+        deleted, and so are their available pods as long as more nodes are serving than wanted.
         """
         broken = [old.pod for old in rollout.broken if state.pod_ordinal[old.pod] in rollout.wanted]
-        lost = [old.pod for old in rollout.broken if state.pod_ordinal[old.pod] not in rollout.wanted]
+        unwanted = [old.pod for old in rollout.broken if state.pod_ordinal[old.pod] not in rollout.wanted]
         astray = rollout.astray[: max(0, rollout.counts["serving"] - len(rollout.wanted))]
-        to_delete = lost + [old.pod for old in astray]
+        to_delete = unwanted + [old.pod for old in astray]
         for pod in to_delete:
             delete_pod(state, pod, now)
-        replaced = (*broken, *(old.pod for old in rollout.spare[: max(0, room)]))
+        replaced = (*broken, *(old.pod for old in rollout.spare[: max(0, allowed)]))
         nodes = [int(state.pod_ordinal[pod]) for pod in replaced]
         return sum(self._create(state, owner, node, now) for node in nodes) > 0 or bool(to_delete)
 
@@ -254,7 +263,7 @@ class DaemonSet:
 def missing_daemons(
     state: ClusterState, owner: int, pods: Iterable[int] = (), nodes: Iterable[int] | None = None
 ) -> Iterator[NewPod]:
-    """The pods that a DaemonSet with *pods* lacks on *nodes*, None for all."""
+    """Yield the pods that a DaemonSet with existing *pods* should create on *nodes* (all nodes by default)."""
     present = {int(state.pod_ordinal[pod]) for pod in pods}
     tolerations = daemon_tolerations(state.owners[owner].template)
     for node in np.flatnonzero(state.node_exists).tolist() if nodes is None else nodes:
@@ -263,15 +272,18 @@ def missing_daemons(
 
 
 def new_daemon(state: ClusterState, owner: int, node: int) -> NewPod:
-    """The pod of a DaemonSet for *node*."""
+    """Build the DaemonSet's pod for *node*."""
     daemon_set = state.owners[owner]
     template = _node_template(daemon_set.template, revision_name(daemon_set), state.nodes[node].name)
     return NewPod(owner=owner, name=next_pod_name(state, owner, node), template=template, ordinal=node)
 
 
-@lru_cache(maxsize=1 << 14)  # pods that follow one another on a node share one template
+@lru_cache(maxsize=1 << 14)  # Successive pods on a node share one template.
 def _node_template(template: PodTemplate, revision: str, node_name: str) -> PodTemplate:
-    """*template* tied to its node: that takes the place of required terms, which hold there anyway."""
+    """Return *template* pinned to a node.
+
+    The pin replaces the required node affinity, which that node already satisfies.
+    """
     field = Requirement("metadata.name", "In", (node_name,))
     return replace(
         template,
@@ -282,43 +294,43 @@ def _node_template(template: PodTemplate, revision: str, node_name: str) -> PodT
 
 
 def daemon_tolerations(template: PodTemplate) -> tuple[Toleration, ...]:
-    """The template's tolerations without seconds for a lost node, and those every daemon pod gets."""
+    """Return the template's tolerations plus the DaemonSet defaults, which tolerate node failures forever."""
     return _with_daemon_tolerations(template.tolerations, template.host_network)
 
 
-@lru_cache  # the same on every node
+@lru_cache  # The result is the same for every node.
 def _with_daemon_tolerations(tolerations: tuple[Toleration, ...], host_network: bool) -> tuple[Toleration, ...]:
     tolerated = TOLERATED + ((HOST_NETWORK_TOLERATED,) if host_network else ())
     added = tuple(Toleration(key, "Exists", "", effect) for key, effect in tolerated)
-    lost = {key for key, effect in TOLERATED if effect == "NoExecute"}
-    own = tuple(t for t in tolerations if not (t.key in lost and t.toleration_s is not None))
-    return own + added
+    failure_keys = {key for key, effect in TOLERATED if effect == "NoExecute"}
+    kept = tuple(t for t in tolerations if not (t.key in failure_keys and t.toleration_s is not None))
+    return kept + added
 
 
 def outliving(template: PodTemplate) -> PodTemplate:
-    """The template of a daemon pod of a snapshot, with the tolerations that such pods have if some were left out."""
-    lost = [Taint(key, "", effect) for key, effect in TOLERATED if effect == "NoExecute"]
-    if math.isinf(toleration_s(template.tolerations, lost)):
+    """Add the DaemonSet tolerations to a snapshot pod's *template* unless it tolerates node failures forever."""
+    failure_taints = [Taint(key, "", effect) for key, effect in TOLERATED if effect == "NoExecute"]
+    if math.isinf(toleration_s(template.tolerations, failure_taints)):
         return template
     return replace(template, tolerations=daemon_tolerations(template))
 
 
 def _surges(state: ClusterState, owner: int) -> bool:
-    """Whether a new pod may start beside an old one (AllowsSurge in pkg/controller/daemon/util)."""
+    """Return True if a new pod may start beside an old one (AllowsSurge in pkg/controller/daemon/util)."""
     workload = state.owners[owner].workload
     return workload.update_strategy != "OnDelete" and resolve(workload.max_surge, 100, math.ceil) > 0
 
 
 def wants(state: ClusterState, owner: int, node: int, tolerations: Sequence[Toleration]) -> tuple[bool, bool]:
-    """Whether the DaemonSet should have a pod on *node*, and whether one that is there may stay."""
+    """Return whether the DaemonSet should create a pod on *node*, and whether an existing pod may stay."""
     controller = state.owners[owner]
     if controller.deleted:
         return False, False
     template = controller.template
     if template.node_name not in ("", state.nodes[node].name) or not selects_node(template, state.nodes[node]):
         return False, False
-    refused = [t for t in state.taints[node] if not is_tolerated(t, tolerations)]
+    untolerated = [taint for taint in state.taints[node] if not is_tolerated(taint, tolerations)]
     return (
-        not any(t.effect in ("NoSchedule", "NoExecute") for t in refused),
-        not any(t.effect == "NoExecute" for t in refused),
+        not any(taint.effect in ("NoSchedule", "NoExecute") for taint in untolerated),
+        not any(taint.effect == "NoExecute" for taint in untolerated),
     )

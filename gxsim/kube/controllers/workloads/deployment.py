@@ -1,4 +1,4 @@
-"""Deployment: one ReplicaSet per template, and the way from the old ones to the new (pkg/controller/deployment)."""
+"""The Deployment controller, which rolls pods from old ReplicaSets to a new one (pkg/controller/deployment)."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -15,13 +15,18 @@ from gxsim.kube.state.control_plane import Processes
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.k8s.control_plane import ControlPlane
 
-# Between two steps of a rollout (rolloutRolling). A step down takes the write of the ReplicaSet. After a step up the
-# Deployment's status and the old ReplicaSet are written too before that picks its victims: new pods are bound by then.
+# API writes between two rollout steps (rolloutRolling). Scaling down writes the ReplicaSet. After scaling up, the
+# Deployment's status and the old ReplicaSet are also written before victims are picked, so the new pods are bound by
+# then.
 WRITES_DOWN, WRITES_UP = 1, 3
 
 
 class Deployment:
-    """Rolling update within maxSurge and maxUnavailable, or Recreate."""
+    """Implements the RollingUpdate and Recreate strategies.
+
+    In the methods below, *new* is the row of the current ReplicaSet (None if it does not exist yet) and *old* holds the
+    rows of the others. The methods return True if they changed anything.
+    """
 
     def __init__(
         self,
@@ -31,7 +36,7 @@ class Deployment:
         admission: Admission,
         processes: Processes | None = None,
     ):
-        """*processes* says how long a write takes; None: no time."""
+        """Create the controller. *processes* provides the API write latency, which is 0 by default."""
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.processes = processes or Processes()
         self.queue = WorkQueue("Deployment", control_plane)
@@ -46,22 +51,23 @@ class Deployment:
     def _sync(self, state: ClusterState, deployment: int, now: float) -> bool:
         controller = state.owners[deployment]
         children = self.informer.children_of(state, deployment)
-        sets = [s for s in children if state.owners[s].kind == "ReplicaSet" and not state.owners[s].deleted]
+        replica_sets = [rs for rs in children if state.owners[rs].kind == "ReplicaSet" and not state.owners[rs].deleted]
         if controller.deleted:
-            for row in sets:
+            for row in replica_sets:
                 state.disown(row)
-            return bool(sets)
-        new = current_set(state, controller, sets)
-        old = [s for s in sets if s != new]
-        if new is not None:  # one that is taken up again gets the next revision (getNewReplicaSet)
+            return bool(replica_sets)
+        new = current_set(state, controller, replica_sets)
+        old = [rs for rs in replica_sets if rs != new]
+        if new is not None:  # A reused ReplicaSet gets the next revision (getNewReplicaSet).
             state.records.take(Rollouts).revisions[new] = controller.revision
         desired = state.records.take(Rollouts).desired
-        was, desired[deployment] = desired.get(deployment, controller.replicas), controller.replicas
-        if controller.workload.paused:  # scaled, never rolled (syncDeployment)
-            changed = self._scale(state, deployment, new, old, was, now)
+        previous_replicas, desired[deployment] = desired.get(deployment, controller.replicas), controller.replicas
+        if controller.workload.paused:  # A paused Deployment is scaled but never rolled (syncDeployment).
+            changed = self._scale(state, deployment, new, old, previous_replicas, now)
             return self._forget_history(state, controller, old) or changed
-        scaled = was != controller.replicas and any(state.owners[s].replicas for s in old)
-        if scaled and self._scale(state, deployment, new, old, was, now):  # before it is rolled (isScalingEvent)
+        scaled = previous_replicas != controller.replicas and any(state.owners[rs].replicas for rs in old)
+        # Scaling precedes the rollout (isScalingEvent).
+        if scaled and self._scale(state, deployment, new, old, previous_replicas, now):
             return True
         self._watch_progress(state, deployment, new, old, now)
         changed = self._update(state, deployment, new, old, now)
@@ -69,7 +75,7 @@ class Deployment:
         return (complete and self._forget_history(state, controller, old)) or changed
 
     def _update(self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float) -> bool:
-        """One step of the Deployment's strategy."""
+        """Run one step of the Deployment's update strategy."""
         controller = state.owners[deployment]
         if controller.workload.update_strategy == "Recreate":
             return self._recreate(state, deployment, new, old, now)
@@ -81,7 +87,10 @@ class Deployment:
         return self._roll(state, deployment, new, old, now)
 
     def _create_set(self, state: ClusterState, deployment: int, now: float) -> int | None:
-        """The row of a new ReplicaSet of the present template; None where a quota refuses it, until a later try."""
+        """Create the ReplicaSet for the current template and return its row.
+
+        If a quota rejects it, queue a retry and return None.
+        """
         replica_set = replica_set_of(state, deployment, state.owners[deployment].template, now)
         if not admit_owner(state, replica_set, self.admission, now):
             self.queue.retry(state, deployment, now)
@@ -90,31 +99,34 @@ class Deployment:
         return state.own(replica_set)
 
     def _forget_history(self, state: ClusterState, controller: Owner, old: Sequence[int]) -> bool:
-        """Remove the oldest of the ReplicaSets that are empty, but for those kept for an undo (cleanupDeployment)."""
+        """Delete the oldest empty ReplicaSets beyond ``revisionHistoryLimit`` (cleanupDeployment)."""
         limit = controller.workload.revision_history_limit
         limit = self.control_plane.revision_history_limit if limit is None else limit
-        empty = [s for s in old if state.owners[s].replicas == 0 and not self.informer.of_owner[s]]
+        empty = [rs for rs in old if state.owners[rs].replicas == 0 and not self.informer.of_owner[rs]]
         empty.sort(key=lambda row: last_revision(state, row))
-        over = empty[: max(0, len(empty) - limit)]
-        for row in over:
+        excess = empty[: max(0, len(empty) - limit)]
+        for row in excess:
             state.disown(row)
-        return bool(over)
+        return bool(excess)
 
     # ---- progress -----------------------------------------------------------------------------------------------
 
     def _watch_progress(
         self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float
     ) -> None:
-        """Say once that a rollout has not moved for ``progressDeadlineSeconds``; nothing is rolled back."""
+        """Emit ProgressDeadlineExceeded once if the rollout stalls for ``progressDeadlineSeconds``.
+
+        Nothing is rolled back.
+        """
         controller, rollouts = state.owners[deployment], state.records.take(Rollouts)
-        old_replicas = sum(state.owners[s].replicas for s in old)
+        old_replicas = sum(state.owners[rs].replicas for rs in old)
         updated = state.owners[new].replicas if new is not None else 0
         available = self._available(state, new, deployment, now) if new is not None else 0
         if new is not None and old_replicas == 0 and updated == available == controller.replicas:
             rollouts.progress.pop(deployment, None)
             rollouts.complete[deployment] = new
         if new is not None and rollouts.complete.get(deployment) == new:
-            return  # what is lost after a rollout does not make it late
+            return  # Losing pods after a completed rollout does not exceed the deadline.
         status = (controller.revision, old_replicas, updated, available)
         deadline_s = controller.workload.progress_deadline_s
         known, since_s = rollouts.progress.get(deployment, ((), now))
@@ -130,58 +142,66 @@ class Deployment:
     # ---- strategies ---------------------------------------------------------------------------------------------
 
     def _scale(
-        self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], was: int, now: float
+        self,
+        state: ClusterState,
+        deployment: int,
+        new: int | None,
+        old: Sequence[int],
+        previous_replicas: int,
+        now: float,
     ) -> bool:
-        """Give a Deployment that is not rolled its replicas, in the ReplicaSets that it has (scale)."""
+        """Resize the existing ReplicaSets to the Deployment's replica count without advancing a rollout (scale)."""
         controller = state.owners[deployment]
-        sets = [*old, *([] if new is None else [new])]
-        active = [s for s in sets if state.owners[s].replicas]
+        replica_sets = list(old) if new is None else [*old, new]
+        active = [rs for rs in replica_sets if state.owners[rs].replicas]
         if len(active) <= 1:  # FindActiveOrLatest
-            sizes = dict.fromkeys(active or sets[-1:], controller.replicas)
+            sizes = dict.fromkeys(active or replica_sets[-1:], controller.replicas)
         elif new is not None and controller.replicas == state.owners[new].replicas == self._available(
             state, new, deployment, now
         ):  # IsSaturated
-            sizes = dict.fromkeys((s for s in active if s != new), 0)
+            sizes = dict.fromkeys((rs for rs in active if rs != new), 0)
         elif controller.workload.update_strategy == "Recreate":
             return False
         else:
-            return self._scale_all(state, deployment, sets, was)
-        changed = [s for s, size in sizes.items() if size != state.owners[s].replicas]
+            return self._scale_all(state, deployment, replica_sets, previous_replicas)
+        changed = [rs for rs, size in sizes.items() if size != state.owners[rs].replicas]
         for row in changed:
             state.scale(row, sizes[row])
         return bool(changed)
 
-    def _scale_all(self, state: ClusterState, deployment: int, sets: Sequence[int], was: int) -> bool:
-        """Share a change of replicas in the middle of a rollout among the ReplicaSets, by their size (scale)."""
+    def _scale_all(
+        self, state: ClusterState, deployment: int, replica_sets: Sequence[int], previous_replicas: int
+    ) -> bool:
+        """Distribute a replica change during a rollout among the ReplicaSets in proportion to their size (scale)."""
         controller = state.owners[deployment]
         surge, _ = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
-        surge_before, _ = bounds(was, controller.workload.max_surge, controller.workload.max_unavailable)
+        surge_before, _ = bounds(previous_replicas, controller.workload.max_surge, controller.workload.max_unavailable)
         allowed = controller.replicas + surge if controller.replicas else 0
-        active = [s for s in sets if state.owners[s].replicas]
-        to_add = allowed - sum(state.owners[s].replicas for s in active)
-        order = sorted(active, key=lambda s: (-state.owners[s].replicas, -s if to_add > 0 else s))
+        active = [rs for rs in replica_sets if state.owners[rs].replicas]
+        to_add = allowed - sum(state.owners[rs].replicas for rs in active)
+        order = sorted(active, key=lambda rs: (-state.owners[rs].replicas, -rs if to_add > 0 else rs))
         sizes: dict[int, int] = {}
         for row in order:
             size = state.owners[row].replicas
-            change = _rounded(size * allowed / (was + surge_before)) - size
-            remainder = to_add - sum(sizes[s] - state.owners[s].replicas for s in sizes)
+            change = _rounded(size * allowed / (previous_replicas + surge_before)) - size
+            remainder = to_add - sum(sizes[rs] - state.owners[rs].replicas for rs in sizes)
             sizes[row] = size + (min(change, remainder) if to_add > 0 else max(change, remainder))
         if order:
-            remainder = to_add - sum(sizes[s] - state.owners[s].replicas for s in sizes)
+            remainder = to_add - sum(sizes[rs] - state.owners[rs].replicas for rs in sizes)
             sizes[order[0]] = max(0, sizes[order[0]] + remainder)
-        changed = [s for s, size in sizes.items() if size != state.owners[s].replicas]
+        changed = [rs for rs, size in sizes.items() if size != state.owners[rs].replicas]
         for row in changed:
             state.scale(row, sizes[row])
         return bool(changed)
 
     def _recreate(self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float) -> bool:
-        """All old pods go before the first new one is made."""
-        running = [s for s in old if state.owners[s].replicas > 0]
+        """Run one Recreate step: scale the old ReplicaSets to 0, and scale up the new one once their pods are gone."""
+        running = [rs for rs in old if state.owners[rs].replicas > 0]
         for row in running:
             state.scale(row, 0)
         if running:
             return True
-        if any(state.pod_phase[pod] <= PHASE_RUNNING for s in old for pod in self.informer.pods_of(s)):
+        if any(state.pod_phase[pod] <= PHASE_RUNNING for rs in old for pod in self.informer.pods_of(rs)):
             return False
         if new is None and (new := self._create_set(state, deployment, now)) is None:
             return False
@@ -191,13 +211,13 @@ class Deployment:
         return False
 
     def _roll(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
-        """Up with the new as far as the surge allows; down with the old as far as availability allows."""
-        if not any(state.owners[s].replicas for s in old):
+        """Run one RollingUpdate step, which scales the new ReplicaSet up or else the old ones down."""
+        if not any(state.owners[rs].replicas for rs in old):
             return self._follow_replicas(state, deployment, new)
         return self._scale_up(state, deployment, new, old, now) or self._scale_down(state, deployment, new, old, now)
 
     def _write(self, deployment: int, writes: int, now: float) -> None:
-        """Let the next step wait for *writes*, where these take time; so each step picks its victims anew."""
+        """Delay the next step by the latency of *writes* API writes, so that each step picks its victims separately."""
         if self.processes.written_s:
             self.queue.hold(deployment, now + writes * self.processes.written_s)
 
@@ -208,9 +228,10 @@ class Deployment:
         return True
 
     def _scale_up(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
+        """Scale the new ReplicaSet toward the desired replicas, as far as maxSurge allows."""
         controller = state.owners[deployment]
         surge, _ = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
-        total = sum(state.owners[s].replicas for s in (new, *old))
+        total = sum(state.owners[rs].replicas for rs in (new, *old))
         current = state.owners[new].replicas
         desired = controller.replicas if current > controller.replicas else current
         if total < controller.replicas + surge:
@@ -222,88 +243,96 @@ class Deployment:
         return True
 
     def _scale_down(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
-        """Unhealthy old pods first, then as many as stay above the least available (reconcileOldReplicaSets)."""
+        """Scale down the old ReplicaSets, unhealthy pods first, within maxUnavailable (reconcileOldReplicaSets)."""
         controller = state.owners[deployment]
         _, unavailable = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
-        least = controller.replicas - unavailable
-        available = {s: self._available(state, s, deployment, now) for s in (new, *old)}
-        total = sum(state.owners[s].replicas for s in (new, *old))
+        min_available = controller.replicas - unavailable
+        available = {rs: self._available(state, rs, deployment, now) for rs in (new, *old)}
+        total = sum(state.owners[rs].replicas for rs in (new, *old))
         new_unavailable = state.owners[new].replicas - available[new]
-        room = total - least - new_unavailable
-        if room <= 0:
+        max_scale_down = total - min_available - new_unavailable
+        if max_scale_down <= 0:
             return False
         changed = False
         for row in old:
             count = state.owners[row].replicas
-            unhealthy = min(room, max(0, count - available[row]))
+            unhealthy = min(max_scale_down, max(0, count - available[row]))
             if unhealthy:
                 state.scale(row, count - unhealthy)
-                room -= unhealthy
+                max_scale_down -= unhealthy
                 changed = True
-        spare = sum(available.values()) - least
+        spare = sum(available.values()) - min_available
         if self._is_first_report(state, new, now):
             spare = min(spare, 1)
         for row in old:
             count = state.owners[row].replicas
-            fewer = min(spare, count)
-            if fewer > 0:
-                state.scale(row, count - fewer)
-                spare -= fewer
+            removed = min(spare, count)
+            if removed > 0:
+                state.scale(row, count - removed)
+                spare -= removed
                 changed = True
         if changed:
             self._write(deployment, WRITES_DOWN, now)
         return changed
 
     def _is_first_report(self, state: ClusterState, new: int, now: float) -> bool:
-        """Whether writes take time and pods of *new* have got ready just now, so that a step sees only one of them.
+        """Return True if API writes take time and pods of *new* have just become Ready.
 
-        The first report starts the sync of the ReplicaSet (updatePod in kubernetes pkg/controller/replicaset/
-        replica_set.go); the others count in the next step.
+        This step then sees only one of them, because the first status update triggers the ReplicaSet's sync (updatePod
+        in kubernetes pkg/controller/replicaset/replica_set.go). The others count in the next step.
         """
         ready = (pod for pod in self.informer.pods_of(new) if state.pod_ready[pod])
         return self.processes.written_s > 0 and any(state.pod_ready_since_s[pod] >= now - TOLERANCE_S for pod in ready)
 
     def _available(self, state: ClusterState, replica_set: int, deployment: int, now: float) -> int:
+        """Count the available pods of *replica_set*, queueing a sync for each pod within minReadySeconds."""
         min_ready_s = state.owners[deployment].workload.min_ready_s
         ready = self.informer.replicas_of(state, replica_set).ready
         if not min_ready_s:
             return len(ready)
         rows = np.fromiter(ready, np.intp, len(ready))
-        lately = rows[state.pod_ready_since_s[rows] + min_ready_s > now - 1.0].tolist()  # times are whole seconds
-        waiting = [pod for pod in lately if not is_available(state, pod, now, min_ready_s)]
+        # API timestamps are whole seconds.
+        recent = rows[state.pod_ready_since_s[rows] + min_ready_s > now - 1.0].tolist()
+        waiting = [pod for pod in recent if not is_available(state, pod, now, min_ready_s)]
         for pod in waiting:
             self.queue.add([deployment], available_s(state, pod, min_ready_s))
         return len(ready) - len(waiting)
 
 
-def current_set(state: ClusterState, controller: Owner, sets: Sequence[int]) -> int | None:
-    """The ReplicaSet of the present template (FindNewReplicaSet), by its name in a snapshot or by its content."""
+def current_set(state: ClusterState, controller: Owner, replica_sets: Sequence[int]) -> int | None:
+    """Return the row of the ReplicaSet for the Deployment's current template, or None (FindNewReplicaSet).
+
+    It is matched by the revision name from the snapshot, or else by the template's content.
+    """
     name = revision_name(controller)
-    new_set = next((s for s in sets if revision_name(state.owners[s]) == name), None)
+    new_set = next((rs for rs in replica_sets if revision_name(state.owners[rs]) == name), None)
     if new_set is not None or controller.template is controller.named_template:
         return new_set
-    return next((s for s in sets if template_hash(state.owners[s].template) == name), None)
+    return next((rs for rs in replica_sets if template_hash(state.owners[rs].template) == name), None)
 
 
 def last_revision(state: ClusterState, replica_set: int) -> int:
-    """The last revision of its Deployment that had the template of *replica_set*."""
+    """Return the most recent Deployment revision that used the template of *replica_set*."""
     return state.records.take(Rollouts).revisions.get(replica_set, state.owners[replica_set].revision)
 
 
 def _rounded(amount: float) -> int:
-    """The nearest whole number, halves away from zero."""
+    """Round to the nearest integer, with halves away from zero."""
     return math.floor(abs(amount) + 0.5) * (1 if amount >= 0 else -1)
 
 
 def bounds(replicas: int, max_surge: int | str, max_unavailable: int | str) -> tuple[int, int]:
-    """maxSurge rounded up and maxUnavailable rounded down; both 0 makes one unavailable (ResolveFenceposts)."""
+    """Resolve maxSurge (rounded up) and maxUnavailable (rounded down) to pod counts (ResolveFenceposts).
+
+    If both are 0, maxUnavailable becomes 1.
+    """
     surge = resolve(max_surge, replicas, math.ceil)
     unavailable = resolve(max_unavailable, replicas, math.floor)
     return (surge, 1) if surge == unavailable == 0 else (surge, min(unavailable, replicas))
 
 
 def resolve(value: int | str, total: int, rounding: Callable[[float], int]) -> int:
-    """A count, or a percentage of *total* rounded with *rounding*."""
+    """Convert an integer, or a percentage of *total* such as ``"25%"``, to an integer using *rounding*."""
     if isinstance(value, str) and value.endswith("%"):
         return rounding(total * int(value[:-1]) / 100)
     return int(value)

@@ -1,4 +1,4 @@
-"""EndpointSlices: what Services know of their pods (pkg/controller/endpointslice)."""
+"""The EndpointSlice controller, which publishes pod readiness to Services (pkg/controller/endpointslice)."""
 
 import math
 from dataclasses import dataclass
@@ -22,13 +22,13 @@ from gxsim.kube.state.selection import service_index
 
 @dataclass(slots=True)
 class PublishedPods(Log):
-    """How far the controller has read the log of pods; a record of the state."""
+    """State record of the controller's position in the pod change log."""
 
     process: ClassVar[str] = CONTROLLERS
 
 
 class EndpointSlice:
-    """Publishes readiness of each pod that a Service reaches; pods without an address or that are over are left out."""
+    """Publishes the readiness of each pod behind a Service, except for finished pods and pods without an IP."""
 
     def __init__(self, state: ClusterState) -> None:
         self._pods, self._applied = state.records.take(PublishedPods), state.records.take(AppliedObjects)
@@ -36,25 +36,25 @@ class EndpointSlice:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for change in self._applied.services:
             if math.isinf(change.seen_s):
-                change.seen_s, self._pods.seen = now, 0  # look at all pods again
+                change.seen_s, self._pods.seen = now, 0  # Revisit all pods.
         for pod in self._pods.news(state.touched):
             endpoint = _endpoint(state, pod)
             if endpoint != state.pod_endpoint[pod] and self._is_reached(state, int(state.pod_template[pod])):
                 state.publish(pod, endpoint)
-        return False  # nothing waits for an endpoint
+        return False  # No other controller reacts to endpoints.
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf
 
     def _is_reached(self, state: ClusterState, template: int) -> bool:
-        """Whether a Service reaches the pods of *template*, or did in the run."""
+        """Return True if any Service routes, or has routed during the run, to the pods of the *template* row."""
         earlier = (change.before for change in self._applied.services if change.before)
         is_reached = bool(service_index(state).services_of[template])
         return is_reached or any(service.reaches(state.templates[template]) for service in earlier)
 
 
 def _endpoint(state: ClusterState, pod: int) -> int:
-    """ready = Ready and not terminating; serving = Ready."""
+    """Return the pod's endpoint state. It is serving if the pod is Ready, and ready if it is also not terminating."""
     phase = state.pod_phase[pod]
     if not state.pod_exists[pod] or phase > PHASE_RUNNING or (phase == PHASE_PENDING and not _has_ip(state, pod)):
         return NO_ENDPOINT
@@ -65,6 +65,6 @@ def _endpoint(state: ClusterState, pod: int) -> int:
 
 
 def _has_ip(state: ClusterState, pod: int) -> bool:
-    """Whether the input shows *pod* with an address, as a Pending one has while its init containers run."""
+    """Return True if the input shows *pod* with an IP, as a Pending pod has while its init containers run."""
     pods = state.cluster.pods
     return pod < len(pods) and bool(pods[pod].ips) and not pods[pod].placed

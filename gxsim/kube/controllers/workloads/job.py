@@ -1,4 +1,4 @@
-"""Job: pods that end by themselves, until enough of them have succeeded (pkg/controller/job)."""
+"""The Job controller, which runs pods until enough of them succeed (pkg/controller/job)."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -33,12 +33,12 @@ from gxsim.model.k8s.job import FAILURE_TARGET, SUCCESS_CRITERIA_MET, JobEnd
 Advance = tuple[tuple[float, ...], str, int]
 
 NO_INDEX = -1
-# The Job, then its pod; after a restart the status, then the finalizers (trackJobStatusAndRemoveFinalizers)
+# The Job and then its pod, or after a restart its status and then the finalizers (trackJobStatusAndRemoveFinalizers).
 FIRST_WRITES = 2
 
 
 class Job:
-    """At most ``parallelism`` pods at once; a failed one is replaced after a pause, ``backoffLimit`` times."""
+    """Runs up to ``parallelism`` pods at once, and replaces failed pods up to ``backoffLimit`` times."""
 
     def __init__(
         self,
@@ -52,18 +52,20 @@ class Job:
         new_uid: Callable[[int], str] | None = None,
         burst_write_s: float = 0.0,
     ):
-        """The clock's zero is *began_unix_s* after 1970. A controller with *restarted_s* has forgotten all back-offs.
+        """Create the controller. Simulation time 0 is the Unix time *began_unix_s*.
 
-        Of equal pods that are too many, that with the lowest *new_uid* goes first; None: the youngest.
-        Each write before the first sync of a Job that comes with many others takes *burst_write_s*.
+        If *restarted_s* is given, the controller restarted then and has lost all back-offs. Among equal excess pods,
+        the one with the lowest *new_uid* is deleted first, or the youngest by default. *burst_write_s* is the latency
+        of each write before a Job's first sync when many Jobs start together.
         """
         self._restarted_s = -math.inf if restarted_s is None else restarted_s
         self._new_uid, self._burst_write_s = new_uid or (lambda pod: ""), burst_write_s
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.began_unix_s = began_unix_s
         self.queue, self.statuses = state.records.take(JobQueue), state.records.take(Jobs).statuses
-        for status in self.statuses.values() if restarted_s is not None else ():
-            status.failures = 0
+        if restarted_s is not None:
+            for status in self.statuses.values():
+                status.failures = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         changed = [owner for owner in self.queue.owners.news(state.revised) if state.owners[owner].kind == "Job"]
@@ -74,30 +76,33 @@ class Job:
         return min(self.queue.due_s.values(), default=math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When the next sync is due that is not idle (``engine.fast_forward``); one at a deadline is not."""
+        """Return the next sync or deadline, ignoring retries that failed since the last change at *still_s*."""
         idle = self._idle(state, still_s)
         deadlines_s = (self._deadline_s(state.owners[job].workload, job) - LONGEST_RETRY_S for job in idle)
         return min([*deadlines_s, *(s for job, s in self.queue.due_s.items() if job not in idle)], default=math.inf)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle syncs before *until_s*."""
-        for job, refusal in self._idle(state, still_s).items():
+        """Fast-forward to *until_s*, counting the retries that would fail as they have since *still_s*."""
+        for job, event in self._idle(state, still_s).items():
             if (tries := Tries.before(until_s, self.queue.due_s[job], LONGEST_RETRY_S)).times:
-                state.emit(tries.of(refusal))
+                state.emit(tries.of(event))
                 self.queue.refusals[job] += tries.times
                 self.queue.due_s[job] = tries.last_s + LONGEST_RETRY_S
 
     def _idle(self, state: ClusterState, still_s: float) -> dict[int, Event]:
-        """The refusals after *still_s* of Jobs that ask for the same pod next time: no index waits out a back-off."""
+        """Return the last FailedCreate Event of each Job that was rejected after *still_s* and will retry the same pod.
+
+        A Job with an index still in back-off is excluded.
+        """
         return {
-            job: refusal
-            for job, refusal in self.queue.refused.items()
-            if refusal.time_s > still_s
+            job: event
+            for job, event in self.queue.refused.items()
+            if event.time_s > still_s
             and all(self._allowed_s(state, job, i, still_s) < still_s for i in self.statuses[job].awaiting_successor)
         }
 
     def work(self, state: ClusterState, now: float, changed: Sequence[int] = ()) -> bool:
-        """Sync the Jobs that have *changed* in their order, then those whose time has come in an order by chance."""
+        """Sync the *changed* Jobs in order, then the due Jobs in random order. Return True if any Job was processed."""
         jobs = dict.fromkeys([*changed, *sorted(self.queue.take(now), key=state.owner_draw_key.__getitem__)])
         for job in jobs:
             if now < (first_s := self._first_sync_s(state, job)) - TOLERANCE_S:
@@ -108,11 +113,14 @@ class Job:
         return bool(jobs)
 
     def fires_s(self, state: ClusterState) -> float:
-        """When the next ``activeDeadlineSeconds`` pass."""
+        """Return when the next ``activeDeadlineSeconds`` expires, or inf."""
         return min(self._deadlines_s(state).values(), default=math.inf)
 
     def fire(self, state: ClusterState, now: float) -> bool:
-        """Fail the Jobs whose deadline has passed, by their pods as last seen; the rest waits for news of these."""
+        """Fail the Jobs whose deadline has expired, using the last known state of their pods.
+
+        Return True if there were any.
+        """
         late = [job for job, time_s in self._deadlines_s(state).items() if time_s <= now + TOLERANCE_S]
         for job in late:
             pods = [pod for pod in self.statuses[job].pods if state.pod_exists[pod] and is_active(state, pod)]
@@ -122,12 +130,15 @@ class Job:
         return bool(late)
 
     def _deadlines_s(self, state: ClusterState) -> dict[int, float]:
-        """The deadline of each Job that waits in the queue and may still go on."""
+        """Return the deadline of each queued Job whose outcome is still undecided."""
         jobs = (job for job in self.queue.due_s if job in self.statuses and not state.owners[job].deleted)
         return {job: self._deadline_s(state.owners[job].workload, job) for job in jobs if not self.statuses[job].end}
 
     def _first_sync_s(self, state: ClusterState, job: int) -> float:
-        """When the writes of a burst are through: all CronJobs start together, and a restart syncs all Jobs."""
+        """Return the earliest time at which *job* can sync after a burst of writes.
+
+        Bursts occur because CronJobs start together and because a controller restart syncs all Jobs.
+        """
         owner = state.owners[job]
         began_s = max(self._restarted_s, -math.inf if owner.parent == NO_OWNER else owner.created_s)
         return began_s + FIRST_WRITES * self._burst_write_s
@@ -145,20 +156,20 @@ class Job:
     def _sync(self, state: ClusterState, job: int, now: float) -> None:
         status = self.statuses.setdefault(job, JobStatus())
         pods = self.informer.pods_of(job)
-        if state.owners[job].deleted:  # the garbage collector's part
+        if state.owners[job].deleted:  # The garbage collector does this in a real cluster.
             self.queue.forget(job)
             self._delete(state, [pod for pod in pods if not state.pod_terminating[pod]], now)
         elif status.ended_s is not None:
             self._expire(state, job, status.ended_s, now)
         else:
             self._go_on(state, job, status, pods, now)
-        for pod in pods:  # those that only their finalizer has kept
+        for pod in pods:  # Remove pods that only their finalizer was keeping.
             is_due = state.pod_exists[pod] and state.details.pod_released[pod]
             if is_due and not has_finalizer(state, pod):
                 state.delete(pod)
 
     def _go_on(self, state: ClusterState, job: int, status: JobStatus, pods: list[int], now: float) -> None:
-        """One sync of a Job without a final condition (syncJob)."""
+        """Sync a Job that has not yet completed or failed (syncJob)."""
         workload = state.owners[job].workload
         if status.end is None:
             if status.started_s is None and not workload.suspend:
@@ -180,10 +191,10 @@ class Job:
             self.queue.write(job, _counts(state, status, self.informer.pods_of(job)), now)
 
     def _may_be_refused(self, state: ClusterState, workload: Workload, status: JobStatus, pods: list[int]) -> bool:
-        """Whether the API server refuses the count of a failed pod if a back-off follows, so that the pod stays.
+        """Return True if the API server would reject a status update that counts a failed pod before a back-off.
 
-        Some versions write that no pod is active during a back-off, which is invalid beside a ready one
-        (kubernetes#139428).
+        Some versions report 0 active pods during a back-off, which is invalid while a pod is Ready (kubernetes#139428).
+        The failed pod then stays.
         """
         return (
             self.control_plane.job_backoff_keeps_pods
@@ -192,7 +203,7 @@ class Job:
         )
 
     def _second_s(self, time_s: float) -> float:
-        """*time_s* as the API stores it: in whole seconds since 1970."""
+        """Round a simulation time down to a whole Unix second, as API timestamps are."""
         fraction_s = self.began_unix_s % 1
         return math.floor(fraction_s + time_s + TOLERANCE_S) - fraction_s if math.isfinite(time_s) else time_s
 
@@ -200,24 +211,24 @@ class Job:
         controller = state.owners[job]
         state.emit(Event(now, "Job", controller.key, reason, message, related=related))
 
-    # ---- its end ------------------------------------------------------------------------------------------------
+    # ---- completion and failure ---------------------------------------------------------------------------------
 
     def _is_late(self, workload: Workload, job: int, now: float) -> bool:
-        """Whether ``activeDeadlineSeconds`` have passed; else the Job is synced when they will have."""
+        """Return True if ``activeDeadlineSeconds`` has expired. Otherwise queue a sync for when it will."""
         deadline_s = self._deadline_s(workload, job)
         if now + TOLERANCE_S < deadline_s < math.inf:
             self.queue.add(job, deadline_s)
         return deadline_s <= now + TOLERANCE_S
 
     def _deadline_s(self, workload: Workload, job: int) -> float:
-        """When ``activeDeadlineSeconds`` pass; inf while they do not count."""
+        """Return when ``activeDeadlineSeconds`` expires, or inf if it is unset or the Job is not running."""
         status = self.statuses[job]
         if workload.active_deadline_s is None or status.started_s is None or workload.suspend or status.suspended:
             return math.inf
         return status.started_s + workload.active_deadline_s
 
     def _decide(self, state: ClusterState, job: int, end: JobEnd, now: float) -> None:
-        """Give *job* the condition that comes before the final one."""
+        """Set the Job's interim condition, FailureTarget or SuccessCriteriaMet."""
         self.statuses[job].end = end
         if self.control_plane.job_end_waits_for_pods:
             self._tell(
@@ -225,9 +236,9 @@ class Job:
             )
 
     def _end(self, state: ClusterState, job: int, status: JobStatus, pods: list[int], now: float) -> None:
-        """Delete the pods that still run; the final condition comes when none is terminating (enactJobFinished).
+        """Delete the Job's remaining pods, and set Complete or Failed once none is terminating (enactJobFinished).
 
-        So a pod on a lost node keeps its Job from ending.
+        A pod on a failed node can therefore keep its Job from finishing.
         """
         assert status.end is not None
         count_the_rest(status)
@@ -242,7 +253,7 @@ class Job:
         state.revise(job)
 
     def _expire(self, state: ClusterState, job: int, ended_s: float, now: float) -> None:
-        """Delete a Job when ``ttlSecondsAfterFinished`` have passed (pkg/controller/ttlafterfinished)."""
+        """Delete a finished Job once ``ttlSecondsAfterFinished`` has passed (pkg/controller/ttlafterfinished)."""
         ttl_s = state.owners[job].workload.ttl_s
         if ttl_s is None:
             return
@@ -252,12 +263,14 @@ class Job:
         else:
             state.disown(job)
 
-    # ---- its pods -----------------------------------------------------------------------------------------------
+    # ---- pod management -----------------------------------------------------------------------------------------
 
     def _manage(self, state: ClusterState, job: int, status: JobStatus, pods: list[int], now: float) -> bool:
-        """Create or delete pods until as many are active as desired; returns whether a back-off holds that up.
+        """Create or delete pods to reach the desired active count (manageJob).
 
-        Those that are too many are deleted without being counted (manageJob).
+        Return True if a back-off delays creation.
+
+        Excess pods are deleted without counting as failures.
         """
         workload = state.owners[job].workload
         active = [pod for pod in pods if is_active(state, pod)]
@@ -280,9 +293,10 @@ class Job:
         return waits
 
     def _advance(self, state: ClusterState, pod: int) -> Advance:
-        """How far *pod* has come, to sort by (ActivePods.Less in kubernetes pkg/controller/controller_utils.go).
+        """Return a sort key that puts the least advanced pod first.
 
-        Times count in whole seconds; among equals the order of the cache decides, which is chance.
+        This follows ActivePods.Less in kubernetes pkg/controller/controller_utils.go. Times are compared in whole
+        seconds. Kubernetes breaks ties by the arbitrary order of its cache.
         """
         ready = bool(state.pod_ready[pod])
         stages = (
@@ -296,19 +310,18 @@ class Job:
         return stages, self._new_uid(pod), -pod
 
     def _follow_suspension(self, state: ClusterState, job: int, status: JobStatus, now: float) -> None:
-        """Set the condition Suspended; the deadline of a Job that is resumed counts anew."""
+        """Update the Suspended condition. Resuming a Job restarts its deadline."""
         workload = state.owners[job].workload
         if workload.suspend == status.suspended:
             return
         status.suspended = workload.suspend
         status.started_s = None if workload.suspend else self._second_s(now)
-        self._tell(
-            state, job, *(("Suspended", "Job suspended") if workload.suspend else ("Resumed", "Job resumed")), now
-        )
+        reason, message = ("Suspended", "Job suspended") if workload.suspend else ("Resumed", "Job resumed")
+        self._tell(state, job, reason, message, now)
         self.queue.add(job, now + BATCH_PERIOD_S)
 
     def _without_back_off(self, state: ClusterState, job: int, indexes: list[int], now: float) -> list[int]:
-        """Those of *indexes* that may have a pod now; if none may, the Job is synced when the first one may."""
+        """Return the *indexes* that are not in back-off. If all are, queue a sync for when the first one expires."""
         allowed_s = [self._allowed_s(state, job, index, now) for index in indexes]
         allowed = [index for index, time_s in zip(indexes, allowed_s, strict=True) if time_s <= now + TOLERANCE_S]
         if indexes and not allowed:
@@ -316,7 +329,10 @@ class Job:
         return allowed
 
     def _allowed_s(self, state: ClusterState, job: int, index: int, now: float) -> float:
-        """When the back-off ends, of the Job or with ``backoffLimitPerIndex`` of *index*; it doubles each time."""
+        """Return when the Job's exponential back-off ends, or that of *index* with ``backoffLimitPerIndex``.
+
+        Return -inf if there is no back-off.
+        """
         status = self.statuses[job]
         failures, failed_s = status.failures, status.last_failure_s
         if state.owners[job].workload.job_rules.backoff_limit_per_index is not None:
@@ -326,11 +342,11 @@ class Job:
             failed_s = finished_s(state, status.awaiting_successor[index], status.index_failure_s[index], now)
         if failures == 0 or math.isinf(failed_s):
             return -math.inf
-        pause_s = self.control_plane.job_backoff_s * 2.0 ** min(failures - 1, 60)
-        return self._second_s(failed_s) + min(self.control_plane.job_backoff_cap_s, pause_s)
+        backoff_s = self.control_plane.job_backoff_s * 2.0 ** min(failures - 1, 60)
+        return self._second_s(failed_s) + min(self.control_plane.job_backoff_cap_s, backoff_s)
 
     def _create(self, state: ClusterState, job: int, indexes: list[int], now: float) -> None:
-        """Create a pod for each of *indexes*, until one is refused."""
+        """Create a pod for each of *indexes*, stopping at the first rejection."""
         for index in indexes:
             pod = create(state, _new_pod(state, job, index), self.admission, now)
             if pod is None:
@@ -347,9 +363,9 @@ class Job:
 
 @dataclass(frozen=True, slots=True)
 class DueSyncs:
-    """The syncs of *controller* that are due, to act before the kubelets: their reports of that instant are on the way.
+    """Runs the Job controller's due syncs before the kubelets, whose reports of the same instant are still in flight.
 
-    That decides how a pod is counted which stops within exactly one batch period.
+    The order decides how a pod is counted if it stops after exactly one batch period.
     """
 
     controller: Job
@@ -362,7 +378,7 @@ class DueSyncs:
 
 
 def missing_job_pods(state: ClusterState, owner: int, pods: Sequence[int]) -> Iterator[NewPod]:
-    """The pods that a Job with *pods*, of which none has failed, lacks."""
+    """Yield the pods that a Job with existing *pods* should create, assuming that none has failed."""
     workload, active = state.owners[owner].workload, [pod for pod in pods if is_active(state, pod)]
     succeeded = [pod for pod in pods if state.pod_phase[pod] == PHASE_SUCCEEDED]
     status = JobStatus(completed_indexes={int(state.pod_ordinal[pod]) for pod in succeeded})
@@ -372,13 +388,13 @@ def missing_job_pods(state: ClusterState, owner: int, pods: Sequence[int]) -> It
 
 
 def _new_pod(state: ClusterState, job: int, index: int) -> NewPod:
-    """The next pod of *job*; that of an Indexed Job has its completion *index* as ordinal and in its name."""
+    """Build the next pod of *job*. For an Indexed Job, the completion *index* is its ordinal and part of its name."""
     pod = new_replica(state, job)
     return pod if index == NO_INDEX else replace(pod, name=next_pod_name(state, job, index=index), ordinal=index)
 
 
 def _desired_pods(workload: Workload, active: int, succeeded: int) -> int:
-    """How many active pods a Job is to have; without ``completions`` no new one after the first success."""
+    """Return the desired number of active pods. Without ``completions``, no pod is added after the first success."""
     if workload.completions is None:
         return active if succeeded else workload.parallelism
     return max(0, min(workload.parallelism, workload.completions - succeeded))
@@ -387,7 +403,10 @@ def _desired_pods(workload: Workload, active: int, succeeded: int) -> int:
 def _missing_indexes(
     state: ClusterState, workload: Workload, status: JobStatus, *, present: Sequence[int], desired: int
 ) -> list[int]:
-    """The completion index of each pod that is missing beside those *present*, lowest first (firstPendingIndexes)."""
+    """Return the completion index of each pod to create, lowest first, or NO_INDEX if the Job is not Indexed.
+
+    See firstPendingIndexes.
+    """
     missing = max(0, desired - len(present))
     if not workload.job_rules.indexed:
         return [NO_INDEX] * missing
@@ -399,7 +418,10 @@ def _missing_indexes(
 def _surplus(
     state: ClusterState, workload: Workload, active: Sequence[int], desired: int, *, key: Callable[[int], Advance]
 ) -> list[int]:
-    """The *active* pods to delete: those beyond the last index, then the least by *key* (activePodsForRemoval)."""
+    """Return the *active* pods to delete (activePodsForRemoval).
+
+    Pods beyond the last completion index come first, followed by the excess pods with the lowest *key*.
+    """
     last = (workload.completions or 0) - 1 if workload.job_rules.indexed else math.inf
     beyond = [pod for pod in active if state.pod_ordinal[pod] > last]
     others = [pod for pod in active if pod not in beyond]
@@ -407,7 +429,7 @@ def _surplus(
 
 
 def _release_replaced(state: ClusterState, status: JobStatus, active: Sequence[int]) -> None:
-    """Release failed pods whose index has another pod or is done (getPodsWithDelayedDeletionPerIndex)."""
+    """Release the failed pods whose index is running again or is done (getPodsWithDelayedDeletionPerIndex)."""
     running = {int(state.pod_ordinal[pod]) for pod in active} if status.awaiting_successor else set()
     for index in list(status.awaiting_successor):
         if index in running or index in status.completed_indexes or index in status.failed_indexes:
@@ -415,13 +437,13 @@ def _release_replaced(state: ClusterState, status: JobStatus, active: Sequence[i
 
 
 def _is_complete(state: ClusterState, workload: Workload, status: JobStatus, pods: Sequence[int]) -> bool:
-    """Whether enough pods have succeeded, and none is active."""
+    """Return True if enough pods have succeeded and none is active."""
     desired = 1 if workload.completions is None else workload.completions
     return status.succeeded >= desired and not any(is_active(state, pod) for pod in pods)
 
 
 def _counts(state: ClusterState, status: JobStatus, pods: Sequence[int]) -> tuple[int, ...]:
-    """Active, ready, terminating, succeeded and failed pods, as the status of a Job has them."""
+    """Return the Job's counts of active, ready, terminating, succeeded and failed pods."""
     active = [pod for pod in pods if is_active(state, pod)]
     running = sum(bool(state.pod_phase[pod] <= PHASE_RUNNING) for pod in pods)
     ready = sum(bool(state.pod_ready[pod]) for pod in active)

@@ -1,7 +1,7 @@
-"""How the pods of a Job that have ended are counted, and the end of the Job that follows from the counts.
+"""Count a Job's finished pods, and decide from the counts whether it has succeeded or failed.
 
-Source: syncJob in kubernetes pkg/controller/job/job_controller.go, with backoff_utils.go, indexed_job_utils.go and
-pod_failure_policy.go beside it.
+Source: syncJob in kubernetes pkg/controller/job/job_controller.go, and backoff_utils.go, indexed_job_utils.go and
+pod_failure_policy.go in the same package.
 """
 
 import math
@@ -12,7 +12,7 @@ from gxsim.kube.state.workloads import JobStatus
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import COUNT, FAIL_INDEX, FAIL_JOB, IGNORE, FailureRule, JobEnd
 
-ONLY_FAILED = "Failed"  # the podReplacementPolicy that waits for the end of a pod that is being deleted
+ONLY_FAILED = "Failed"  # The podReplacementPolicy that waits for a terminating pod to finish.
 
 COMPLETIONS_REACHED = JobEnd(True, "CompletionsReached", "Reached expected number of succeeded pods")
 BACKOFF_LIMIT = JobEnd(False, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
@@ -24,9 +24,9 @@ MAX_FAILED_INDEXES = JobEnd(
 
 
 def note_pod(state: ClusterState, status: JobStatus, pod: int, now: float) -> None:
-    """Follow *pod* until it is counted, and note since when its Ready condition is False.
+    """Track an uncounted *pod*, and record when its Ready condition became False.
 
-    A pod that no kubelet has seen has no such condition.
+    A pod that no kubelet has seen has no Ready condition.
     """
     if pod in status.counted or pod in status.awaiting_successor.values():
         return
@@ -39,7 +39,7 @@ def note_pod(state: ClusterState, status: JobStatus, pod: int, now: float) -> No
 
 
 def count_pods(state: ClusterState, workload: Workload, status: JobStatus, now: float) -> JobEnd | None:
-    """Count each pod that has ended, once and in the order of the ends; returns the end that a FailJob rule gives."""
+    """Count each newly finished pod, in order of finish time. Return the Job's failure if a FailJob rule matches."""
     ended = [pod for pod in status.pods if state.pod_phase[pod] == PHASE_SUCCEEDED or is_failed(state, workload, pod)]
     ends_s = {pod: finished_s(state, pod, status.pods[pod], now) for pod in ended}
     end = None
@@ -57,9 +57,10 @@ def count_pods(state: ClusterState, workload: Workload, status: JobStatus, now: 
 
 
 def finished_s(state: ClusterState, pod: int, not_ready_s: float, now: float) -> float:
-    """When *pod* ended for the back-off: with its containers, else when it ceased to be Ready, else at its deletion.
+    """Return the pod's finish time for computing the back-off (getFinishedTime).
 
-    So a pod that is evicted from a lost node has waited for its back-off already (getFinishedTime).
+    It is when its containers exited, else when it became not Ready, else when it was deleted. A pod evicted from a
+    failed node has therefore already served its back-off.
     """
     times_s = (float(state.details.pod_finished_s[pod]), not_ready_s, float(state.pod_deleted_s[pod]), now)
     return next(time_s for time_s in times_s if math.isfinite(time_s))
@@ -68,7 +69,10 @@ def finished_s(state: ClusterState, pod: int, not_ready_s: float, now: float) ->
 def end_by_counts(
     state: ClusterState, workload: Workload, status: JobStatus, pods: Sequence[int], *, is_late: bool
 ) -> JobEnd | None:
-    """The end that limits and successPolicy give a Job with *pods*; *is_late* says that its deadline has passed."""
+    """Return the outcome that the Job's limits and successPolicy imply, or None.
+
+    *is_late* means that its deadline expired.
+    """
     rules = workload.job_rules
     if status.failed > workload.backoff_limit or _restarts(state, workload, pods) >= max(1, workload.backoff_limit):
         return BACKOFF_LIMIT
@@ -83,7 +87,7 @@ def end_by_counts(
 
 
 def count_the_rest(status: JobStatus) -> None:
-    """Once the end of a Job is decided no pod keeps its finalizer; those of a Job that fails have failed."""
+    """Remove the finalizers of all remaining pods of a decided Job, counting them as failed if the Job failed."""
     assert status.end is not None
     status.failed += 0 if status.end.succeeded else len(status.pods)
     status.counted.update(status.pods, status.awaiting_successor.values())
@@ -92,19 +96,19 @@ def count_the_rest(status: JobStatus) -> None:
 
 
 def replaces_only_failed(workload: Workload) -> bool:
-    """Whether a pod that is being deleted is neither counted nor replaced before its end (onlyReplaceFailedPods)."""
+    """Return True if a terminating pod is neither counted nor replaced until it finishes (onlyReplaceFailedPods)."""
     return workload.pod_replacement_policy == ONLY_FAILED or bool(workload.job_rules.failure_rules)
 
 
 def is_failed(state: ClusterState, workload: Workload, pod: int) -> bool:
-    """Whether *pod* counts as failed, which one that is being deleted may do before its end (isPodFailed)."""
+    """Return True if *pod* counts as failed, which may include a pod that is still terminating (isPodFailed)."""
     if state.pod_phase[pod] == PHASE_FAILED or not state.pod_exists[pod]:
         return True
     return bool(state.pod_terminating[pod]) and not replaces_only_failed(workload)
 
 
 def _restarts(state: ClusterState, workload: Workload, pods: Sequence[int]) -> int:
-    """The restarts of containers that count against ``backoffLimit`` (pastBackoffLimitOnFailure)."""
+    """Count the container restarts that apply to ``backoffLimit`` (pastBackoffLimitOnFailure)."""
     if workload.template.restart_policy == "Never":
         return 0
     return sum(int(state.pod_restarts[pod]) for pod in pods if state.pod_phase[pod] <= PHASE_RUNNING)
@@ -122,7 +126,10 @@ def _count_success(state: ClusterState, workload: Workload, status: JobStatus, p
 
 
 def _count_failure(state: ClusterState, workload: Workload, status: JobStatus, pod: int) -> JobEnd | None:
-    """Count the failed *pod* as the first matching rule says; returns the end of the Job that the rule gives."""
+    """Count the failed *pod* according to the first matching podFailurePolicy rule.
+
+    Return the Job's failure for FailJob.
+    """
     rules, index = workload.job_rules, int(state.pod_ordinal[pod])
     matching = ((number, rule) for number, rule in enumerate(rules.failure_rules) if _matches(state, rule, pod))
     number, rule = next(matching, (-1, FailureRule(action=COUNT)))
@@ -142,7 +149,10 @@ def _count_failure(state: ClusterState, workload: Workload, status: JobStatus, p
 
 
 def _count_of_index(status: JobStatus, pod: int, *, index: int, action: str, limit: int) -> None:
-    """The *index* of the failed *pod* fails (isIndexFailed), or the pod keeps its finalizer until it is replaced."""
+    """Count a failure against *index*.
+
+    Either the index fails (isIndexFailed) or *pod* keeps its finalizer until replaced.
+    """
     counted, ignored = status.index_failures.get(index, (0, 0))
     status.index_failures[index] = counted + (action != IGNORE), ignored + (action == IGNORE)
     if action == FAIL_INDEX or (action != IGNORE and counted >= limit):
@@ -155,11 +165,11 @@ def _count_of_index(status: JobStatus, pod: int, *, index: int, action: str, lim
 
 
 def _matches(state: ClusterState, rule: FailureRule, pod: int) -> bool:
-    """Whether *rule* is about the failed *pod*, whose containers all end with the same code (matchPodFailurePolicy)."""
+    """Return True if *rule* matches the failed *pod*, whose containers share an exit code (matchPodFailurePolicy)."""
     if not rule.operator:
         return rule.on_disruption and bool(state.details.pod_disrupted[pod])
     code, containers = int(state.details.pod_exit_code[pod]), state.templates[state.pod_template[pod]].containers
     if math.isnan(state.details.pod_finished_s[pod]) or code == 0:
         return False
-    is_meant = not rule.container or any(container.name == rule.container for container in containers)
-    return is_meant and (code in rule.exit_codes) == (rule.operator == "In")
+    container_matches = not rule.container or any(container.name == rule.container for container in containers)
+    return container_matches and (code in rule.exit_codes) == (rule.operator == "In")

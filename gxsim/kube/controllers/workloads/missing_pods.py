@@ -1,4 +1,4 @@
-"""The pods that an owner lacks, as its controller makes them."""
+"""Build the pods that a controller would create next, for any workload kind."""
 
 from collections.abc import Callable, Iterator, Sequence
 
@@ -18,16 +18,20 @@ MISSING: dict[str, Callable[[ClusterState, int, Sequence[int]], Iterator[NewPod]
 
 
 def missing_pods(state: ClusterState, owner: int, pods: Sequence[int] = ()) -> Iterator[NewPod]:
-    """What *owner*, which has *pods*, creates next; none for a Deployment or CronJob, which creates owners.
+    """Yield the pods that *owner* would create, given its existing *pods*.
 
-    Each pod has to be created before the next one is taken: its name depends on those before.
+    Deployments and CronJobs yield nothing because they create other owners. Create each pod before taking the next,
+    since its name depends on the earlier ones.
     """
     missing = MISSING.get(state.owners[owner].kind)
     return missing(state, owner, pods) if missing else iter(())
 
 
 def next_pod(state: ClusterState, owner: int, ordinal: int = -1, pods: Sequence[int] = ()) -> NewPod:
-    """What *owner*, which has *pods*, creates for *ordinal*, whether it lacks such a pod or not."""
+    """Build the pod that *owner* would create for *ordinal*, whether or not it is missing.
+
+    *pods* are its existing pods.
+    """
     kind = state.owners[owner].kind
     if kind == "StatefulSet":
         return new_ordinal(state, owner, ordinal, pods)

@@ -1,4 +1,4 @@
-"""ReplicaSet: as many active pods as desired, created in doubling batches (pkg/controller/replicaset)."""
+"""The ReplicaSet controller, and pod helpers shared with the other workload controllers (pkg/controller/replicaset)."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -18,7 +18,7 @@ from gxsim.model.k8s.pod import PodTemplate
 
 
 class ReplicaSet:
-    """Keeps the number of active pods (not over, not terminating) at ``replicas``."""
+    """Keeps the number of active pods, which are neither finished nor terminating, at ``replicas``."""
 
     def __init__(
         self,
@@ -28,7 +28,10 @@ class ReplicaSet:
         admission: Admission,
         new_uid: Callable[[int], str] | None = None,
     ):
-        """*new_uid* draws the UID of a pod, of which the lowest of equal victims goes first; None: the youngest."""
+        """Create the controller.
+
+        Among equal victims, the pod with the lowest *new_uid* is deleted first, or the youngest by default.
+        """
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.new_uid = new_uid or (lambda pod: "")
         self.queue = WorkQueue("ReplicaSet", control_plane)
@@ -54,9 +57,10 @@ class ReplicaSet:
         return missing < 0
 
     def _create(self, state: ClusterState, owner: int, missing: int, now: float, status: tuple[int, int]) -> bool:
-        """Batches of 1, 2, 4, …; the first batch with a refusal is the last.
+        """Create *missing* pods in slow-start batches of 1, 2, 4 and so on, stopping after a batch with a rejection.
 
-        A failed sync that found another *status* writes it, and what is written brings the ReplicaSet back at once.
+        *status* is the current (replicas, ready replicas). A failed sync writes it if it changed, which triggers
+        another sync immediately.
         """
         created, batch = 0, self.control_plane.slow_start_batch
         while created < missing:
@@ -76,14 +80,14 @@ class ReplicaSet:
         return True
 
     def _victims(self, state: ClusterState, owner: int, active: list[int], now: float) -> list[int]:
-        """Active pods, first victim first."""
+        """Sort the *active* pods in deletion order."""
         related = [pod for pod in self._related(state, owner) if is_active(state, pod)]
         return deletion_order(state, active, related, now, self.new_uid)
 
     def _related(self, state: ClusterState, owner: int) -> Iterator[int]:
-        """Pods of all ReplicaSets of its controller: new pods count beside old ones.
+        """Yield the active pods of all ReplicaSets that have the same controller as *owner*.
 
-        A ReplicaSet without a controller has none, not even its own (getIndirectlyRelatedPods).
+        A ReplicaSet without a controller has no related pods, not even its own (getIndirectlyRelatedPods).
         """
         parent = state.owners[owner].parent
         if parent == NO_OWNER and state.owners[owner].workload.owner is None:
@@ -93,44 +97,44 @@ class ReplicaSet:
 
 
 def is_active(state: ClusterState, pod: int) -> bool:
-    """Whether the pod is neither over nor being deleted."""
+    """Return True if the pod is neither finished nor terminating."""
     return bool(state.pod_phase[pod] <= PHASE_RUNNING and not state.pod_terminating[pod])
 
 
 def is_available(state: ClusterState, pod: int, now: float, min_ready_s: float) -> bool:
-    """Whether the pod has been Ready for at least *min_ready_s* (IsPodAvailable in pkg/api/v1/pod/util.go)."""
+    """Return True if the pod has been Ready for at least *min_ready_s* (IsPodAvailable in pkg/api/v1/pod/util.go)."""
     return bool(state.pod_ready[pod]) and (not min_ready_s or now >= available_s(state, pod, min_ready_s) - TOLERANCE_S)
 
 
 def available_s(state: ClusterState, pod: int, min_ready_s: float) -> float:
-    """When the ready *pod* is available: *min_ready_s* count from the whole second that its condition has.
+    """Return when a Ready *pod* becomes available: *min_ready_s* after the whole-second timestamp of its condition.
 
-    Its ReplicaSet or StatefulSet is synced then (FindMinNextPodAvailabilityCheck in kubernetes pkg/controller/
-    controller_utils.go); releases without that function take up to a second longer.
+    Its ReplicaSet or StatefulSet syncs at that time (FindMinNextPodAvailabilityCheck in kubernetes
+    pkg/controller/controller_utils.go). Releases without that function take up to a second longer.
     """
     return stored_s(state, float(state.pod_ready_since_s[pod])) + min_ready_s
 
 
 def missing_replicas(state: ClusterState, owner: int, pods: Sequence[int]) -> Iterator[NewPod]:
-    """The pods that a ReplicaSet with *pods* lacks."""
+    """Yield the pods that a ReplicaSet with existing *pods* should create."""
     for _ in range(state.owners[owner].replicas - sum(is_active(state, pod) for pod in pods)):
         yield new_replica(state, owner)
 
 
 def new_replica(state: ClusterState, owner: int) -> NewPod:
-    """The next pod of a ReplicaSet."""
+    """Build the next pod of a ReplicaSet or Job."""
     return NewPod(owner=owner, name=next_pod_name(state, owner), template=_next_template(state, owner))
 
 
 def _next_template(state: ClusterState, owner: int) -> PodTemplate:
-    """The template of the next pod of *owner*, with the labels of a role that a pod had which is gone.
+    """Return the template for the next pod of *owner*, with the role labels of a lost pod if one is missing.
 
-    They are not the controller's: what set them, such as the election of a leader, does so again.
+    The controller does not set role labels. Whatever set them, such as a leader election, is assumed to set them again.
     """
     controller = state.owners[owner]
     if controller.role_templates:
-        is_own = state.pod_active & (state.pod_owner == owner)
-        indices, counts = np.unique(state.pod_template[is_own], return_counts=True)
+        is_owned = state.pod_active & (state.pod_owner == owner)
+        indices, counts = np.unique(state.pod_template[is_owned], return_counts=True)
         counted = [(state.templates[i].labels, n) for i, n in zip(indices.tolist(), counts.tolist(), strict=True)]
         for template, pods in controller.role_templates.items():
             if sum(count for labels, count in counted if labels == template.labels) < pods:
@@ -139,19 +143,19 @@ def _next_template(state: ClusterState, owner: int) -> PodTemplate:
 
 
 def next_pod_name(state: ClusterState, owner: int, node: int = -1, *, index: int = -1) -> str:
-    """The generated name of the next pod of *owner*, for *node* if it is a DaemonSet; it depends on nothing else.
+    """Generate a deterministic name for the next pod of *owner*.
 
-    A pod of an Indexed Job has its completion *index* in its name.
-    No pod of the input has it: an earlier run, such as the rollout of a manifest, may have made some of those.
+    *node* is the node row for a DaemonSet, and *index* is the completion index for an Indexed Job. Names in the input
+    are avoided, because an earlier run such as a manifest rollout may have generated some of them.
     """
     controller = state.owners[owner]
-    place = state.nodes[node].name if node >= 0 else ""
-    taken_s = state.cluster.taken_unix_s or 0  # pods of a snapshot that gxsim wrote keep their names
-    key = f"{controller.namespace}/{controller.kind}/{controller.name}/{place}/{taken_s}"
-    prefix, made = controller.name, state.pods_made(owner, max(node, index))
+    node_name = state.nodes[node].name if node >= 0 else ""
+    taken_s = state.cluster.taken_unix_s or 0  # Avoids the pod names in a snapshot that gxsim wrote.
+    key = f"{controller.namespace}/{controller.kind}/{controller.name}/{node_name}/{taken_s}"
+    prefix, created = controller.name, state.pods_made(owner, max(node, index))
     if index >= 0:
         prefix, key = f"{prefix}-{index}", f"{key}/{index}"
-    while (controller.namespace, name := f"{prefix}-{suffix(key, made)}") in state.names_of_input:
+    while (controller.namespace, name := f"{prefix}-{suffix(key, created)}") in state.names_of_input:
         key += "/"
     return name
 
@@ -159,7 +163,7 @@ def next_pod_name(state: ClusterState, owner: int, node: int = -1, *, index: int
 def replica_set_of(
     state: ClusterState, deployment: int, template: PodTemplate, now: float, *, replicas: int = 0, hashed: str = ""
 ) -> Owner:
-    """A new ReplicaSet for *template*; its pods carry the template's hash, which is *hashed* if that is known."""
+    """Build a ReplicaSet of *deployment* for *template*. *hashed* overrides its ``pod-template-hash``."""
     controller = state.owners[deployment]
     hashed = hashed or (revision_name(controller) if template is controller.template else template_hash(template))
     return replace(

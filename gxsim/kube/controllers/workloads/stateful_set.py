@@ -1,4 +1,4 @@
-"""StatefulSet: pods with a name and volumes of their own, one after another (pkg/controller/statefulset)."""
+"""The StatefulSet controller, which manages pods with stable names and PVCs (pkg/controller/statefulset)."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,7 +23,7 @@ ORDINAL_LABELS = POD_NAME_LABEL, POD_INDEX_LABEL = "statefulset.kubernetes.io/po
 
 
 class StatefulSet:
-    """OrderedReady waits for each ordinal, Parallel only for rolling updates."""
+    """With OrderedReady, waits for each ordinal in turn. With Parallel, waits only during rolling updates."""
 
     def __init__(self, control_plane: ControlPlane, *, informer: Informer, admission: Admission):
         self.informer, self.admission = informer, admission
@@ -60,12 +60,12 @@ class StatefulSet:
                     return changed
         surplus = sorted(set(pods) - set(desired), reverse=True)
         changed |= self._scale_down(state, owner, [pods[ordinal] for ordinal in surplus], now, ordered=ordered)
-        if changed or (surplus and ordered):  # with Parallel no pod that terminates holds it up (processCondemned)
+        if changed or (surplus and ordered):  # With Parallel, terminating pods do not block updates (processCondemned).
             return changed
         return self._update(state, owner, pods, now, waiting=waiting)
 
     def _healthy(self, state: ClusterState, owner: int, pod: int, now: float) -> bool:
-        """Running, Ready for long enough, and not being deleted."""
+        """Return True if *pod* is available and not terminating. If it is only within minReadySeconds, queue a sync."""
         min_ready_s = state.owners[owner].workload.min_ready_s
         if state.pod_terminating[pod] or not state.pod_ready[pod]:
             return False
@@ -83,7 +83,7 @@ class StatefulSet:
         return True
 
     def _delete_claims(self, state: ClusterState, owner: int, pods: Mapping[int, int]) -> bool:
-        """With ``whenScaled: Delete``, delete the claims of surplus pods that are gone (the pods own them)."""
+        """Delete the PVCs of scaled-down pods if ``whenScaled`` is Delete. *pods* maps ordinals to rows."""
         stateful_set = state.owners[owner]
         if stateful_set.workload.claims_when_scaled != "Delete":
             return False
@@ -100,9 +100,10 @@ class StatefulSet:
         return bool(gone)
 
     def _scale_down(self, state: ClusterState, owner: int, pods: list[int], now: float, *, ordered: bool) -> bool:
-        """Delete *pods*, which are beyond the desired number, the highest ordinal first.
+        """Delete the excess *pods*, which are sorted from the highest ordinal down.
 
-        In order, one that is not healthy goes only if all below it are (processCondemned).
+        If *ordered*, only the first is deleted, and an unhealthy one only if all the others are healthy
+        (processCondemned).
         """
         if not ordered:
             return self._delete_all(state, pods, now)
@@ -111,7 +112,7 @@ class StatefulSet:
         return not waits and self._delete_all(state, pods[:1], now)
 
     def _update(self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, waiting: bool) -> bool:
-        """Rolling update: from the highest ordinal down, one pod at a time, never past one that is not healthy."""
+        """Run one rolling update step: delete the highest old pod, unless a higher ordinal is unhealthy."""
         stateful_set = state.owners[owner]
         if stateful_set.workload.update_strategy == "OnDelete":
             return False
@@ -134,13 +135,13 @@ class StatefulSet:
         return False
 
     def _update_several(self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, first: int) -> bool:
-        """The same from the ordinal *first* up with ``maxUnavailable``; old pods that are unavailable go at once.
+        """Run one rolling update step with ``maxUnavailable``, for ordinals of at least *first*.
 
-        Source: updateStatefulSetAfterInvariantEstablished in stateful_set_control.go, and getStatefulSetMaxUnavailable
-        in stateful_set_utils.go.
+        Unavailable old pods are deleted at once. Source: updateStatefulSetAfterInvariantEstablished in
+        stateful_set_control.go, and getStatefulSetMaxUnavailable in stateful_set_utils.go.
         """
         stateful_set = state.owners[owner]
-        most = max(1, resolve(stateful_set.workload.max_unavailable, stateful_set.replicas, math.floor))
+        max_unavailable = max(1, resolve(stateful_set.workload.max_unavailable, stateful_set.replicas, math.floor))
         unavailable = {pod for pod in pods.values() if not self._healthy(state, owner, pod, now)}
         revision = revision_label(stateful_set)
         old = [
@@ -151,10 +152,10 @@ class StatefulSet:
             and state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "") != revision
         ]
         available = [pod for pod in old if pod not in unavailable]
-        going = [pod for pod in old if pod in unavailable] + available[: max(0, most - len(unavailable))]
+        to_delete = [pod for pod in old if pod in unavailable] + available[: max(0, max_unavailable - len(unavailable))]
         if not (old or unavailable or stateful_set.workload.partition):  # completeRollingUpdate
             stateful_set.current_template = None
-        return self._delete_all(state, going, now)
+        return self._delete_all(state, to_delete, now)
 
     def _delete_all(self, state: ClusterState, pods: list[int], now: float) -> bool:
         to_delete = [pod for pod in pods if not state.pod_terminating[pod]]
@@ -164,7 +165,10 @@ class StatefulSet:
 
 
 def missing_ordinals(state: ClusterState, owner: int, pods: Sequence[int]) -> Iterator[NewPod]:
-    """The pods that a StatefulSet with *pods* lacks, up to the first that has to be Ready before the next is made."""
+    """Yield the pods that a StatefulSet with existing *pods* should create.
+
+    OrderedReady stops at a pod that is not Ready.
+    """
     present = {int(state.pod_ordinal[pod]): pod for pod in pods}
     ordered = state.owners[owner].workload.pod_management_policy != "Parallel"
     for ordinal in state.owners[owner].ordinals:
@@ -175,7 +179,7 @@ def missing_ordinals(state: ClusterState, owner: int, pods: Sequence[int]) -> It
 
 
 def new_ordinal(state: ClusterState, owner: int, ordinal: int, pods: Sequence[int]) -> NewPod:
-    """The pod with this *ordinal* of a StatefulSet that has *pods*."""
+    """Build the pod with this *ordinal* for a StatefulSet that has *pods*."""
     stateful_set = state.owners[owner]
     return NewPod(
         owner=owner,
@@ -187,27 +191,25 @@ def new_ordinal(state: ClusterState, owner: int, ordinal: int, pods: Sequence[in
 
 
 def _versioned_template(state: ClusterState, stateful_set: Owner, ordinal: int, pods: Sequence[int]) -> PodTemplate:
-    """That of the current revision for the ordinals that are not updated yet (newVersionedStatefulSetPod)."""
+    """Return the old template if *ordinal* is not updated yet, else the new one (newVersionedStatefulSetPod)."""
     if stateful_set.current_template is None or stateful_set.workload.update_strategy != "RollingUpdate":
         return stateful_set.template
     partition = stateful_set.workload.partition
     not_updated = _current_replicas(state, stateful_set, pods) if partition is None else partition
-    return (
-        stateful_set.current_template
-        if ordinal < stateful_set.workload.first_ordinal + not_updated
-        else stateful_set.template
-    )
+    if ordinal < stateful_set.workload.first_ordinal + not_updated:
+        return stateful_set.current_template
+    return stateful_set.template
 
 
 def _current_replicas(state: ClusterState, stateful_set: Owner, pods: Sequence[int]) -> int:
-    """``status.currentReplicas``: pods of the current revision that are not being deleted."""
+    """Compute ``status.currentReplicas``, the number of non-terminating pods of the current revision."""
     label = revision_label(stateful_set, stateful_set.current_template)
     templates = (state.templates[state.pod_template[pod]] for pod in pods if not state.pod_terminating[pod])
     return sum(template.labels.get(REVISION_LABEL, "") == label for template in templates)
 
 
 def _ordinal_template(stateful_set: Owner, ordinal: int, template: PodTemplate) -> PodTemplate:
-    """*template* with the labels and the claims of one ordinal."""
+    """Return *template* with the labels and PVCs of one ordinal."""
     if ordinal in stateful_set.pod_templates and template is stateful_set.named_template:
         return stateful_set.pod_templates[ordinal]
     labels = {
@@ -216,7 +218,7 @@ def _ordinal_template(stateful_set: Owner, ordinal: int, template: PodTemplate) 
         POD_INDEX_LABEL: str(ordinal),
     }
     claims = _claim_names(stateful_set, ordinal)
-    # What set the labels of a role sets them again: they are not the controller's.
+    # The controller does not set role labels, but whatever did is assumed to set them again.
     return _extended(template, tuple(stateful_set.role_labels.get(ordinal, {}).items()), tuple(labels.items()), claims)
 
 
@@ -224,21 +226,24 @@ def _claim_names(stateful_set: Owner, ordinal: int) -> tuple[str, ...]:
     return tuple(f"{claim.name}-{stateful_set.name}-{ordinal}" for claim in stateful_set.workload.claim_templates)
 
 
-@lru_cache(maxsize=1 << 14)  # equal pods share one template: the scheduler and budgets look at each template once
+@lru_cache(maxsize=1 << 14)  # Equal pods share one template, which the scheduler and PDBs then evaluate only once.
 def _extended(
     template: PodTemplate,
     roles: tuple[tuple[str, str], ...],
     labels: tuple[tuple[str, str], ...],
     claims: tuple[str, ...],
 ) -> PodTemplate:
-    """*template* with more labels and claims; those of *roles* give way to its own."""
+    """Return *template* with additional labels and PVCs. Its own labels override those in *roles*."""
     return replace(
         template, labels={**dict(roles), **template.labels, **dict(labels)}, claims=(*template.claims, *claims)
     )
 
 
 def revision_label(stateful_set: Owner, template: PodTemplate | None = None) -> str:
-    """What the pods of *template*, else of the present one, carry: a snapshot's own name for it, or one like it."""
+    """Return the ``controller-revision-hash`` for pods of *template* (by default the update template).
+
+    The snapshot's value is used if it is known.
+    """
     template = template or stateful_set.template
     if template is stateful_set.named_template:
         return stateful_set.revision_name
@@ -247,7 +252,7 @@ def revision_label(stateful_set: Owner, template: PodTemplate | None = None) -> 
 
 
 def _missing_claims(state: ClusterState, stateful_set: Owner, ordinal: int) -> Iterator[Claim]:
-    """The claims of one ordinal that do not exist; they outlive the pod."""
+    """Yield the PVCs of one ordinal that do not exist yet. They outlive the pod."""
     for template, name in zip(stateful_set.workload.claim_templates, _claim_names(stateful_set, ordinal), strict=True):
         claim = claim_from(state, template, stateful_set.namespace, name)
         if claim.key not in state.storage.claims:
