@@ -1,4 +1,8 @@
-"""Placement as kube-scheduler v1.34 decides it."""
+"""A vectorized model of kube-scheduler v1.34. Start with ``framework``.
+
+``plugin`` defines the extension points, ``plugins`` holds the default plugins, ``preemption`` picks the pods to
+preempt, and ``queue`` runs the scheduler during a simulation.
+"""
 
 from gxsim.kube.scheduler.decision import Candidate, Decision, Diagnosis, Explanation, Nomination
 from gxsim.kube.scheduler.framework import Framework

@@ -1,4 +1,4 @@
-"""The plugins that a profile runs over one state, and the questions that are asked of all of them."""
+"""Instantiate the plugins of a scheduler profile and run them at each extension point."""
 
 from collections.abc import Hashable, Iterator
 from typing import Any, cast
@@ -37,15 +37,16 @@ from gxsim.model.k8s.scheduler_profile import Profile
 
 _PRUNED = Refusal.of("", UNRESOLVABLE, Constraint.NODE_AFFINITY_BY_NAME)
 
-Weighted = tuple[str, int, NDArray[np.int64] | int]  # a plugin, its weight, and (nodes,) its scores or one for all
+# (plugin name, weight, scores with shape (nodes,) or one score for all nodes)
+Weighted = tuple[str, int, NDArray[np.int64] | int]
 
 
 class ActivePlugins:
-    """The filters and scores of *profile*, by what their answers depend on."""
+    """The filter and score plugins of *profile*, grouped by what their results depend on."""
 
-    def __init__(self, nodes: NodeTable, requested_resources: RequestedResources, profile: Profile):
+    def __init__(self, nodes: NodeTable, bindings: RequestedResources, profile: Profile):
         self.nodes = nodes
-        handle = Handle(nodes, requested_resources, profile)
+        handle = Handle(nodes, bindings, profile)
         self._plugins: dict[str, Plugin] = {plugin.name: plugin(handle) for plugin in registry.PLUGINS}
         self.fit = cast(NodeResourcesFit, self._plugins[NodeResourcesFit.name])
         self.binding = cast(VolumeBinding, self._plugins[VolumeBinding.name])
@@ -69,19 +70,21 @@ class ActivePlugins:
         ]
 
     def forget(self) -> None:
-        """Drop what depends on the nodes' properties: they changed."""
+        """Drop cached data that depends on node properties, because the nodes changed."""
         for plugin in self._plugins.values():
             plugin.forget()
 
-    # ---- what is worked out once -------------------------------------------------------------------------------
+    # ---- cacheable results -------------------------------------------------------------------------------------
 
     def key(self, template: PodTemplate) -> Hashable:
-        """Templates with equal keys have the same ``constraints``."""
+        """Return a cache key that is equal for templates with the same ``constraints``."""
         return tuple([plugin.key(template) for plugin in self._keyed])
 
     def constraints(self, template: PodTemplate) -> Constraints:
-        """The answers that depend on the template and the nodes' properties only."""
-        verdicts = {p.name: v for p in self._template_filters if (v := p.refuse(template)) is not None}
+        """Run the filter and score plugins that depend only on the template and on node properties."""
+        verdicts = {
+            plugin.name: result for plugin in self._template_filters if (result := plugin.refuse(template)) is not None
+        }
         mask = self.nodes.state.node_exists.copy()
         for verdict in verdicts.values():
             mask &= verdict.passes
@@ -95,9 +98,9 @@ class ActivePlugins:
             if score is None:
                 continue
             weight, normalised = self._weights[plugin.name], plugin.name in self._normalised
-            if not _differ(score[mask]):  # whichever nodes are feasible, all have this score
-                even = self._normalised[plugin.name].normalise(score, mask) if normalised else score
-                scores[plugin.name] = weight * int(even[mask].max(initial=0))
+            if not _differ(score[mask]):  # Every node that could be feasible has the same score.
+                uniform = self._normalised[plugin.name].normalise(score, mask) if normalised else score
+                scores[plugin.name] = weight * int(uniform[mask].max(initial=0))
             elif normalised:
                 unnormalised[plugin.name] = score
             else:
@@ -105,18 +108,18 @@ class ActivePlugins:
         return Constraints(verdicts=verdicts, mask=mask, names=names, scores=scores, unnormalised=unnormalised)
 
     def rejection(self, template: PodTemplate) -> Refusal | None:
-        """The first refusal of the pod as a whole."""
+        """Run the PreFilter plugins and return the first rejection, or None."""
         for plugin in self._pre_filters:
-            if (refusal := plugin.reject(template)) is not None:
-                return refusal
+            if (rejection := plugin.reject(template)) is not None:
+                return rejection
         return None
 
     def claim_verdicts(self, template: PodTemplate) -> dict[str, Verdict]:
-        """The answers that depend on the pod's claims."""
+        """Run the filters that depend on the pod's PVCs, and return their verdicts by plugin name."""
         return {p.name: v for p in self._claim_filters if (v := p.refuse(template)) is not None}
 
     def prepare(self, demand: Demand) -> None:
-        """Let the plugins that look at pods set up their part of *demand*."""
+        """Let the plugins that depend on other pods store their working data in *demand*."""
         for plugin in self._prepared.values():
             part = plugin.prepare(demand)
             if part is not None:
@@ -129,56 +132,56 @@ class ActivePlugins:
         demand.pod_scores = tuple([(p, weights[p.name]) for p in self._pod_scores if p.name in prepared])
 
     def scores_by_load(self, demand: Demand) -> bool:
-        """Whether what each node scores for itself depends on nothing but what is requested."""
+        """Return True if every per-node score for *demand* depends only on requested resources."""
         return self._not_by_load.isdisjoint(dict(demand.node_scores))
 
     # ---- filters -----------------------------------------------------------------------------------------------
 
     def verdicts(self, demand: Demand, rows: Rows, situation: Situation) -> Iterator[Verdict]:
-        """The answers for *rows* in the order the plugins run."""
+        """Yield each filter's verdict on the node *rows*, in plugin order."""
         for name in self.filters:
             if name in demand.verdicts:
                 verdict = demand.verdicts[name]
                 yield Verdict(verdict.codes[rows], verdict.refusals)
             elif name in self._pod_filters and name in demand.prepared:
-                answer = self._pod_filters[name].refuse(demand, rows, situation)
-                if answer is not None:
-                    yield answer
+                result = self._pod_filters[name].refuse(demand, rows, situation)
+                if result is not None:
+                    yield result
 
     def diagnose(self, demand: Demand, situation: Situation) -> Diagnosis:
-        """The first refusal of every node."""
+        """Run all filters on all nodes, and record the first rejection of each node."""
         codes = np.where(self.nodes.state.node_exists, 0, -1).astype(np.int64)
         if demand.rejection is not None:
             return Diagnosis(codes, (), demand.rejection)
-        refusals: list[Refusal] = []
+        rejections: list[Refusal] = []
         if demand.constraints.names is not None:
             codes[~self.nodes.named(demand.constraints.names) & (codes == 0)] = 1
-            refusals.append(_PRUNED)
+            rejections.append(_PRUNED)
         verdicts = tuple(self.verdicts(demand, ALL, situation))
         for verdict in verdicts:
             first = (codes == 0) & (verdict.codes > 0)
-            codes[first] = verdict.codes[first] + len(refusals)
-            refusals += verdict.refusals
-        return Diagnosis(codes, tuple(refusals), verdicts=verdicts)
+            codes[first] = verdict.codes[first] + len(rejections)
+            rejections += verdict.refusals
+        return Diagnosis(codes, tuple(rejections), verdicts=verdicts)
 
     def first_refusal(self, demand: Demand, node: int, situation: Situation) -> Refusal | None:
-        """Why *node* does not take the pod in *situation*; None when it does."""
+        """Return the first filter's rejection of *node* in *situation*, or None if the pod fits there."""
         for verdict in self.verdicts(demand, np.array([node]), situation):
             if verdict.codes[0]:
                 return verdict.refusals[int(verdict.codes[0]) - 1]
         return None
 
-    # ---- scores: decisions add up what explanations list ---------------------------------------------------------
+    # ---- scores ------------------------------------------------------------------------------------------------
 
     def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
-        """The scores of the plugins that compare the properties of the *feasible* nodes."""
+        """Return the node property scores that are normalized over the *feasible* nodes."""
         return [
             (name, self._weights[name], self._normalised[name].normalise(scores, feasible))
             for name, scores in demand.constraints.unnormalised.items()
         ]
 
     def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
-        """The same with the plugins that compare the pods on them."""
+        """Return all scores that depend on the *feasible* set: normalized node scores and inter-pod scores."""
         scores = self.normalised_scores(demand, feasible) if demand.constraints.unnormalised else []
         for plugin, weight in demand.pod_scores:
             score = plugin.score(demand, feasible)
@@ -187,7 +190,7 @@ class ActivePlugins:
         return scores
 
     def scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> dict[str, NDArray[np.int64]]:
-        """Plugin → (nodes,) weighted score over the *feasible* nodes; plugins that skip the pod are absent."""
+        """Return each plugin's weighted scores with shape (nodes,). Plugins that skip the pod are omitted."""
         weighted: dict[str, Any] = {
             **demand.constraints.scores,
             **{plugin.name: weight * plugin.score(demand, ALL) for plugin, weight in demand.node_scores},

@@ -1,10 +1,11 @@
-"""A run of equal pods, as a Deployment makes it, decided at once.
+"""Schedule a batch of identical pods, such as a Deployment's replicas, in one step.
 
-A *place* is a node after 0, 1, 2, … further pods of the run. One by one, the scheduler takes the best place that is
-next on any node. If the rank of each place is replaced by the lowest so far on its node, that is the falling order of
-ranks: one partial sort gives it. This holds while a pod changes the answers for its own node only, so the run is cut
-after the pod that changes a normalisation. A pod that is spread over zones changes the scores of its whole zone:
-such pods are decided one by one.
+A "slot" is a node after it has received 0, 1, 2 or more pods of the batch. Scheduling one by one always takes the best
+next slot of any node. If each slot's rank is replaced by the lowest rank so far on its node, the slots are taken in
+descending order of rank, which one partial sort finds.
+
+This holds only while each pod changes the results of its own node alone, so a batch ends after a pod that changes a
+score normalization. Pods that are spread over zones change the scores of a whole zone and are scheduled one by one.
 """
 
 from collections.abc import Callable, Sequence
@@ -21,13 +22,14 @@ from gxsim.kube.scheduler.plugin import Demand, Load, Outlook
 from gxsim.kube.scheduler.status import ALL
 from gxsim.util.kernels.normalise import bounds
 
-_MOST_PLACES = 2**16  # that are ranked at once, where a node may take many pods in a row
+_MOST_PLACES = 2**16  # Limit on the slots ranked at once when a node can take many pods in a row.
 
-Choose = Callable[[int, NDArray[np.int64], NDArray[np.intp]], int]  # a pod, ranks and their nodes: which of them
+# (pod, ranks, their nodes) -> index of the chosen node
+Choose = Callable[[int, NDArray[np.int64], NDArray[np.intp]], int]
 
 
 class Scale(NamedTuple):
-    """The normalisation of a score as the run begins: its bounds, and how many nodes stand at each."""
+    """A score's normalization at the start of a batch: its bounds, and the number of nodes at each bound."""
 
     outlook: Outlook
     weight: int
@@ -45,16 +47,19 @@ class Scale(NamedTuple):
 
 
 class Places(NamedTuple):
-    """(nodes, depth) for the *nodes* that a run can reach; ``last`` is True for places after which it is cut."""
+    """Arrays of shape (nodes, depth) for the ``nodes`` a batch can use. ``last`` marks the slots that end the batch."""
 
     nodes: NDArray[np.intp]
     ranks: NDArray[np.int64]
     last: NDArray[np.bool_]
-    raw: list[NDArray[np.int64]]  # for each scale
+    raw: list[NDArray[np.int64]]  # Raw scores for each normalization.
 
 
 def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> "Run | None":
-    """The run of pods of *demand*, whose first fits the *feasible* nodes; None where it cannot be seen ahead."""
+    """Prepare a batch of pods of *demand*, or return None if they must be scheduled one by one.
+
+    *feasible* masks the nodes on which the first pod fits.
+    """
     if not np.count_nonzero(feasible) or not plugins.scores_by_load(demand):
         return None
     scales = []
@@ -73,7 +78,7 @@ def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasibl
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """Equal pods on the state as it is; ``steady`` (nodes,) is what the nodes' properties add to their ranks."""
+    """A batch of identical pods. ``steady`` is the constant part of each node's rank, from normalized node scores."""
 
     nodes: NodeTable
     demand: Demand
@@ -84,77 +89,78 @@ class Run:
     steady: NDArray[np.int64]
 
     def nodes_for(self, pods: Sequence[int], ranked: NDArray[np.int64], choose: Choose | None) -> list[int]:
-        """The nodes of the first of *pods*, up to the cut; *ranked* (nodes,) are the ranks for the very first.
+        """Return the node rows for as many leading *pods* as can be scheduled in one step.
 
-        Ties go to the first node by name, or where *choose* says.
+        *ranked* holds the node ranks for the first pod. *choose* breaks ties; by default the first node by name wins.
         """
         nodes = self._within_reach(len(pods), ranked, with_ties=choose is not None)
         depth = 2 + len(pods) // len(nodes)
         while True:
-            places = self._places(nodes, depth)
-            taken = _falling(places.ranks, len(pods))
-            if (taken % depth < depth - 1).all() or 4 * places.ranks.size > _MOST_PLACES:
+            slots = self._places(nodes, depth)
+            taken = _falling(slots.ranks, len(pods))
+            if (taken % depth < depth - 1).all() or 4 * slots.ranks.size > _MOST_PLACES:
                 break
             depth *= 4
         if choose is not None:
-            taken = _drawn(places, pods, choose)
-        return nodes[taken[: self._cut(places, taken)] // depth].tolist()
+            taken = _drawn(slots, pods, choose)
+        return nodes[taken[: self._cut(slots, taken)] // depth].tolist()
 
     def _within_reach(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
-        """The best nodes, as many as there are *pods*: one of them is still untouched when the last pod comes."""
+        """Return the *pods* best nodes, which suffice because one of them is still unused for the last pod."""
         if np.count_nonzero(self.feasible) <= pods:
             return np.flatnonzero(self.feasible)
         lowest = np.partition(ranked, -pods)[-pods]
         return np.flatnonzero(ranked >= (lowest - lowest % self.nodes.count if with_ties else lowest))
 
     def _places(self, nodes: NDArray[np.intp], depth: int) -> Places:
-        rows, further = np.repeat(nodes, depth), np.tile(np.arange(depth), len(nodes))
-        fits, ranks = self.cached.rank(Load.of(self.nodes.state, self.demand, rows).after(self.demand, further))
-        fits &= further < self.pods_per_node
+        """Rank *depth* slots on each of *nodes*."""
+        rows, extra_pods = np.repeat(nodes, depth), np.tile(np.arange(depth), len(nodes))
+        fits, ranks = self.cached.rank(Load.of(self.nodes.state, self.demand, rows).after(self.demand, extra_pods))
+        fits &= extra_pods < self.pods_per_node
         ranks += self.steady[rows]
-        # Scores that compare nodes depend on which are feasible.
+        # Normalized scores change when the feasible set changes.
         changes = ~fits if self.scales or self.demand.constraints.unnormalised else np.zeros(len(rows), bool)
-        raws = [scale.outlook.raw(rows, further) for scale in self.scales]
+        raws = [scale.outlook.raw(rows, extra_pods) for scale in self.scales]
         for (outlook, weight, low, high, _, _), raw in zip(self.scales, raws, strict=True):
             counted = outlook.counted[rows]
             ranks += outlook.normalise(raw, low, high) * counted * (weight * self.nodes.count)
             changes |= counted & ((raw < low) | (raw > high))
-        last = np.roll(changes, -1) | (further == depth - 1)
+        last = np.roll(changes, -1) | (extra_pods == depth - 1)
         shape = (len(nodes), depth)
         ranks = np.where(fits & ~changes, ranks, INFEASIBLE)
         return Places(nodes, ranks.reshape(shape), last.reshape(shape), [raw.reshape(shape) for raw in raws])
 
-    def _cut(self, places: Places, taken: NDArray[np.intp]) -> int:
-        """How many of the *taken* places stand: up to a last one, or one that leaves no node at a bound."""
-        ends = places.last.take(taken)
-        for scale, raw in zip(self.scales, places.raw, strict=True):
-            counted = scale.outlook.counted[places.nodes[taken // raw.shape[1]]]
+    def _cut(self, slots: Places, taken: NDArray[np.intp]) -> int:
+        """Return how many *taken* slots are valid: up to one that ends the batch or moves a normalization bound."""
+        ends = slots.last.take(taken)
+        for scale, raw in zip(self.scales, slots.raw, strict=True):
+            counted = scale.outlook.counted[slots.nodes[taken // raw.shape[1]]]
             before, after = raw.take(taken), raw.take(taken + 1, mode="clip")
-            for bound, there in ((scale.low, scale.at_low), (scale.high, scale.at_high)):
+            for bound, nodes_at_bound in ((scale.low, scale.at_low), (scale.high, scale.at_high)):
                 leaving = counted * ((before == bound).astype(np.int64) - (after == bound))
-                ends |= np.cumsum(leaving) == there
+                ends |= np.cumsum(leaving) == nodes_at_bound
         return int(ends.argmax()) + 1 if ends.any() else len(taken)
 
 
 def _falling(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
-    """Flat indices of the first *count* places in the order in which they are taken; fewer where no more fit."""
+    """Return the flat indices of the first *count* slots in the order they are taken, or fewer if no more fit."""
     lowest = np.minimum.accumulate(ranks, axis=1).ravel()
-    least = max(0, np.partition(lowest, -count)[-count])
-    best = np.flatnonzero(lowest >= least)
+    cutoff = max(0, np.partition(lowest, -count)[-count])
+    best = np.flatnonzero(lowest >= cutoff)
     return best[np.argsort(-lowest[best], kind="stable")[:count]]
 
 
-def _drawn(places: Places, pods: Sequence[int], choose: Choose) -> NDArray[np.intp]:
-    """The same where each pod draws among the equally good nodes; only the ranks are known beforehand."""
-    depth, taken = places.ranks.shape[1], []
-    ranks, further = places.ranks[:, 0].copy(), [0] * len(places.nodes)
+def _drawn(slots: Places, pods: Sequence[int], choose: Choose) -> NDArray[np.intp]:
+    """Return the flat indices of the slots that *pods* take when *choose* breaks each tie."""
+    depth, taken = slots.ranks.shape[1], []
+    ranks, extra_pods = slots.ranks[:, 0].copy(), [0] * len(slots.nodes)
     for pod in pods:
-        row = choose(pod, ranks, places.nodes)
+        row = choose(pod, ranks, slots.nodes)
         if ranks[row] < 0:
             break
-        taken.append(row * depth + further[row])
-        if places.last[row, further[row]]:
+        taken.append(row * depth + extra_pods[row])
+        if slots.last[row, extra_pods[row]]:
             break
-        further[row] += 1
-        ranks[row] = places.ranks[row, further[row]]
+        extra_pods[row] += 1
+        ranks[row] = slots.ranks[row, extra_pods[row]]
     return np.array(taken)

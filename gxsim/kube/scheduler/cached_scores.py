@@ -1,4 +1,4 @@
-"""Where a template fits and how it scores by what only the node itself changes, kept current node by node."""
+"""Cache the feasibility and per-node scores of a pod template, updating only the nodes that change."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -9,36 +9,37 @@ from gxsim.kube.scheduler.requested_resources import RequestedResources
 from gxsim.kube.scheduler.status import ALL, Rows
 from gxsim.util.kernels.fit import MAX_SCORE
 
-INFEASIBLE = -(2**61)  # rank of a node that does not fit; no score lifts it above 0
+INFEASIBLE = -(2**61)  # Rank of an infeasible node. No score can raise it above 0.
 
 
 class CachedScores:
-    """Where one demand fits and how it scores there; a binding changes one node, so only that is worked out anew.
+    """Feasibility and ranks of all nodes for one demand. A binding invalidates only its own node.
 
-    ``feasible`` (nodes,) is True where rules, claims and requests fit. ``ranked`` (nodes,) orders the nodes by the
-    scores that each node gets for itself and then by name: score · nodes + (nodes − 1 − place in name order).
+    ``feasible`` masks the nodes that pass the node, PVC and resource filters. ``ranked`` orders nodes by their per-node
+    scores and then by name: score * nodes + (nodes - 1 - position in name order).
 
-    Nodes in ``overrated`` have the highest rank that they could have, until ``settle``. A node that just got a pod
-    mostly loses even so, as pods of one workload are spread, and is then never scored.
+    Nodes in ``overrated`` hold an upper bound instead of their rank until ``settle`` is called. A node that just
+    received a pod usually loses even with that bound, because replicas are spread, so it rarely needs scoring.
     """
 
-    def __init__(self, plugins: ActivePlugins, requested_resources: RequestedResources, demand: Demand):
+    def __init__(self, plugins: ActivePlugins, bindings: RequestedResources, demand: Demand):
         self._plugins = plugins
         self._state = plugins.nodes.state
-        self._journal = requested_resources
+        self._journal = bindings
         self._demand = demand
         nodes = plugins.nodes
-        self._lowest = nodes.count - 1 - nodes.rank  # (nodes,) the rank when the node's own pods add nothing
+        self._lowest = nodes.count - 1 - nodes.rank  # Rank of each node without its per-node scores.
         self._lowest += sum(demand.constraints.scores.values()) * nodes.count
-        self._most = MAX_SCORE * sum(weight for _, weight in demand.node_scores) * nodes.count  # that they can add
-        self._seen = len(requested_resources)
+        # The most that per-node scores can add.
+        self._most = MAX_SCORE * sum(weight for _, weight in demand.node_scores) * nodes.count
+        self._seen = len(bindings)
         self.feasible = np.zeros(nodes.count, bool)
         self.ranked = np.empty(nodes.count, np.int64)
         self.overrated: set[int] = set()
         self._update(ALL)
 
     def catch_up(self) -> None:
-        """Take in the nodes that gained or lost pods since the last time."""
+        """Update the nodes that gained or lost pods since the last call."""
         changed = self._journal.node[self._seen :]
         self._seen += len(changed)
         if len(changed) == 1:
@@ -48,12 +49,12 @@ class CachedScores:
             self._update(np.array(changed) if len(changed) < len(self.feasible) // 3 else ALL)
 
     def settle(self) -> None:
-        """Give the overrated nodes their true ranks."""
+        """Replace the upper bounds of the overrated nodes with their exact ranks."""
         if self.overrated:
             self._update(np.array([*self.overrated]))
 
     def rank(self, load: Load) -> tuple[NDArray[np.bool_], NDArray[np.int64]]:
-        """(rows,) ``feasible`` and ``ranked`` of nodes with this *load*."""
+        """Compute the feasibility mask and ranks of the nodes in *load*."""
         plugins, demand = self._plugins, self._demand
         feasible, passes = demand.mask[load.rows], plugins.fit.passes(demand, load)
         if passes is not True:
@@ -74,6 +75,7 @@ class CachedScores:
         self.overrated.clear()
 
     def _overrate(self, node: int) -> None:
+        """Update the feasibility of *node*, and give it an upper bound instead of its exact rank."""
         fits = self._demand.mask[node] and self._plugins.fit.fits(self._demand, node, self._state.requested)
         self.feasible[node] = fits
         self.ranked[node] = self._lowest[node] + self._most if fits else INFEASIBLE

@@ -1,4 +1,4 @@
-"""What the scheduler answers: a node, or the reasons against each one; scores; a preemption."""
+"""Results of a scheduling attempt: the chosen node, the rejection of each node, scores and preemption."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,10 +14,11 @@ from gxsim.model.k8s.fit_error import Constraint, FitError, NodeCounts, count_vi
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """The first refusal of each node: ``codes`` (nodes,) 0 where the pod fits, else k for ``refusals[k - 1]``.
+    """The first rejection of each node.
 
-    ``pod`` is a refusal of the pod as a whole, which no node was looked at for. Nodes that do not exist have −1.
-    ``verdicts`` are the answers of all filters, including those after a node's first refusal.
+    ``codes`` has shape (nodes,). It is 0 where the pod fits, -1 for a deleted node, and otherwise a 1-based index into
+    the tuple of rejections. ``pod`` is a PreFilter rejection, which applies to all nodes. ``verdicts`` holds the
+    results of all filters, including those after a node's first rejection.
     """
 
     codes: NDArray[np.int64]
@@ -31,42 +32,43 @@ class Diagnosis:
 
     @cached_property
     def plugins(self) -> frozenset[str]:
-        """The plugins that refused the pod on some node or as a whole; their ``retry_on`` says when to try again."""
+        """The names of the plugins that rejected the pod. Their ``retry_on`` hints decide when it is retried."""
         if self.pod is not None:
             return frozenset({self.pod.plugin})
         plugins = {self.refusals[index].plugin for index in np.flatnonzero(np.bincount(self.codes + 1)[2:]).tolist()}
-        return frozenset(plugin or "NodeAffinity" for plugin in plugins)  # it is the one that prunes nodes by name
+        # NodeAffinity prunes nodes by name without naming itself.
+        return frozenset(plugin or "NodeAffinity" for plugin in plugins)
 
     def resolvable(self) -> NDArray[np.bool_]:
-        """(nodes,) True where removing pods could help."""
+        """Return a (nodes,) mask of the nodes on which preempting pods could help."""
         if self.pod is not None:
             return np.zeros(len(self.codes), bool)
         helps = np.array([False, *(r.code == UNSCHEDULABLE for r in self.refusals), False])
         return helps[self.codes]
 
     def refusal(self, node: int) -> Refusal | None:
-        """Why *node* was refused; None where the pod fits."""
+        """Return the rejection of *node*, or None if the pod fits there."""
         if self.pod is not None:
             return self.pod
         code = int(self.codes[node])
         return self.refusals[code - 1] if code > 0 else None
 
-    def refused_also(self, refused: Mapping[int, Refusal]) -> "Diagnosis":
-        """The diagnosis with more nodes refused."""
-        codes, refusals = self.codes.copy(), list(self.refusals)
-        for node, refusal in refused.items():
-            refusals.append(refusal)
-            codes[node] = len(refusals)
-        return replace(self, codes=codes, refusals=tuple(refusals))
+    def refused_also(self, rejected: Mapping[int, Refusal]) -> "Diagnosis":
+        """Return a copy of the diagnosis with the additional rejections in *rejected*, keyed by node row."""
+        codes, rejections = self.codes.copy(), list(self.refusals)
+        for node, rejection in rejected.items():
+            rejections.append(rejection)
+            codes[node] = len(rejections)
+        return replace(self, codes=codes, refusals=tuple(rejections))
 
     @cached_property
     def blocking(self) -> "Diagnosis":
-        """The diagnosis in which a full node reports the rule, if any, that would reject the pod anyway.
+        """The diagnosis in which a full node instead reports any rule that would reject the pod even with capacity.
 
         A request that exceeds the node's allocatable resources is reported as well.
         """
-        codes, refusals = self.codes.copy(), list(self.refusals)
-        is_full = np.array([False, *(refusal.is_capacity_shortage for refusal in refusals), False])[codes]
+        codes, rejections = self.codes.copy(), list(self.refusals)
+        is_full = np.array([False, *(rejection.is_capacity_shortage for rejection in rejections), False])[codes]
         for verdict in self.verdicts if is_full.any() else ():
             for number, rule in enumerate(verdict.refusals, 1):
                 if rule.is_capacity_shortage:
@@ -74,15 +76,15 @@ class Diagnosis:
                 is_hidden = is_full & (verdict.codes == number)
                 is_full &= ~is_hidden
                 for code in sorted(set(codes[is_hidden].tolist())):
-                    shortage = refusals[code - 1]
+                    shortage = rejections[code - 1]
                     oversized = shortage.violations if shortage.code == UNRESOLVABLE else ()
-                    refusals.append(rule._replace(violations=rule.violations + oversized))
-                    codes[is_hidden & (codes == code)] = len(refusals)
-        return Diagnosis(codes, tuple(refusals), self.pod)
+                    rejections.append(rule._replace(violations=rule.violations + oversized))
+                    codes[is_hidden & (codes == code)] = len(rejections)
+        return Diagnosis(codes, tuple(rejections), self.pod)
 
     @cached_property
     def fit_error(self) -> FitError:
-        """The violations, counted over the nodes."""
+        """The number of nodes that each violation rules out."""
         if self.pod is not None:
             violation = self.pod.violations[0]
             return FitError(self.node_count, blocking=((violation, self.node_count),), pod_violation=violation)
@@ -93,24 +95,24 @@ class Diagnosis:
 
     def _count_violations(self) -> NodeCounts:
         counts = np.bincount(self.codes[self.codes > 0], minlength=len(self.refusals) + 1)[1:].tolist()
-        return count_violations(zip((refusal.violations for refusal in self.refusals), counts, strict=True))
+        return count_violations(zip((rejection.violations for rejection in self.refusals), counts, strict=True))
 
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A node where preemption would help, with its victims, most important first."""
+    """A node on which preemption would make the pod fit, with its victims, most important first."""
 
     node: int
     victims: tuple[int, ...]
-    violations: int  # victims whose disruption budget is spent
+    violations: int  # Number of victims whose PDB would be violated.
 
 
 @dataclass(frozen=True, slots=True)
 class Nomination:
-    """Where a pod could go once the victims are gone. ``tied`` nodes are as good as the one taken.
+    """The result of preemption: the nominated node and the victims to preempt. ``tied`` nodes are equally good.
 
-    ``node`` is PENDING, and ``message`` says why, when preemption does not help; an earlier nomination is then void,
-    unless it ``keeps_earlier``.
+    If preemption does not help, ``node`` is PENDING and ``message`` says why. Any earlier nomination is then cleared
+    unless ``keeps_earlier`` is set.
     """
 
     node: int
@@ -123,9 +125,10 @@ class Nomination:
 
 @dataclass(slots=True)
 class Decision:
-    """The outcome of one scheduling attempt. ``node`` is PENDING when no node is feasible.
+    """The outcome of one scheduling attempt. ``node`` is PENDING if no node is feasible.
 
-    ``diagnosis`` and ``nomination`` are there when nothing was feasible; a gated pod was not tried at all.
+    ``diagnosis`` and ``nomination`` are set only in that case. ``gated`` means that scheduling gates prevented the
+    attempt.
     """
 
     pod: int
@@ -141,22 +144,22 @@ class Decision:
 
     @property
     def plugins(self) -> frozenset[str]:
-        """The plugins that refused the pod; empty when it was scheduled."""
+        """The names of the plugins that rejected the pod, empty if it was scheduled."""
         return self.diagnosis.plugins if self.diagnosis is not None else frozenset()
 
     @property
     def rejections(self) -> Mapping[str, Refusal]:
-        """Node name → first refusal; empty when the pod was scheduled."""
+        """The first rejection of each node by node name, empty if the pod was scheduled."""
         return dict(self._by_node_name(self.diagnosis)) if self.diagnosis else {}
 
     @property
     def blockers(self) -> Mapping[str, Refusal]:
-        """Node name → the refusal that really blocks the pod there; see ``Diagnosis.blocking``."""
+        """The rejection that really blocks the pod on each node, by node name. See ``Diagnosis.blocking``."""
         return dict(self._by_node_name(self.diagnosis.blocking)) if self.diagnosis else {}
 
     @property
     def fit_error(self) -> FitError | None:
-        """Why no node fits; None when the pod was scheduled."""
+        """The reason why no node fits, or None if the pod was scheduled."""
         if self.diagnosis is None:
             return None
         return replace(self.diagnosis.fit_error, preemption_message=self.nomination.message if self.nomination else "")
@@ -167,17 +170,17 @@ class Decision:
 
     def _by_node_name(self, diagnosis: Diagnosis) -> Iterator[tuple[str, Refusal]]:
         for node, name in enumerate(self.node_names):
-            refusal = diagnosis.refusal(node)
-            if refusal is not None and diagnosis.codes[node] >= 0:
-                yield name, refusal
+            rejection = diagnosis.refusal(node)
+            if rejection is not None and diagnosis.codes[node] >= 0:
+                yield name, rejection
 
 
 @dataclass(frozen=True, slots=True)
 class Explanation:
-    """One attempt in full: the first refusal of each node, and the weighted scores of the feasible ones.
+    """A scheduling attempt in full detail: each node's first rejection, and the scores of the feasible nodes.
 
-    ``scores`` maps a plugin to (nodes,) weighted scores; plugins that skipped the pod are absent. ``total`` (nodes,) is
-    their sum and −1 where the pod does not fit. ``best`` are the nodes with the highest total, in name order.
+    ``scores`` maps each plugin that scored the pod to its weighted scores, with shape (nodes,). ``total`` is their sum,
+    or -1 where the pod does not fit. ``best`` lists the nodes with the highest total in name order.
     """
 
     pod: int

@@ -1,4 +1,4 @@
-"""The demands of the pods that were asked about lately, each with its scores, kept current with the state."""
+"""Cache the scheduling demands and node scores of recently scheduled pod templates."""
 
 from collections import OrderedDict
 from collections.abc import Hashable
@@ -24,25 +24,28 @@ class _Known(NamedTuple):
 
 
 class Demands:
-    """Demands by template and owner. Those with equal rules share constraints, and scores if they are equally large."""
+    """Caches demands by (template, owner).
 
-    def __init__(self, plugins: ActivePlugins, requested_resources: RequestedResources):
+    Templates with the same rules share their constraints. If their requests are equal too, they share their scores.
+    """
+
+    def __init__(self, plugins: ActivePlugins, bindings: RequestedResources):
         self._plugins = plugins
         self._state = plugins.nodes.state
-        self._requested_resources = requested_resources
+        self._requested_resources = bindings
         self._known: OrderedDict[tuple[int, int], _Known] = OrderedDict()
         self._constraints: OrderedDict[Hashable, Constraints] = OrderedDict()
         self._scores: OrderedDict[Hashable, CachedScores] = OrderedDict()
 
     def forget(self, *, nodes_changed: bool) -> None:
-        """Drop the demands, and if the *nodes_changed* all that depends on their properties."""
+        """Drop the cached demands. If *nodes_changed*, also drop the cached constraints and scores."""
         self._known.clear()
         if nodes_changed:
             self._constraints.clear()
             self._scores.clear()
 
     def look_up(self, pod: int) -> tuple[Demand, CachedScores]:
-        """What the pod's template and owner ask for and how the nodes score for it, current as of now."""
+        """Return the demand of *pod* and its node scores, both updated to the current state."""
         state = self._state
         key = (state.pod_template.item(pod), state.pod_owner.item(pod))
         known = self._known.get(key)
@@ -59,7 +62,7 @@ class Demands:
         return demand, cached
 
     def demand(self, pod: int, template: PodTemplate) -> Demand:
-        """A new demand for *pod*, with the rules of *template*."""
+        """Build a demand from the requests and owner of *pod* and the scheduling rules of *template*."""
         state, plugins = self._state, self._plugins
         index = state.pod_template.item(pod)
         constraints = self._constraints_of(template)
@@ -89,7 +92,10 @@ class Demands:
         return demand
 
     def _scored_requests(self, index: int) -> NDArray[np.int64]:
-        """(2,) cpu and memory of a template's pod while it is scheduled: as on a node, but for pod-level resources."""
+        """Return the CPU and memory by which an incoming pod of the template row *index* is scored.
+
+        They differ from what a bound pod counts for only if the pod sets pod-level resources.
+        """
         spec = self._state.templates[index].manifest.get("spec") or {}
         if spec.get("resources"):
             return np.array(incoming_scored_requests(spec), np.int64)
@@ -114,8 +120,8 @@ class Demands:
         return cached
 
 
-def _keep(kept: OrderedDict, key: Hashable, value: Any) -> None:
-    """Put *value* into *kept*, and drop the oldest where they are too many."""
-    kept[key] = value
-    if len(kept) > _MOST_KEPT:
-        kept.popitem(last=False)
+def _keep(cache: OrderedDict, key: Hashable, value: Any) -> None:
+    """Store *value* in *cache*, evicting the oldest entry if the cache is full."""
+    cache[key] = value
+    if len(cache) > _MOST_KEPT:
+        cache.popitem(last=False)

@@ -1,4 +1,4 @@
-"""The scheduling framework: filters, scores, the choice among the best, and binding."""
+"""The scheduling framework: filter nodes, score them, pick the best, and bind the pod."""
 
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
 from itertools import pairwise
@@ -29,15 +29,16 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile
 from gxsim.util.rng import Streams
 
-_SHORTEST_RUN = 8  # fewer equal pods are decided faster one by one
-_LONGEST_RUN = 1024  # that is decided at once
+_SHORTEST_RUN = 8  # Smaller batches are faster one by one.
+_LONGEST_RUN = 1024
 
 
 class Framework:
-    """Decides for one pod at a time, or for a run of equal pods, on the state as it is.
+    """Schedules single pods or batches of identical pods against the current state.
 
-    Ties go to the first node by name (byte-wise), or with *ties* to a random one as in the real scheduler. *budgets*
-    returns the disruption budgets with what they allow now; without it, what the input says counts.
+    Ties go to the first node by name, so that every command agrees on placement. If *ties* is given, they are broken
+    randomly as in the real scheduler. *budgets* returns the PDBs with their current status for preemption; by default
+    the status in the input is used.
     """
 
     def __init__(
@@ -50,17 +51,17 @@ class Framework:
         self.state = state
         self.profile = profile
         promises = state.records.take(Promises)
-        self.nominated = promises.nominated  # pod → node it was promised by preemption
-        self.assumed = promises.assumed  # pod → node it will be bound to when its volumes are there
+        self.nominated = promises.nominated  # pod -> node nominated by preemption
+        self.assumed = promises.assumed  # pod -> node reserved while its volumes are provisioned
         self._refused_before = state.records.take(RefusedBefore)
         self._ties = ties
         self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
         self._read_labels()
         self._node_revision, self._cluster = state.node_revision, state.cluster
-        self._terms = 0  # affinity terms that are known
+        self._terms = 0  # Number of known affinity terms.
 
     def _read_labels(self) -> None:
-        """Build what holds node labels as codes."""
+        """Rebuild the node index, plugins and caches, which all depend on node labels."""
         self._label_revision = self.state.label_revision
         self._nodes = NodeTable(self.state)
         self._requested_resources = RequestedResources(self.state)
@@ -70,12 +71,12 @@ class Framework:
         self._pinned = PinnedPods(self._plugins, self.profile)
         self._preemption = DefaultPreemption(self.state)
         self._failures: dict[Hashable, Decision] = {}
-        self._failures_at = -1, -1  # the length of the journal and the revision of volumes for which they hold
+        self._failures_at = -1, -1  # The journal length and storage revision for which _failures is valid.
 
     # ---- one attempt -------------------------------------------------------------------------------------------
 
     def decide(self, pod: int) -> Decision:
-        """One scheduling attempt; binds nothing. What fails is diagnosed, and preemption tried, at once."""
+        """Choose a node for *pod* without binding it. If none fits, include the diagnosis and preemption result."""
         template = self.state.templates[self.state.pod_template.item(pod)]
         if template.scheduling_gates and self.profile.scheduling_gates:
             return self._gated(pod, template)
@@ -93,9 +94,10 @@ class Framework:
         return Decision(pod, node, self._nodes.names)
 
     def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
-        """What ``decide`` says of each of *pods* in turn; for equal pods in a row several decisions at once.
+        """Yield the scheduling decisions for *pods* in order, with consecutive identical pods in batches.
 
-        Those have a node and no claims, and count on being bound before the next are asked for.
+        The caller must bind each batch before taking the next. Pods in a batch of several always have a node and no
+        PVCs.
         """
         rows = list(pods)
         templates, owners = self.state.pod_template[rows], self.state.pod_owner[rows]
@@ -106,7 +108,7 @@ class Framework:
                 yield [self.decide(pod)]
 
     def explain(self, pod: int) -> Explanation:
-        """The same attempt with every refusal and every score."""
+        """Return every node's rejection or scores for *pod*, without binding it."""
         demand, cached = self._look_up(pod)
         diagnosis = self._diagnose(pod, demand)
         feasible = self._feasible(pod, demand, cached)
@@ -119,11 +121,11 @@ class Framework:
         return Explanation(pod, diagnosis, feasible, scores, total, tuple(by_name.tolist()))
 
     def prepared(self, pod: int, plugin: str) -> Any:
-        """What *plugin* has counted for *pod*, as of now; None where it has nothing to count."""
+        """Return the current working data of the named *plugin* for *pod*, or None if the plugin skips it."""
         return self._look_up(pod)[0].prepared.get(plugin)
 
     def feasible(self, pod: int) -> NDArray[np.bool_]:
-        """(nodes,) True where *pod* fits."""
+        """Return a (nodes,) mask of the nodes on which *pod* fits."""
         return self._feasible(pod, *self._look_up(pod))
 
     def eligible(self, template: PodTemplate) -> NDArray[np.bool_]:
@@ -132,7 +134,7 @@ class Framework:
         return self._plugins.constraints(template).mask
 
     def fits_in_place_of(self, pod: int, others: Iterable[int]) -> list[bool]:
-        """For each of the bound pods *others*, whether its node would take *pod* if that one alone were gone."""
+        """Return, for each of the bound pods *others*, whether *pod* would fit on its node if only it were removed."""
         demand, _ = self._look_up(pod)
         trial, fits = Trial(self._plugins, self._requested_resources, demand, {}), []
         for other in others:
@@ -142,42 +144,46 @@ class Framework:
         return fits
 
     def pods_per_node(self, pod: int) -> dict[str, float]:
-        """``PodFilter.pods_per_node`` for *pod*, by the filters that look at other pods for it."""
+        """Return how many copies of *pod* each inter-pod filter allows per node, by plugin name.
+
+        See ``PodFilter.pods_per_node``.
+        """
         demand, _ = self._look_up(pod)
         return {plugin.name: plugin.pods_per_node(demand) for plugin in demand.filters}
 
     def preempt(self, pod: int, decision: Decision) -> Nomination | None:
-        """The nomination found with *decision*; None when preemption does not help, or was not needed."""
+        """Return the preemption nominated in *decision*, or None if preemption does not help or was not needed."""
         nomination = decision.nomination
         return nomination if nomination is not None and nomination.node != PENDING else None
 
     def bind(self, pod: int, node: int) -> None:
-        """Bind *pod*, and first the volumes it waits for."""
+        """Bind the pod's unbound PVCs, then bind *pod* to *node*."""
         self.bind_volumes(pod, node)
         self.state.bind(pod, node)
         self.forget(pod)
 
     def bind_all(self, decisions: Sequence[Decision]) -> None:
-        """Bind those of *decisions*, as ``decide_runs`` gives them, that have a node."""
+        """Bind the scheduled pods in one batch of *decisions*."""
         if len(decisions) > 1:
             self.state.bind_all([decision.pod for decision in decisions], [decision.node for decision in decisions])
         elif decisions[0].scheduled:
             self.bind(decisions[0].pod, decisions[0].node)
 
     def volumes_for(self, pod: int, node: int) -> PodVolumes:
-        """The claims that binding *pod* to *node* would bind, and the volumes it would make."""
+        """Return the PVCs that binding *pod* to *node* would bind to existing PVs or provision."""
         template = self.state.templates[self.state.pod_template.item(pod)]
         return self._plugins.binding.volumes_for(template, node) if template.claims else PodVolumes()
 
     def bind_volumes(self, pod: int, node: int) -> None:
-        """Bind the claims *pod* waits for as its going to *node* does."""
+        """Bind or provision the pod's unbound PVCs for *node*."""
         if self.state.templates[self.state.pod_template.item(pod)].claims:
             bind_volumes(self.state, self.volumes_for(pod, node), node)
 
     def nominate(self, pod: int, node: int) -> None:
-        """Promise *node* to *pod*: it is tried first, and pods of lower priority leave room for it.
+        """Nominate *node* for *pod*, which then tries it first, while pods of lower priority leave capacity for it.
 
-        They lose what was promised to them there (getLowerPriorityNominatedPods, pkg/scheduler/framework/preemption).
+        Lower-priority pods lose their nominations for that node (getLowerPriorityNominatedPods in
+        pkg/scheduler/framework/preemption).
         """
         priority = self._priority(pod)
         for other in [other for other, at in self.nominated.items() if at == node and self._priority(other) < priority]:
@@ -185,43 +191,43 @@ class Framework:
         self.nominated[pod] = node
 
     def assume(self, pod: int, node: int) -> None:
-        """Leave room on *node* for *pod*, which is decided but waits for its volumes to be bound."""
+        """Reserve capacity on *node* for *pod* while it waits for its volumes."""
         self.assumed[pod] = node
 
     def forget(self, pod: int) -> None:
-        """Take back what was promised to *pod*."""
+        """Clear the pod's nomination and reservation."""
         self.nominated.pop(pod, None)
         self.assumed.pop(pod, None)
 
-    # ---- equal pods, and pinned ones ---------------------------------------------------------------------------
+    # ---- fast paths for identical and pinned pods --------------------------------------------------------------
 
     def _decide_equal(self, pods: list[int]) -> Generator[list[Decision], None, int]:
-        """Decide equal *pods* as far as they make runs; returns how many that is.
+        """Yield decisions for the identical *pods* while batching is possible, and return how many were decided.
 
-        Where runs are cut short, ever more pods are decided one by one before the next is tried.
+        After each short batch, exponentially more pods are scheduled singly before batching is tried again.
         """
-        done = pause = 0
+        done = singles = 0
         while len(pods) - done >= _SHORTEST_RUN and (nodes := self._run(pods[done : done + _LONGEST_RUN])):
             yield [Decision(pod, node, self._nodes.names) for pod, node in zip(pods[done:], nodes, strict=False)]
             done += len(nodes)
-            pause = 2 * pause + 1 if len(nodes) < _SHORTEST_RUN else 0
-            yield from ([self.decide(pod)] for pod in pods[done : done + pause])
-            done += pause
+            singles = 2 * singles + 1 if len(nodes) < _SHORTEST_RUN else 0
+            yield from ([self.decide(pod)] for pod in pods[done : done + singles])
+            done += singles
         return done
 
     def _run(self, pods: list[int]) -> list[int]:
-        """The nodes of the first of these equal *pods*; none where they have to be decided one by one."""
+        """Return the nodes for a leading batch of the identical *pods*, or an empty list if they cannot be batched."""
         template = self.state.templates[self.state.pod_template[pods[0]]]
         if template.claims or template.scheduling_gates or self._has_exceptions:
             return []
         demand, cached = self._look_up(pods[0])
         feasible = self._feasible(pods[0], demand, cached)
-        if (run := run_of(self._plugins, demand, cached, feasible)) is None:
+        if (batch := run_of(self._plugins, demand, cached, feasible)) is None:
             return []
-        return run.nodes_for(pods, self._settled(demand, cached, feasible), self._choose if self._ties else None)
+        return batch.nodes_for(pods, self._settled(demand, cached, feasible), self._choose if self._ties else None)
 
     def _pinned_node(self, pod: int, template: PodTemplate) -> int:
-        """The node to which *pod* is pinned, if it takes it; PENDING where all nodes have to be asked."""
+        """Return the node that *pod* is pinned to if it certainly fits there, or PENDING to request a full attempt."""
         self._notice_changes()
         node = self._pinned.node_of(template)
         if (
@@ -234,13 +240,13 @@ class Framework:
 
     @property
     def _has_exceptions(self) -> bool:
-        """Whether some nodes refuse pods for what no plugin knows."""
+        """True if reservations or observed failures reject pods in ways that the plugins do not see."""
         return bool(self.nominated or self.assumed or self._refused_before.requested)
 
-    # ---- filters and the choice --------------------------------------------------------------------------------
+    # ---- filtering and node selection --------------------------------------------------------------------------
 
     def _feasible(self, pod: int, demand: Demand, cached: CachedScores) -> NDArray[np.bool_]:
-        """(nodes,) True where the pod fits; only the nominated node when it does."""
+        """Return a (nodes,) mask of the nodes on which the pod fits, or of only its nominated node if that fits."""
         feasible = cached.feasible
         for plugin in demand.filters:
             verdict = plugin.refuse(demand, ALL, Situation(self.state.requested))
@@ -252,31 +258,34 @@ class Framework:
         if self.nominated or self.assumed:
             feasible = feasible.copy()
             feasible[list(self._promised_away(pod, demand, feasible))] = False
-            own = self.nominated.get(pod, PENDING)
-            if own != PENDING and feasible[own]:
-                feasible = np.arange(self._nodes.count) == own
+            nominated_node = self.nominated.get(pod, PENDING)
+            if nominated_node != PENDING and feasible[nominated_node]:
+                feasible = np.arange(self._nodes.count) == nominated_node
         return feasible
 
     def _ranked(self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[Weighted]) -> NDArray[np.int64]:
-        """(nodes,) ``CachedScores.ranked`` with the *scores* that compare nodes; feasible nodes only."""
+        """Add the relative *scores* to the cached node ranks. Nodes that are not *feasible* get INFEASIBLE."""
         ranked = cached.ranked
         for _, weight, score in scores:
             ranked = ranked + score * (weight * self._nodes.count)
         return ranked if feasible is cached.feasible else np.where(feasible, ranked, INFEASIBLE)
 
     def _settled(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
-        """The same with all scores, and no node overrated."""
+        """Return the exact rank of every node, including all scores."""
         cached.settle()
         return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
 
     def _promised_away(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Refusal]:
-        """Feasible nodes that lack room beside the pods they are promised to."""
-        promised = self._promised(pod)
-        trial = Trial(self._plugins, self._requested_resources, demand, promised)
-        return trial.refusals_beside_promised([node for node in promised if feasible.item(node)])
+        """Return the rejection of each *feasible* node on which the pod does not fit beside the reserved pods."""
+        reserved = self._promised(pod)
+        trial = Trial(self._plugins, self._requested_resources, demand, reserved)
+        return trial.refusals_beside_promised([node for node in reserved if feasible.item(node)])
 
     def _promised(self, pod: int) -> dict[int, list[int]]:
-        """Node → the pods that *pod* leaves room for: assumed ones, and nominated ones of at least its priority."""
+        """Return the pods that *pod* must leave capacity for, by node.
+
+        These are all assumed pods, and the nominated pods of equal or higher priority.
+        """
         state, priority = self.state, self._priority(pod)
         others: dict[int, list[int]] = {}
         for other, node in {**self.nominated, **self.assumed}.items():
@@ -289,9 +298,9 @@ class Framework:
         return self.state.templates[self.state.pod_template.item(pod)].priority
 
     def _choose(self, pod: int, ranked: NDArray[np.int64], nodes: NDArray[np.intp] | None = None) -> int:
-        """A node with the highest score: the first by name, or the one with the lowest draw for this pod.
+        """Return the index of a top-scoring node in *ranked*, breaking ties by name or by a random draw.
 
-        Where *ranked* is that of some *nodes* only, the answer is a place among them.
+        If *ranked* covers only some nodes, *nodes* holds their rows.
         """
         best = int(ranked.argmax())
         if self._ties is None:
@@ -305,9 +314,9 @@ class Framework:
     # ---- failures ----------------------------------------------------------------------------------------------
 
     def _failed_alike(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
-        """``_failed``, worked out once for the pods that ask for the same while pods and volumes stay as they are.
+        """Diagnose an unschedulable pod, reusing the result for equivalent pods until pods or volumes change.
 
-        Demands that share their scores differ only in what the filters on other pods make of them, and in priority.
+        Demands that share cached scores can differ only in their priority and in the inter-pod filters.
         """
         if self._has_exceptions:
             return self._failed(pod, demand)
@@ -318,11 +327,12 @@ class Framework:
         if known := self._failures.get(key):
             return Decision(pod, PENDING, known.node_names, known.diagnosis, known.nomination)
         decision = self._failed(pod, demand)
-        if self.preempt(pod, decision) is None:  # the choice of victims also depends on budgets and start times
+        if self.preempt(pod, decision) is None:  # The choice of victims also depends on PDBs and start times.
             self._failures[key] = decision
         return decision
 
     def _failed(self, pod: int, demand: Demand) -> Decision:
+        """Diagnose an unschedulable pod and look for pods to preempt."""
         diagnosis = self._diagnose(pod, demand)
         decision = Decision(pod, PENDING, self._nodes.names, diagnosis)
         if self.profile.preemption:
@@ -334,8 +344,8 @@ class Framework:
     def _diagnose(self, pod: int, demand: Demand) -> Diagnosis:
         diagnosis = self._plugins.diagnose(demand, Situation(self.state.requested))
         if self._refused_before.requested and diagnosis.pod is None:
-            refusing = refusing_as_before(self.state, pod, self._refused_before)
-            diagnosis = diagnosis.refused_also({node: REFUSAL for node in refusing if diagnosis.codes[node] == 0})
+            rejecting = refusing_as_before(self.state, pod, self._refused_before)
+            diagnosis = diagnosis.refused_also({node: REFUSAL for node in rejecting if diagnosis.codes[node] == 0})
         if (self.nominated or self.assumed) and diagnosis.pod is None:
             return diagnosis.refused_also(self._promised_away(pod, demand, diagnosis.codes == 0))
         return diagnosis
@@ -344,18 +354,18 @@ class Framework:
         diagnosis = Diagnosis(np.where(self.state.node_exists, 0, -1), (), gate(template))
         return Decision(pod, PENDING, self._nodes.names, diagnosis, gated=True)
 
-    # ---- what is worked out once -------------------------------------------------------------------------------
+    # ---- caches ------------------------------------------------------------------------------------------------
 
     def _look_up(self, pod: int) -> tuple[Demand, CachedScores]:
-        """What the pod's template and owner ask for and how the nodes score for it, current as of now."""
+        """Return the demand of *pod* and its node scores, both updated to the current state."""
         self._notice_changes()
         return self._demands.look_up(pod)
 
     def _notice_changes(self) -> None:
-        """Read the journal, and drop what changed nodes, applied objects or new affinity terms made stale."""
+        """Read new bindings, and invalidate the caches affected by changed nodes, objects or affinity terms."""
         state = self.state
         grown = state.node_revision != self._node_revision and len(self._requested_resources) > self._long
-        if state.label_revision != self._label_revision or grown:  # a long history is dropped with the counts
+        if state.label_revision != self._label_revision or grown:  # Rebuilding also truncates a long binding log.
             self._read_labels()
         if state.node_revision != self._node_revision or state.cluster is not self._cluster:
             self._node_revision, self._cluster = state.node_revision, state.cluster

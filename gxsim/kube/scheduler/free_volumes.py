@@ -1,4 +1,4 @@
-"""Volumes that wait for a claim, by the nodes that reach them: those of a zone, or one host."""
+"""Index the available PVs by the nodes that can access them, to match PVCs on all nodes at once."""
 
 from collections.abc import Hashable, Sequence
 
@@ -11,7 +11,7 @@ from gxsim.model.k8s.cluster import Claim, Volume
 
 
 class FreeVolumes:
-    """``volumes`` are those of *state* that are available now, the smallest first; a *group* has one node affinity."""
+    """The Available PVs of a state, smallest first in ``volumes``. PVs with the same node affinity form a group."""
 
     def __init__(self, state: ClusterState):
         self._state = state
@@ -20,14 +20,15 @@ class FreeVolumes:
         self.volumes = tuple(sorted(available, key=lambda volume: (volume.size_bytes, volume.name)))
         self._numbers = {volume.name: number for number, volume in enumerate(self.volumes)}
         self._free = np.ones(len(self.volumes), bool)
-        self._serving: dict[Hashable, NDArray[np.bool_]] = {}  # (volumes,) by what a claim asks for
-        first: dict[Hashable, int] = {}  # a group goes by the number of its first volume
+        self._serving: dict[Hashable, NDArray[np.bool_]] = {}  # PVC requirements -> mask of the PVs that satisfy them
+        first: dict[Hashable, int] = {}  # A group is identified by the index of its first PV.
         self._group = np.array([first.setdefault(v.node_affinity, n) for n, v in enumerate(self.volumes)], np.intp)
         pairs = [(group, node) for group in first.values() for node in volume_nodes(state, self.volumes[group])]
-        self._groups, self._nodes = np.array(pairs, np.intp).reshape(-1, 2).T  # which group reaches which node
+        # Pairs of a group and a node that can access it.
+        self._groups, self._nodes = np.array(pairs, np.intp).reshape(-1, 2).T
 
     def catch_up(self) -> bool:
-        """Strike out the volumes that were claimed since; False if others have come, which need a new index."""
+        """Mark newly claimed PVs as taken. Return False if new PVs appeared, so that the index must be rebuilt."""
         unclaimed = self._state.storage.unclaimed
         if not unclaimed.items() <= self._unclaimed.items():
             return False
@@ -38,14 +39,17 @@ class FreeVolumes:
         return True
 
     def smallest(self, claim: Claim, taken: Sequence[NDArray[np.intp]]) -> NDArray[np.intp]:
-        """(nodes,) the first volume that serves *claim* on each node, −1 for none; *taken* are such of other claims."""
+        """Return the index of the smallest PV that satisfies *claim* on each node, or -1 where there is none.
+
+        *taken* holds the results for the pod's other PVCs, whose PVs are excluded.
+        """
         none = len(self.volumes)
-        asked = (claim.size_bytes, claim.volume_mode, claim.storage_class, claim.selector, claim.access_modes)
-        if asked not in self._serving:
-            self._serving[asked] = np.array([could_serve(volume, claim) for volume in self.volumes], bool)
-        left = self._free & self._serving[asked]
+        requirements = (claim.size_bytes, claim.volume_mode, claim.storage_class, claim.selector, claim.access_modes)
+        if requirements not in self._serving:
+            self._serving[requirements] = np.array([could_serve(volume, claim) for volume in self.volumes], bool)
+        left = self._free & self._serving[requirements]
         chosen = np.full(len(self._state.nodes), none)
-        for _ in range(len(taken) + 1):  # of the first so many of a group, one is not taken
+        for _ in range(len(taken) + 1):  # One of the first len(taken) + 1 PVs in a group is free.
             numbers, first = np.flatnonzero(left), np.full(none, none)
             np.minimum.at(first, self._group[numbers], numbers)
             offered = first[self._groups]
@@ -57,7 +61,7 @@ class FreeVolumes:
 
 
 def could_serve(volume: Volume, claim: Claim) -> bool:
-    """Whether *volume* is big enough and of the right sort, and free or reserved for *claim*."""
+    """Return True if *volume* is reserved for *claim* or is unclaimed and compatible, and is large enough."""
     if volume.size_bytes < claim.size_bytes or volume.volume_mode != claim.volume_mode:
         return False
     if volume.claim:

@@ -1,4 +1,4 @@
-"""The nodes as plugins read them: topology keys as integer codes, name order as integers."""
+"""Node names, labels and images encoded as integer arrays for the scheduler plugins."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -16,10 +16,11 @@ NAME_FIELD = "metadata.name"
 
 
 class Topology(NamedTuple):
-    """A label key over the nodes: ``codes`` (nodes,) are those that ``values`` has; −1 where the node lacks the key.
+    """The values of one node label, encoded as topology domains.
 
-    ``complete`` says that no node lacks it, ``own`` that node i has code i, as with host names, and ``shared`` that
-    some nodes have one value, as with zones.
+    ``values`` maps each label value to a code, and ``codes`` holds each node's code, or -1 if it lacks the label.
+    ``complete`` means that every node has the label. ``own`` means that node i has code i, as with host names.
+    ``shared`` means that some nodes have the same value, as with zones.
     """
 
     codes: NDArray[np.intp]
@@ -33,44 +34,44 @@ class Topology(NamedTuple):
         return len(self.values)
 
     def spread_out(self, per_domain: NDArray) -> NDArray:
-        """(nodes,) the value of each node's domain, from (domains + 1,) values; nodes without the key get the last."""
+        """Expand (domains + 1,) values to one per node. Nodes without the label get the last value."""
         return per_domain[:-1] if self.own else per_domain[self.codes]
 
 
 class HeldImage(NamedTuple):
-    """An image on nodes: its size as the first of them reports it, and their rows."""
+    """An image's size, as reported by the first node that has it, and the rows of all nodes that have it."""
 
     size_bytes: int
     nodes: list[int]
 
 
 class NodeIndex:
-    """Names, labels and images of *nodes*, each read once."""
+    """Cached lookups of the names, labels and images of *nodes*."""
 
     def __init__(self, nodes: Sequence[Node]):
         self.nodes = list(nodes)
         self.names = [node.name for node in nodes]
         by_name = sorted(range(len(nodes)), key=lambda i: self.names[i].encode())
-        self.rank = np.empty(len(nodes), np.int64)  # (nodes,) place in byte-wise name order
+        self.rank = np.empty(len(nodes), np.int64)  # Each node's position in bytewise name order.
         self.rank[by_name] = np.arange(len(nodes))
         self._topologies: dict[str, Topology] = {}
 
     def topology(self, key: str) -> Topology:
-        """The codes of label *key*."""
+        """Return the topology domains of the label *key*."""
         if key not in self._topologies:
             values: dict[str, int] = {}
-            labels = (node.labels for node in self.nodes)
+            all_labels = (node.labels for node in self.nodes)
             codes = np.array(
-                [values.setdefault(own[key], len(values)) if key in own else -1 for own in labels], np.intp
+                [values.setdefault(labels[key], len(values)) if key in labels else -1 for labels in all_labels], np.intp
             )
             keyed = int(np.count_nonzero(codes >= 0))
-            complete, own = keyed == len(codes), len(values) == len(codes)
-            self._topologies[key] = Topology(codes, values, complete, own, shared=len(values) < keyed)
+            complete, is_per_node = keyed == len(codes), len(values) == len(codes)
+            self._topologies[key] = Topology(codes, values, complete, is_per_node, shared=len(values) < keyed)
         return self._topologies[key]
 
     @cached_property
     def images(self) -> dict[str, HeldImage]:
-        """The images on nodes by each of their names."""
+        """The images present on nodes, under each of their names."""
         images: dict[str, HeldImage] = {}
         for row, node in enumerate(self.nodes):
             for image in node.images:
@@ -84,13 +85,13 @@ class NodeIndex:
 
 @dataclass(slots=True)
 class KnownNodes:
-    """A record of the state; its copies share the index until one of them gives a node other labels."""
+    """State record that lets copies of a state share one NodeIndex until a node's labels change."""
 
     index: NodeIndex | None = None
 
 
 class NodeTable:
-    """What never changes about the nodes of a state, with the label lookups plugins share."""
+    """The fixed properties of a state's nodes, with the label lookups that plugins share."""
 
     def __init__(self, state: ClusterState):
         known = state.records.take(KnownNodes)
@@ -103,34 +104,34 @@ class NodeTable:
         self._matching: dict[Requirement, NDArray[np.bool_]] = {}
 
     def named(self, names: Iterable[str]) -> NDArray[np.bool_]:
-        """(nodes,) True for the nodes with these *names*."""
+        """Return a (nodes,) mask of the nodes with these *names*."""
         mask, rows = np.zeros(self.count, bool), self.state.node_index
         mask[[rows[name] for name in names if name in rows]] = True
         return mask
 
     def matching(self, requirement: Requirement) -> NDArray[np.bool_]:
-        """(nodes,) True where the node's labels meet *requirement*; no value is asked twice."""
+        """Return a (nodes,) mask of the nodes whose labels satisfy *requirement*, testing each value once."""
         matching = self._matching.get(requirement)
         if matching is None:
             topology = self.topology(requirement.key)
             if requirement.operator == "In":
-                answers = np.zeros(topology.size + 1, bool)
-                answers[[topology.values[value] for value in requirement.values if value in topology.values]] = True
+                matches = np.zeros(topology.size + 1, bool)
+                matches[[topology.values[value] for value in requirement.values if value in topology.values]] = True
             else:
                 labels = [*({requirement.key: value} for value in topology.values), {}]
-                answers = np.array([requirement.matches(own) for own in labels], bool)
-            matching = self._matching[requirement] = topology.spread_out(answers)
+                matches = np.array([requirement.matches(candidate) for candidate in labels], bool)
+            matching = self._matching[requirement] = topology.spread_out(matches)
         return matching
 
     def labelled(self, labels: Mapping[str, str]) -> NDArray[np.bool_]:
-        """(nodes,) True where a node has all of *labels*."""
+        """Return a (nodes,) mask of the nodes that have all of *labels*."""
         mask = np.ones(self.count, bool)
         for key, value in labels.items():
             mask &= self.matching(Requirement(key, "In", (value,)))
         return mask
 
     def selected_by(self, selector: NodeSelector) -> NDArray[np.bool_]:
-        """(nodes,) True where one of the selector's terms holds; empty terms match nothing."""
+        """Return a (nodes,) mask of the nodes that match any term of *selector*. Empty terms match nothing."""
         mask = np.zeros(self.count, bool)
         for term in selector.terms:
             if term.expressions or term.fields:

@@ -1,4 +1,4 @@
-"""Pods that are pinned to one node by its name, as those of a DaemonSet: no other node is looked at."""
+"""Fast path for pods that are pinned to one node by name, such as DaemonSet pods."""
 
 from collections.abc import Callable
 from dataclasses import fields, replace
@@ -16,20 +16,21 @@ _all_but_the_pin = attrgetter(*(field.name for field in fields(PodTemplate) if f
 
 
 class PinnedPods:
-    """Each such pod has a template of its own; those that differ in the pin alone share the demand without a pin."""
+    """Checks only the target node of a pinned pod. Templates that differ only in their pin share one demand."""
 
     def __init__(self, plugins: ActivePlugins, profile: Profile):
         self._plugins = plugins
         self._state = plugins.nodes.state
         self._profile = profile
-        self._demands: dict[int, tuple[tuple, Demand | None]] = {}  # the last of each owner, and what it is for
+        # owner -> (template fields without the pin, their demand)
+        self._demands: dict[int, tuple[tuple, Demand | None]] = {}
 
     def forget(self) -> None:
-        """Drop the demands."""
+        """Drop the cached demands."""
         self._demands.clear()
 
     def node_of(self, template: PodTemplate) -> int:
-        """The node whose name is the whole node affinity of *template*; PENDING where there is none."""
+        """Return the node row if the template's node affinity consists of one node name, otherwise PENDING."""
         terms = template.node_affinity.terms if template.node_affinity else ()
         if len(terms) != 1 or terms[0].expressions or len(terms[0].fields) != 1:
             return PENDING
@@ -37,9 +38,9 @@ class PinnedPods:
         is_pin = field.key == NAME_FIELD and field.operator == "In" and len(field.values) == 1
         return self._state.node_index.get(field.values[0], PENDING) if is_pin else PENDING
 
-    def surely_fits(self, pod: int, node: int, demand_of: Callable[[int, PodTemplate], Demand]) -> bool:
-        """Whether *node*, to which *pod* is pinned, takes it; False also where only all nodes together tell."""
-        demand = self._unpinned(pod, demand_of)
+    def surely_fits(self, pod: int, node: int, build_demand: Callable[[int, PodTemplate], Demand]) -> bool:
+        """Return True if *pod* certainly fits on its pinned *node*. False is inconclusive."""
+        demand = self._unpinned(pod, build_demand)
         requested = self._state.requested
         if demand is None or not demand.mask[node] or not self._plugins.fit.fits(demand, node, requested):
             return False
@@ -51,16 +52,17 @@ class PinnedPods:
                 return False
         return True
 
-    def _unpinned(self, pod: int, demand_of: Callable[[int, PodTemplate], Demand]) -> Demand | None:
+    def _unpinned(self, pod: int, build_demand: Callable[[int, PodTemplate], Demand]) -> Demand | None:
+        """Return the pod's demand without its pin, or None if removing the pin could change the result."""
         template, owner = self._state.templates[self._state.pod_template.item(pod)], self._state.pod_owner.item(pod)
         rest, known = _all_but_the_pin(template), self._demands.get(owner)
         if known is None or known[0] != rest:
-            demand = demand_of(pod, replace(template, node_affinity=None)) if self._only_prunes(template) else None
+            demand = build_demand(pod, replace(template, node_affinity=None)) if self._only_prunes(template) else None
             known = self._demands[owner] = rest, demand
         return known[1]
 
     def _only_prunes(self, template: PodTemplate) -> bool:
-        """Whether the pin does nothing but refuse other nodes: it also says which domains count for a skew."""
+        """Return True if the pin only excludes other nodes and does not affect topology spread or volumes."""
         rules = template.topology_spread_constraints or self._profile.default_spread
         has_skew = any(rule.when_unsatisfiable == "DoNotSchedule" for rule in rules)
         return NodeAffinity.name in self._plugins.filters and not has_skew and not template.claims

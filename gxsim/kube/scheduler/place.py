@@ -1,4 +1,4 @@
-"""Placing many pods in the order of the queue."""
+"""Schedule many pods at once, in queue order and without a clock."""
 
 from collections.abc import Iterable
 
@@ -20,16 +20,17 @@ def place(
     profile: Profile = DEFAULT_PROFILE,
     ties: Streams | None = None,
 ) -> list[Decision]:
-    """Try each pod once in queue order and bind it where it fits; returns the decisions in that order.
+    """Try to schedule each of *pods* once in queue order, bind those that fit, and return the decisions.
 
-    Without *pods* all that wait are tried. No pod is preempted: a decision only says where it would help.
+    By default all unscheduled pods are tried. Nothing is preempted; a decision only reports where preemption would
+    help.
     """
     framework = Framework(state, profile, ties)
     if pods is None:
         pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     decisions = []
-    with collector_paused():  # looking for cycles among all decisions costs a fifth of the time
-        for run in framework.decide_runs(sorted_queue(state, pods)):
-            framework.bind_all(run)
-            decisions += run
+    with collector_paused():  # Garbage collection over all decisions would take a fifth of the time.
+        for batch in framework.decide_runs(sorted_queue(state, pods)):
+            framework.bind_all(batch)
+            decisions += batch
     return decisions

@@ -1,21 +1,20 @@
-"""The kinds of scheduler plugins: what each declares, what it is asked, and when.
+"""Base classes of the scheduler plugins, and the data that is passed to them.
 
-A plugin is one class in a file of ``plugins/`` and one line in ``registry.PLUGINS``. Its base classes say what it
-implements; decisions and explanations ask every plugin through them. The kinds differ in what an answer depends on,
-and so in how long it is kept:
+A plugin is one class in ``plugins/`` and one entry in ``registry.PLUGINS``. Its base classes declare the extension
+points that it implements. They differ in what a result depends on, and therefore in how long it can be cached:
 
-==================  ======================================================  ==========================================
-base class          the answer depends on                                   it is worked out
-==================  ======================================================  ==========================================
-``PreFilter``       the pod's template and its claims                       once per template and change of a volume
-``TemplateFilter``  the template and the nodes' properties                  once per ``key`` and change of a node
-``TemplateScore``   the same                                                the same
-``ClaimFilter``     also claims and volumes                                 once per template and change of a volume
-``NodeScore``       the template and the pods on the node that is scored    when pods come to the node or leave it
-``ResourceScore``   what the pod and those on that node request             the same, and ahead for a run of equal pods
-``PodFilter``       the pods on all nodes                                   for each decision
-``PodScore``        the pods on all nodes, and which nodes are feasible     for each decision
-==================  ======================================================  ==========================================
+==================  ==================================================  ==============================================
+Base class          Result depends on                                   Computed
+==================  ==================================================  ==============================================
+``PreFilter``       the pod template and its PVCs                       once per template and storage change
+``TemplateFilter``  the template and node properties                    once per ``key`` and node change
+``TemplateScore``   the template and node properties                    once per ``key`` and node change
+``ClaimFilter``     the template, node properties, PVCs and PVs         once per template and storage change
+``NodeScore``       the template and the pods on the scored node        when the node's pods change
+``ResourceScore``   the requests of the pod and of the node's pods      likewise, and in advance for a batch of pods
+``PodFilter``       the pods on all nodes                               for each decision
+``PodScore``        the pods on all nodes, and the feasible nodes       for each decision
+==================  ==================================================  ==============================================
 """
 
 from abc import ABC, abstractmethod
@@ -35,16 +34,16 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.scheduler_profile import Profile
 
 POD_ADDED, POD_REMOVED, NODE_CHANGED, VOLUME_CHANGED = "pod added", "pod removed", "node changed", "volume changed"
-# A new taint or a cordon wakes no pod that it keeps off the node: isSchedulableAfterNodeChange in kubernetes
-# pkg/scheduler/framework/plugins/tainttoleration, before v1.32 preCheckForNode in pkg/scheduler/eventhandlers.go.
+# A new taint or cordon does not requeue the pods that it excludes: isSchedulableAfterNodeChange in kubernetes
+# pkg/scheduler/framework/plugins/tainttoleration, or preCheckForNode in pkg/scheduler/eventhandlers.go before v1.32.
 NODE_RESTRICTED = "node restricted"
 ANY_EVENT = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED, VOLUME_CHANGED})
 
 
 class Situation(NamedTuple):
-    """The pods a filter has to reckon with: those of the state, less *gone*, plus *nominated* ones.
+    """The pods that a filter must consider: those in the state, minus ``gone``, plus ``nominated``.
 
-    ``requested`` (nodes, resources) already says so; it is the state's own column unless something is supposed.
+    ``requested`` has shape (nodes, resources) and already includes these changes.
     """
 
     requested: NDArray[np.int64]
@@ -54,39 +53,42 @@ class Situation(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Constraints:
-    """Answers that depend on nothing but a template's rules and the nodes' properties, under the plugins' names."""
+    """Results that depend only on a template's rules and on node properties, keyed by plugin name."""
 
     verdicts: Mapping[str, Verdict]
-    mask: NDArray[np.bool_]  # (nodes,) True where all of them pass and the node exists
-    names: frozenset[str] | None  # the only nodes looked at
-    scores: Mapping[str, NDArray[np.int64] | int]  # (nodes,) weighted, or one number for all nodes that pass
-    unnormalised: Mapping[str, NDArray[np.int64]]  # (nodes,) scores that depend on which nodes are feasible
+    mask: NDArray[np.bool_]  # (nodes,) the node exists and passes all of these filters
+    names: frozenset[str] | None  # The only nodes considered, or None for all.
+    scores: Mapping[str, NDArray[np.int64] | int]  # Weighted: (nodes,), or one score for all nodes.
+    unnormalised: Mapping[str, NDArray[np.int64]]  # (nodes,) raw scores, to be normalized over the feasible nodes
 
 
 @dataclass(slots=True, kw_only=True)
 class Demand:
-    """One template and owner as the plugins see it; ``prepared`` holds each pod-dependent plugin's own part."""
+    """Everything the plugins need to schedule the pods of one template and owner.
+
+    ``prepared`` holds the working data of each plugin that depends on other pods.
+    """
 
     template: PodTemplate
     owner: int
     signature: int
     constraints: Constraints
     requests: NDArray[np.int64]  # (resources,)
-    requested: tuple[int, ...]  # resources with a request above 0
-    unknown: tuple[str, ...]  # requested, but no node offers them
-    scored_requests: NDArray[np.int64]  # (2,) cpu and memory as LeastAllocated counts them
-    verdicts: Mapping[str, Verdict]  # of the constraints and of the plugins that look at claims
-    mask: NDArray[np.bool_]  # (nodes,) True where all of these pass
+    requested: tuple[int, ...]  # Columns of the resources with a request above 0.
+    unknown: tuple[str, ...]  # Requested resources that no node offers.
+    scored_requests: NDArray[np.int64]  # CPU and memory as LeastAllocated counts them.
+    verdicts: Mapping[str, Verdict]  # From the node property filters and the PVC filters.
+    mask: NDArray[np.bool_]  # (nodes,) passes all of those verdicts
     rejection: Refusal | None
     prepared: dict[str, Any] = field(default_factory=dict)
-    filters: tuple["PodFilter", ...] = ()  # those that may refuse it, but the one for resources
-    node_scores: tuple[tuple["NodeScore", int], ...] = ()  # those that do not skip the pod, with their weights
-    pod_scores: tuple[tuple["PodScore", int], ...] = ()  # the same
-    counts: tuple[PodCounts, ...] = ()  # prepared parts that follow the pods on nodes
+    filters: tuple["PodFilter", ...] = ()  # Pod filters that may reject it, except NodeResourcesFit.
+    node_scores: tuple[tuple["NodeScore", int], ...] = ()  # (plugin, weight) for the plugins that score this pod
+    pod_scores: tuple[tuple["PodScore", int], ...] = ()
+    counts: tuple[PodCounts, ...] = ()  # Prepared data that tracks bindings.
 
 
 class Load(NamedTuple):
-    """What would be requested of the nodes in *rows* with a new pod: the state's columns of these names."""
+    """The requested resources of the nodes in ``rows`` after adding a pod. Fields mirror the state's columns."""
 
     rows: Rows
     requested: NDArray[np.int64]  # (rows, resources)
@@ -94,23 +96,25 @@ class Load(NamedTuple):
 
     @classmethod
     def of(cls, state: ClusterState, demand: Demand, rows: Rows) -> "Load":
-        """The load with one pod of *demand*."""
+        """Return the load of the node *rows* with one pod of *demand* added."""
         requested, scored = rows_of(state.requested, rows), rows_of(state.scored_requested, rows)
         return cls(rows, requested + demand.requests, scored + demand.scored_requests)
 
-    def after(self, demand: Demand, further: NDArray[np.int64]) -> "Load":
-        """The load where *further* (rows,) pods of *demand* have come before."""
-        requested = self.requested + np.outer(demand.requests, further).T
-        return Load(self.rows, requested, self.scored_requested + np.outer(demand.template.scored_requests, further).T)
+    def after(self, demand: Demand, extra_pods: NDArray[np.int64]) -> "Load":
+        """Return the load with *extra_pods* more pods of *demand* on each row."""
+        requested = self.requested + np.outer(demand.requests, extra_pods).T
+        return Load(
+            self.rows, requested, self.scored_requested + np.outer(demand.template.scored_requests, extra_pods).T
+        )
 
 
 def rows_of(table: NDArray, rows: Rows) -> NDArray:
-    """``table[rows]`` of a (nodes, resources) table that lies column by column in memory; so does the result."""
+    """Return ``table[rows]`` for a column-major table, keeping the result column-major."""
     return table[rows] if isinstance(rows, slice) else table.T.take(rows, axis=1).T
 
 
 class Handle(NamedTuple):
-    """What a plugin is made with."""
+    """The shared objects that a plugin is constructed with."""
 
     nodes: NodeTable
     requested_resources: RequestedResources
@@ -118,8 +122,10 @@ class Handle(NamedTuple):
 
 
 class Plugin(ABC):
-    """``name`` is that of kube-scheduler. ``retry_on`` are its queueing hints: events after which a pod that it refused
-    is tried again.
+    """Base class of all plugins.
+
+    ``name`` is the plugin's name in kube-scheduler. ``retry_on`` holds its queueing hints, the cluster events after
+    which a pod that it rejected is retried.
     """
 
     name: ClassVar[str]
@@ -128,84 +134,84 @@ class Plugin(ABC):
     @abstractmethod
     def __init__(self, handle: Handle): ...
 
-    def forget(self) -> None:  # noqa: B027  most plugins keep nothing
-        """Drop what depends on the nodes' properties: they changed."""
+    def forget(self) -> None:  # noqa: B027  most plugins keep nothing  # Most plugins cache nothing.
+        """Drop cached data that depends on node properties, because the nodes changed."""
 
 
 class Filter(Plugin):
-    """A plugin of the filter point, where kube-scheduler runs pre-filters too."""
+    """A plugin at the PreFilter or Filter extension point."""
 
 
 class Score(Plugin):
-    """A plugin of the score point. ``weight`` is its default weight. Scores are whole numbers from 0 to 100."""
+    """A plugin at the Score extension point. Scores are integers from 0 to 100, and ``weight`` is the default."""
 
     weight: ClassVar[int] = 1
 
 
 class PreFilter(Filter):
-    """Refuses pods as a whole, before any node is looked at."""
+    """Rejects a pod before any node is considered."""
 
     @abstractmethod
     def reject(self, template: PodTemplate) -> Refusal | None:
-        """Why pods of *template* fit no node whatever the nodes are like; None where that is not so."""
+        """Return the reason why pods of *template* cannot run on any node, or None."""
 
 
 class _OfTemplate(Plugin):
     def key(self, template: PodTemplate) -> Hashable:
-        """What the plugin reads of *template*: templates with equal keys get the same answers."""
+        """Return the parts of *template* that the plugin reads. Templates with equal keys get the same results."""
         return template
 
 
 class TemplateFilter(_OfTemplate, Filter):
-    """Refuses nodes for their properties."""
+    """Filters nodes by their properties, such as labels and taints."""
 
     @abstractmethod
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        """The answer for all nodes; None where all pass."""
+        """Return the verdict for all nodes, or None if all pass."""
 
 
 class TemplateScore(_OfTemplate, Score):
-    """Scores nodes for their properties."""
+    """Scores nodes by their properties."""
 
     @abstractmethod
     def score(self, template: PodTemplate) -> NDArray[np.int64] | None:
-        """(nodes,) 0..100; None skips the pod."""
+        """Return each node's score from 0 to 100, or None to skip the pod."""
 
 
 class NormalisedTemplateScore(TemplateScore):
-    """The same with scores of any size, which become 0..100 when the feasible nodes are known."""
+    """Scores nodes by their properties on any scale, then normalizes over the feasible nodes."""
 
     @abstractmethod
     def normalise(self, scores: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
-        """(nodes,) *scores* as 0..100 over the feasible nodes; equal scores stay equal."""
+        """Scale the raw *scores* to 0..100 over the *feasible* nodes. Equal scores must stay equal."""
 
 
 class ClaimFilter(Filter):
-    """Refuses nodes for the volumes of the pod's claims."""
+    """Filters nodes by the pod's PVCs and their PVs."""
 
     @abstractmethod
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        """The answer for all nodes; None where all pass. It is asked only about pods with claims."""
+        """Return the verdict for all nodes, or None if all pass. It is called only for pods with PVCs."""
 
 
 class NodeScore(Score):
-    """Scores each node for itself."""
+    """Scores each node independently of the others."""
 
     def skips(self, demand: Demand) -> bool:
-        """Whether the pods of *demand* get no score."""
+        """Return True if the plugin does not score the pods of *demand*."""
         return False
 
     @abstractmethod
     def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
-        """(rows,) 0..100."""
+        """Return a score from 0 to 100 for each of the node *rows*."""
 
     def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
-        """The same for the rows of *load*."""
+        """Return a score from 0 to 100 for each node in *load*."""
         return self.score(demand, load.rows)
 
 
 class ResourceScore(NodeScore):
-    """Scores each node by its load alone, which need not be the one that it has now."""
+    """Scores each node by its requested resources alone, which may be hypothetical."""
 
     def __init__(self, handle: Handle):
         self._state = handle.nodes.state
@@ -215,50 +221,53 @@ class ResourceScore(NodeScore):
 
     @abstractmethod
     def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
-        """(rows,) 0..100."""
+        """Return a score from 0 to 100 for each node in *load*."""
 
 
 class _OfPods(Plugin):
     @abstractmethod
     def prepare(self, demand: Demand) -> object | None:
-        """What the plugin needs for every decision on *demand*, kept in ``demand.prepared``; None skips its pods.
+        """Return the plugin's working data for *demand*, or None to skip its pods.
 
-        A ``PodCounts`` is brought up to date before each decision. It is asked again when a template with new
-        affinity terms has come.
+        The result is stored in ``demand.prepared``. If it is a ``PodCounts``, it is updated before each decision. The
+        method is called again when a template with new affinity terms appears.
         """
 
 
 class PodFilter(_OfPods, Filter):
-    """Refuses nodes for the pods that run there or elsewhere."""
+    """Filters nodes by the pods that run on them or on other nodes."""
 
     @abstractmethod
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        """The answer for *rows* of the nodes; None where all pass."""
+        """Return the verdict for the node *rows*, or None if all pass."""
 
     def may_refuse(self, demand: Demand) -> bool:
-        """False where what is prepared for *demand* is only for its score."""
+        """Return False if the data prepared for *demand* is used only for scoring."""
         return True
 
     def pods_per_node(self, demand: Demand) -> float:
-        """How many pods of *demand* in a row a passing node passes; 0 where they change the answer for other nodes."""
+        """Return how many pods of *demand* a passing node can take, or 0 if they affect other nodes' verdicts."""
         return 0
 
 
 class Outlook(NamedTuple):
-    """A score over a run of equal pods, each of which changes the raw score of its own node only."""
+    """A score as a function of the pods added in a batch, where each pod changes only its own node's raw score."""
 
-    counted: NDArray[np.bool_]  # (nodes,) those that give the bounds; the others score 0
-    raw: Callable[[Rows, NDArray[np.int64] | int], NDArray[np.int64]]  # of nodes after so many further pods
-    normalise: Callable[[NDArray[np.int64], int, int], NDArray[np.int64]]  # raw scores, their least and greatest
+    counted: NDArray[np.bool_]  # (nodes,) the nodes that set the bounds; others score 0
+    raw: Callable[[Rows, NDArray[np.int64] | int], NDArray[np.int64]]  # (node rows, pods added) -> raw scores
+    normalise: Callable[[NDArray[np.int64], int, int], NDArray[np.int64]]  # (raw scores, minimum, maximum) -> scores
 
 
 class PodScore(_OfPods, Score):
-    """Scores nodes for the pods that run there or elsewhere."""
+    """Scores nodes by the pods that run on them or on other nodes."""
 
     @abstractmethod
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
-        """(nodes,) 0..100 over the feasible nodes, or one number for all; None skips the pod."""
+        """Return scores from 0 to 100 over the *feasible* nodes, one score for all nodes, or None to skip the pod."""
 
     def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
-        """The score while pods of *demand* are placed, empty if it skips them; None where they change other nodes'."""
+        """Describe how the score changes during a batch of pods of *demand*.
+
+        Return an empty tuple if the plugin skips these pods, or None if they change the scores of other nodes.
+        """
         return None

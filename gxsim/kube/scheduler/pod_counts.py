@@ -5,27 +5,28 @@ from collections.abc import Iterable
 
 
 class PodCounts(ABC):
-    """A prepared part that follows the pods on nodes; ``inert`` as long as no pod changes it."""
+    """Plugin data that is updated incrementally as pods are bound and removed."""
 
     __slots__ = ()
 
     @property
     @abstractmethod
-    def inert(self) -> bool: ...
+    def inert(self) -> bool:
+        """True if no known pod affects the counts."""
 
     @property
     def filters(self) -> bool:
-        """Whether some pod changes which nodes pass, and not only their scores."""
+        """True if some pod can affect which nodes pass, rather than only their scores."""
         return not self.inert
 
     @abstractmethod
     def catch_up(self) -> None:
-        """Count the pods that came or left since the last time."""
+        """Count the pods that were bound or removed since the last call."""
 
     @abstractmethod
     def counted_signatures(self) -> Iterable[int]:
-        """The signatures whose pods change a count."""
+        """Return the signatures whose pods affect the counts."""
 
     @abstractmethod
     def suppose(self, signature: int, node: int, sign: int) -> None:
-        """Count a pod as there (+1) or gone (−1) that is not; take it back with the opposite sign."""
+        """Hypothetically add (*sign* +1) or remove (-1) a pod on *node*. Undo it with the opposite sign."""

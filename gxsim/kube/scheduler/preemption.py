@@ -1,4 +1,4 @@
-"""DefaultPreemption: which pods of lower priority would have to go, and from which node."""
+"""DefaultPreemption: choose a node and the lower-priority pods to preempt there, respecting PDBs where possible."""
 
 import math
 from collections import Counter
@@ -23,45 +23,49 @@ _WAITING = "not eligible due to terminating pod on the nominated node."
 
 
 class Budgets:
-    """Disruption budgets by the pods that they cover; one with an empty selector covers none here."""
+    """Looks up the PDBs that cover a pod. As in kube-scheduler, a PDB with an empty selector covers none."""
 
     def __init__(self, state: ClusterState):
         self._state = state
         self.allowed: list[int] = []
-        self._selectors: list[tuple[str, LabelSelector | None]] = []  # each with its namespace
+        self._selectors: list[tuple[str, LabelSelector | None]] = []  # (namespace, selector) of each PDB
         self._index = LabelIndex()
         self._covering: dict[int, list[int]] = {}
         self._unread: Callable[[], Sequence[PodDisruptionBudget]] | None = None
 
-    def forget(self, budgets_now: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
-        """Let *budgets_now* tell what they allow, once that is asked: it looks at all pods."""
-        self._unread = budgets_now
+    def forget(self, get_pdbs: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
+        """Invalidate the PDB statuses. *get_pdbs* is called lazily because it examines every pod."""
+        self._unread = get_pdbs
 
     def read(self) -> None:
-        """Note what the budgets allow now; the pods that they cover are kept while their selectors stay."""
+        """Load the allowed disruptions if they are stale. Selector matches stay cached unless the selectors changed."""
         if self._unread is None:
             return
-        budgets, self._unread = self._unread(), None
-        self.allowed = [budget.disruptions_allowed for budget in budgets]
-        selectors = [(budget.namespace, budget.selector) for budget in budgets]
+        pdbs, self._unread = self._unread(), None
+        self.allowed = [pdb.disruptions_allowed for pdb in pdbs]
+        selectors = [(pdb.namespace, pdb.selector) for pdb in pdbs]
         if selectors != self._selectors:
             self._selectors, self._index, self._covering = selectors, index_of_selectors(selectors), {}
 
     def covering(self, pod: int) -> list[int]:
-        """The places of those that cover *pod*."""
+        """Return the indices of the PDBs that cover *pod*."""
         number = self._state.pod_template.item(pod)
         if number not in self._covering:
             namespace, labels = self._state.templates[number].namespace, self._state.templates[number].labels
-            places = self._index.numbers(headings_of_pod(namespace, labels)) if labels else []
-            selectors = ((place, self._selectors[place][1]) for place in places)
-            self._covering[number] = [at for at, own in selectors if own and own.requirements and own.matches(labels)]
+            candidates = self._index.numbers(headings_of_pod(namespace, labels)) if labels else []
+            selectors = ((index, self._selectors[index][1]) for index in candidates)
+            self._covering[number] = [
+                index
+                for index, selector in selectors
+                if selector and selector.requirements and selector.matches(labels)
+            ]
         return self._covering[number]
 
 
 class DefaultPreemption:
     def __init__(self, state: ClusterState):
         self._state = state
-        self._priorities = np.zeros(0, np.int64)  # (templates,) as far as seen
+        self._priorities = np.zeros(0, np.int64)  # By template row, for the templates seen so far.
         self._budgets = Budgets(state)
 
     def nominate(
@@ -69,111 +73,134 @@ class DefaultPreemption:
         trial: Trial,
         diagnosis: Diagnosis,
         nominated: int,
-        budgets_now: Callable[[], Sequence[PodDisruptionBudget]],
+        get_pdbs: Callable[[], Sequence[PodDisruptionBudget]],
     ) -> Nomination:
-        """The node whose victims cost least, for the demand of *trial*; *nominated* is an earlier one, or PENDING.
+        """Find the node on which preempting pods for the demand in *trial* costs least.
 
-        ``node`` is PENDING, with the scheduler's sentence, when there is none.
+        *nominated* is the pod's earlier nominated node, or PENDING. If preemption does not help, the result has the
+        node PENDING and kube-scheduler's message.
         """
         template = trial.demand.template
         problem = self._ineligible(template, diagnosis, nominated)
         if problem:
             return Nomination(PENDING, message=f"preemption: {problem}", keeps_earlier=True)
-        promising, refused = self._promising_nodes(trial, diagnosis)
+        promising, rejection_counts = self._promising_nodes(trial, diagnosis)
         candidates: list[Candidate] = []
-        self._budgets.forget(budgets_now)
-        for node, lower in promising.items():
-            selected = self._select_victims(trial, node, lower)
+        self._budgets.forget(get_pdbs)
+        for node, lower_priority in promising.items():
+            selected = self._select_victims(trial, node, lower_priority)
             if isinstance(selected, Candidate):
                 candidates.append(selected)
             else:
-                refused[selected] += 1
+                rejection_counts[selected] += 1
         if not candidates:
-            reported = count_violations((refusal.violations, count) for refusal, count in refused.items())
+            reported = count_violations((rejection.violations, count) for rejection, count in rejection_counts.items())
             return Nomination(PENDING, message=f"preemption: {FitError(diagnosis.node_count, reported).message}")
         tied = self._cheapest(candidates)
         return Nomination(tied[0].node, tied[0].victims, tuple(candidates), tuple(c.node for c in tied))
 
     def _ineligible(self, template: PodTemplate, diagnosis: Diagnosis, nominated: int) -> str:
-        """Why the pod may not preempt at all; empty when it may."""
+        """Return why the pod may not preempt others, or an empty string if it may."""
         if template.preemption_policy == "Never":
             return _NEVER
         if nominated == PENDING:
             return ""
-        refusal = diagnosis.refusal(nominated)
-        if refusal is not None and refusal.code == UNRESOLVABLE:
+        rejection = diagnosis.refusal(nominated)
+        if rejection is not None and rejection.code == UNRESOLVABLE:
             return ""
-        lower = self._lower_pods(template.priority)
-        return _WAITING if self._state.pod_terminating[lower[self._state.pod_node[lower] == nominated]].any() else ""
+        lower_priority = self._lower_pods(template.priority)
+        return (
+            _WAITING
+            if self._state.pod_terminating[lower_priority[self._state.pod_node[lower_priority] == nominated]].any()
+            else ""
+        )
 
     def _promising_nodes(self, trial: Trial, diagnosis: Diagnosis) -> tuple[dict[int, list[int]], Counter[Refusal]]:
-        """The nodes that evictions may open, in order, with their pods of lower priority; and why others stay shut.
+        """Return the lower-priority pods of each node where preemption may help, and counts of the other rejections.
 
-        The pods are in the order of their importance: by descending priority, then by age.
+        Each node's pods are sorted by importance: descending priority, then earliest start.
         """
-        pod_node, lower = self._state.pod_node, self._lower_pods(trial.demand.template.priority)
+        pod_node, lower_priority = self._state.pod_node, self._lower_pods(trial.demand.template.priority)
         is_resolvable = diagnosis.resolvable()
-        resolvable, lower = int(np.count_nonzero(is_resolvable)), lower[is_resolvable[pod_node[lower]]]
-        nodes = np.unique(pod_node[lower]) if len(lower) else lower
-        refused = Counter({NOT_HELPFUL: diagnosis.node_count - resolvable, NO_VICTIMS: resolvable - len(nodes)})
+        resolvable, lower_priority = (
+            int(np.count_nonzero(is_resolvable)),
+            lower_priority[is_resolvable[pod_node[lower_priority]]],
+        )
+        nodes = np.unique(pod_node[lower_priority]) if len(lower_priority) else lower_priority
+        rejection_counts = Counter(
+            {NOT_HELPFUL: diagnosis.node_count - resolvable, NO_VICTIMS: resolvable - len(nodes)}
+        )
         if not len(nodes):
-            return {}, refused
-        without = trial.refusals_without(lower)
-        for refusal, count in zip(without.refusals, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
-            refused[refusal] += count
+            return {}, rejection_counts
+        without = trial.refusals_without(lower_priority)
+        for rejection, count in zip(without.refusals, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
+            rejection_counts[rejection] += count
         promising: dict[int, list[int]] = {node: [] for node in nodes[without.codes[nodes] == 0].tolist()}
-        lower = lower[without.codes[pod_node[lower]] == 0]
-        started_s, priorities = self._state.pod_started_s[lower], self._priorities[self._state.pod_template[lower]]
-        for pod in lower[np.lexsort((np.where(np.isnan(started_s), np.inf, started_s), -priorities))].tolist():
+        lower_priority = lower_priority[without.codes[pod_node[lower_priority]] == 0]
+        started_s, priorities = (
+            self._state.pod_started_s[lower_priority],
+            self._priorities[self._state.pod_template[lower_priority]],
+        )
+        for pod in lower_priority[np.lexsort((np.where(np.isnan(started_s), np.inf, started_s), -priorities))].tolist():
             promising[pod_node.item(pod)].append(pod)
-        return promising, refused
+        return promising, rejection_counts
 
     def _lower_pods(self, priority: int) -> NDArray[np.intp]:
-        """The rows of the pods on nodes that have a lower priority."""
+        """Return the rows of the bound, unfinished pods whose priority is below *priority*."""
         state = self._state
         unseen = state.templates[len(self._priorities) :]
         if unseen:
             self._priorities = np.append(self._priorities, [template.priority for template in unseen])
-        lower = self._priorities < priority
-        if not lower.any():
+        lower_priority = self._priorities < priority
+        if not lower_priority.any():
             return np.zeros(0, np.intp)
-        there = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
-        return np.flatnonzero(there & lower[state.pod_template])
+        is_bound = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
+        return np.flatnonzero(is_bound & lower_priority[state.pod_template])
 
-    def _select_victims(self, trial: Trial, node: int, lower: list[int]) -> Candidate | Refusal:
-        """Remove all lower pods, then take back as many as possible: those with spent budgets first."""
-        violating = self._violating(lower)
-        victims = trial.victims(node, [*dict.fromkeys((*violating, *lower))] if violating else lower)
+    def _select_victims(self, trial: Trial, node: int, lower_priority: list[int]) -> Candidate | Refusal:
+        """Choose the pods to preempt on *node*, or return why the pod would not fit there even so.
+
+        All lower-priority pods are removed and as many as possible are then reprieved, starting with those that would
+        violate a PDB.
+        """
+        violating = self._violating(lower_priority)
+        victims = trial.victims(node, [*dict.fromkeys((*violating, *lower_priority))] if violating else lower_priority)
         if isinstance(victims, Refusal):
             return victims
         if not victims:
             return NO_VICTIMS
-        return Candidate(node, tuple(sorted(victims, key=lower.index)), len(set(victims).intersection(violating)))
+        return Candidate(
+            node, tuple(sorted(victims, key=lower_priority.index)), len(set(victims).intersection(violating))
+        )
 
     def _violating(self, pods: Iterable[int]) -> list[int]:
-        """Pods whose eviction would overdraw a disruption budget, counted in order."""
+        """Return the *pods* whose eviction would violate a PDB if they are evicted in the given order."""
         self._budgets.read()
         if not self._budgets.allowed:
             return []
-        left: dict[int, int] = {}
+        remaining: dict[int, int] = {}
         violating = []
         for pod in pods:
-            places = self._budgets.covering(pod)
-            for place in places:
-                left[place] = left.get(place, self._budgets.allowed[place]) - 1
-            if any(left[place] < 0 for place in places):
+            indices = self._budgets.covering(pod)
+            for index in indices:
+                remaining[index] = remaining.get(index, self._budgets.allowed[index]) - 1
+            if any(remaining[index] < 0 for index in indices):
                 violating.append(pod)
         return violating
 
     def _cheapest(self, candidates: list[Candidate]) -> list[Candidate]:
-        """The candidates that no rule tells apart, by node name."""
+        """Return the candidates with the lowest cost, sorted by node name."""
         costs = [self._cost(candidate) for candidate in candidates]
         best = min(costs)
         tied = [candidate for candidate, cost in zip(candidates, costs, strict=True) if cost == best]
         return sorted(tied, key=lambda c: self._state.nodes[c.node].name.encode())
 
     def _cost(self, candidate: Candidate) -> tuple[float, ...]:
-        """Budgets broken, top priority, sum of priorities, count, and how early the oldest top victim started."""
+        """Return the sort key of a candidate (pickOneNodeForPreemption).
+
+        It compares PDB violations, the highest victim priority, the sum of priorities and the number of victims, and
+        finally prefers the latest start of the top victim.
+        """
         priorities = [self._priority(pod) for pod in candidate.victims]
         total, earliest_s = sum(priorities) + 2**31 * len(priorities), self._start(candidate.victims[0])
         return (candidate.violations, priorities[0], total, len(priorities), -earliest_s)
@@ -182,6 +209,6 @@ class DefaultPreemption:
         return self._priorities.item(self._state.pod_template.item(pod))
 
     def _start(self, pod: int) -> float:
-        """Start time; a pod that has not started counts as started now."""
+        """Return the pod's start time, or inf if it has not started."""
         started = self._state.pod_started_s.item(pod)
         return math.inf if math.isnan(started) else started

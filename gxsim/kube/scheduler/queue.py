@@ -1,4 +1,4 @@
-"""The scheduler's queue: pods to try next, pods that wait for an event, pods that wait for volumes."""
+"""The scheduling queue, which runs the scheduler during a simulation and retries unschedulable pods."""
 
 import math
 from collections.abc import Iterable, Iterator
@@ -16,11 +16,11 @@ from gxsim.kube.state.idle_retries import Tries
 from gxsim.kube.state.records import SCHEDULER, TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
 
-MOST_DOUBLINGS = 60  # of a back-off, after which it is at any cap
+MOST_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
 
 
 class Framework(Protocol):
-    """What the queue needs of the scheduling framework."""
+    """The methods of the scheduling framework that the queue uses."""
 
     def decide(self, pod: int) -> Decision: ...
 
@@ -43,7 +43,7 @@ class Framework(Protocol):
 
 @dataclass(slots=True)
 class Backoffs:
-    """Of pods that found no node: how long their last back-off is, and when it ends; a record of the state."""
+    """State record of each unschedulable pod's last back-off: its length and its end."""
 
     process: ClassVar[str] = SCHEDULER
     pause_s: dict[int, float] = field(default_factory=dict)
@@ -51,10 +51,10 @@ class Backoffs:
 
 
 class Scheduler:
-    """kube-scheduler: takes pending pods by priority and age, binds them or puts them aside until something changes.
+    """kube-scheduler: binds pending pods in order of priority and age, and parks those that do not fit.
 
-    A pod put aside is tried again when something happened that may help it, or after ``unschedulable_flush_s``.
-    Its back-off is seen only without SchedulerPopFromBackoffQ, with which the queue pops pods when nothing else waits.
+    An unschedulable pod is retried after a cluster event that may help it, or after ``unschedulable_flush_s``. Back-off
+    has an effect only without SchedulerPopFromBackoffQ, which lets an idle queue pop pods early.
     """
 
     def __init__(
@@ -74,10 +74,10 @@ class Scheduler:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self._see_pods(state, now)
-        happened = self._happened(state)
+        events = self._happened(state)
         if not (self._aside or self._active or self._waiting):
             return False
-        for pod in [pod for pod, aside in self._aside.items() if aside.helps & happened] if happened else ():
+        for pod in [pod for pod, entry in self._aside.items() if entry.helps & events] if events else ():
             del self._aside[pod]
             self._activate(state, pod, now)
         self._flush(state, now)
@@ -93,37 +93,38 @@ class Scheduler:
         return self.busy_s(state, now, math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When it has something else to do than idle tries (``engine.fast_forward``)."""
+        """Return when the scheduler next has work, ignoring pods that failed since the last change at *still_s*."""
         if not (self._aside or self._active or self._waiting):
             return math.inf
         idle_s = self._idle_from_s(still_s)
-        tried_s = [aside.tried_s for aside in self._aside.values() if aside.tried_s <= idle_s or aside.failure is None]
+        tried_s = [entry.tried_s for entry in self._aside.values() if entry.tried_s <= idle_s or entry.failure is None]
         flush_s = self._flush_s(min(tried_s)) if tried_s else math.inf
         backoff_s = min((self._backoffs.until_s.get(pod, math.inf) for pod in self._active), default=math.inf)
         return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle tries before *until_s*."""
+        """Fast-forward to *until_s*, counting the attempts that would fail as they have since *still_s*."""
         period_s = self.control_plane.unschedulable_flush_period_s
-        pause_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
+        interval_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
         idle_s = self._idle_from_s(still_s)
-        for pod, aside in self._aside.items():
-            tries = Tries.before(until_s, self._flush_s(aside.tried_s), pause_s)
-            if tries.times and aside.failure and aside.tried_s > idle_s:
-                aside.tried_s = self._flush_s(tries.last_s - pause_s)  # as the flush computes it
-                state.emit(tries._replace(last_s=aside.tried_s).of(aside.failure))
+        for pod, entry in self._aside.items():
+            tries = Tries.before(until_s, self._flush_s(entry.tried_s), interval_s)
+            if tries.times and entry.failure and entry.tried_s > idle_s:
+                entry.tried_s = self._flush_s(tries.last_s - interval_s)  # Rounded exactly as in a real flush.
+                state.emit(tries._replace(last_s=entry.tried_s).of(entry.failure))
                 for _ in range(min(tries.times, MOST_DOUBLINGS)):
-                    self._back_off(pod, aside.tried_s)
+                    self._back_off(pod, entry.tried_s)
 
     def _idle_from_s(self, still_s: float) -> float:
-        """After when a pod has to have failed for its tries to be idle: *still_s*, if they come right at a flush."""
+        """Return *still_s* if retries happen exactly at flushes and can be skipped, otherwise inf."""
         parameters = self.control_plane
         is_prompt = not self.processes.written_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
         return still_s if is_prompt else math.inf
 
-    # ---- pods to try --------------------------------------------------------------------------------------------
+    # ---- the active queue ---------------------------------------------------------------------------------------
 
     def _see_pods(self, state: ClusterState, now: float) -> None:
+        """Queue newly pending pods, and drop those that were bound or deleted."""
         for pod in dict.fromkeys(state.touched[self._queue.pods_seen :]):
             pending = state.pod_exists[pod] and state.pod_node[pod] == PENDING and state.pod_phase[pod] == PHASE_PENDING
             if not pending or state.pod_terminating[pod]:
@@ -135,10 +136,10 @@ class Scheduler:
         self._queue.pods_seen = len(state.touched)
 
     def _activate(self, state: ClusterState, pod: int, now: float) -> None:
-        """Let *pod* be tried; where writes take time, at the time when its creation and then its binding are committed.
+        """Move *pod* to the active queue. If API writes take time, delay it until its binding would be committed.
 
-        Each is one write: createPods in kubernetes pkg/controller/controller_utils.go, and assignPod in
-        pkg/registry/core/pod/storage/storage.go.
+        Creation and binding are one write each: createPods in kubernetes pkg/controller/controller_utils.go, and
+        assignPod in pkg/registry/core/pod/storage/storage.go.
         """
         if (commit_s := self.processes.written_s) and pod not in self._active:
             bound_s = max(now, float(state.pod_created_s[pod]) + commit_s) + commit_s
@@ -146,37 +147,42 @@ class Scheduler:
         self._active[pod] = None
 
     def _happened(self, state: ClusterState) -> set[str]:
-        """What happened since the last look that could help a pod."""
+        """Return the kinds of cluster events since the last call, which may make pods schedulable."""
         signs = {binding.sign for binding in state.journal[self._queue.journal_seen :]}
-        happened = {what for sign, what in ((1, POD_ADDED), (-1, POD_REMOVED)) if sign in signs}
+        events = {event for sign, event in ((1, POD_ADDED), (-1, POD_REMOVED)) if sign in signs}
         restrictions = state.node_restrictions - self._queue.node_restrictions
         if restrictions:
-            happened.add(NODE_RESTRICTED)
+            events.add(NODE_RESTRICTED)
         if state.node_revision - self._queue.node_revision > restrictions:
-            happened.add(NODE_CHANGED)
+            events.add(NODE_CHANGED)
         self._queue.node_restrictions = state.node_restrictions
         if state.storage.revision != self._queue.volume_revision:
-            happened.add(VOLUME_CHANGED)
+            events.add(VOLUME_CHANGED)
         self._queue.node_revision, self._queue.volume_revision = state.node_revision, state.storage.revision
         self._queue.journal_seen = len(state.journal)
-        return happened
+        return events
 
     def _flush(self, state: ClusterState, now: float) -> None:
-        if not self._aside or self._flush_s(min(aside.tried_s for aside in self._aside.values())) > now + TOLERANCE_S:
+        """Requeue the pods that have been unschedulable for longer than ``unschedulable_flush_s``."""
+        if not self._aside or self._flush_s(min(entry.tried_s for entry in self._aside.values())) > now + TOLERANCE_S:
             return
-        for pod in [p for p, aside in self._aside.items() if self._flush_s(aside.tried_s) <= now + TOLERANCE_S]:
+        for pod in [p for p, entry in self._aside.items() if self._flush_s(entry.tried_s) <= now + TOLERANCE_S]:
             del self._aside[pod]
             self._activate(state, pod, now)
 
     def _flush_s(self, tried_s: float) -> float:
-        """The first flush that takes a pod last tried at *tried_s*."""
+        """Return the time of the first flush that requeues a pod last attempted at *tried_s*."""
         period_s = self.control_plane.unschedulable_flush_period_s
         after_s = tried_s + self.control_plane.unschedulable_flush_s
         return self.first_flush_s + math.ceil((after_s - self.first_flush_s - TOLERANCE_S) / period_s) * period_s
 
-    # ---- one try ------------------------------------------------------------------------------------------------
+    # ---- one scheduling attempt ---------------------------------------------------------------------------------
 
     def _follow(self, state: ClusterState, decision: Decision, now: float) -> bool:
+        """Act on *decision* by binding the pod, waiting for its volumes, or parking it and preempting others.
+
+        Return True if the state changed.
+        """
         pod = decision.pod
         if error := decision.fit_error:
             failure = Event(now, "Pod", state.pod_key(pod), "FailedScheduling", error.message, fit_error=error)
@@ -196,15 +202,15 @@ class Scheduler:
         return self._bind(state, pod, decision.node, now)
 
     def _back_off(self, pod: int, now: float) -> None:
-        """Begin the back-off of a pod that found no node; it doubles with each try."""
+        """Start the exponential back-off of an unschedulable pod."""
         parameters, backoffs = self.control_plane, self._backoffs
         if not parameters.scheduler_pop_from_backoff:
-            pause_s = 2 * backoffs.pause_s[pod] if pod in backoffs.pause_s else parameters.pod_initial_backoff_s
-            backoffs.pause_s[pod] = min(pause_s, parameters.pod_max_backoff_s)
+            backoff_s = 2 * backoffs.pause_s[pod] if pod in backoffs.pause_s else parameters.pod_initial_backoff_s
+            backoffs.pause_s[pod] = min(backoff_s, parameters.pod_max_backoff_s)
             backoffs.until_s[pod] = now + backoffs.pause_s[pod]
 
     def _evict(self, state: ClusterState, pod: int, nomination: Nomination, now: float) -> bool:
-        """Delete the victims of a preemption; the pod is tried again when they are gone."""
+        """Preempt the victims in *nomination*, and nominate their node for *pod* to use once they are gone."""
         for victim in nomination.victims:
             preemptor = state.pod_key(pod)
             message = f"Preempted by pod {preemptor} on node {state.nodes[nomination.node].name}"
@@ -222,14 +228,14 @@ class Scheduler:
         return True
 
     def _select_node(self, state: ClusterState, pod: int, node: int) -> bool:
-        """Tell the provisioner the node of claims that wait for their first consumer; whether there are any."""
+        """Set the selected node on the pod's PVCs that need provisioning, and return True if there are any."""
         volumes = self.framework.volumes_for(pod, node)
         for claim in volumes.provisioned:
             state.storage.put_claim(replace(claim, selected_node=state.nodes[node].name))
         return bool(volumes.provisioned)
 
     def _poll(self, state: ClusterState, now: float) -> bool:
-        """Bind the pods whose claims are bound at their poll."""
+        """Bind the waiting pods whose PVCs are now bound, and requeue those that have timed out."""
         changed = False
         for pod, waiting in list(self._waiting.items()):
             while waiting.poll_s <= now + TOLERANCE_S:

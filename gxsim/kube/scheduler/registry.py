@@ -1,4 +1,4 @@
-"""The plugins of kube-scheduler v1.34 in the order in which it runs them, and what a profile makes of them."""
+"""The default plugins of kube-scheduler v1.34 in execution order, and their selection by a profile."""
 
 from collections.abc import Iterable, Mapping
 
@@ -19,7 +19,7 @@ from gxsim.kube.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from gxsim.kube.scheduler.plugins.volume_zone import VolumeZone
 from gxsim.model.k8s.scheduler_profile import Profile
 
-# The order decides which plugin is named as the first to refuse.
+# The order decides which plugin is reported as the first to reject a node.
 PLUGINS: tuple[type[Plugin], ...] = (
     NodeUnschedulable,
     NodeName,
@@ -39,20 +39,20 @@ PLUGINS: tuple[type[Plugin], ...] = (
 
 
 def filters_of(profile: Profile) -> tuple[str, ...]:
-    """The filters that *profile* runs, in their order."""
+    """Return the names of the filter plugins that *profile* runs, in order."""
     if profile.filters is not None:
         return profile.filters
     return tuple(plugin.name for plugin in PLUGINS if issubclass(plugin, Filter))
 
 
 def weights_of(profile: Profile) -> Mapping[str, int]:
-    """The scores that *profile* adds up, with their weights."""
+    """Return the weight of each score plugin that *profile* runs."""
     if profile.scores is not None:
         return profile.scores
     return {plugin.name: plugin.weight for plugin in PLUGINS if issubclass(plugin, Score)}
 
 
-def retry_on(refusing: Iterable[str]) -> frozenset[str]:
-    """The events after which a pod that the plugins *refusing* refused is tried again."""
+def retry_on(plugins: Iterable[str]) -> frozenset[str]:
+    """Return the cluster events that requeue a pod rejected by the named *plugins*."""
     hints = {plugin.name: plugin.retry_on for plugin in PLUGINS}
-    return frozenset().union(*(hints.get(name, ANY_EVENT) for name in refusing)) or ANY_EVENT
+    return frozenset().union(*(hints.get(name, ANY_EVENT) for name in plugins)) or ANY_EVENT

@@ -1,4 +1,4 @@
-"""The pods on nodes and the journal of bindings from then on, and counts that follow it."""
+"""A columnar log of pod bindings, and the plugin counters that are updated from it."""
 
 from abc import abstractmethod
 from array import array
@@ -14,11 +14,11 @@ from gxsim.kube.scheduler.pod_counts import PodCounts
 from gxsim.kube.scheduler.signatures import KnownSignatures
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
 
-_FEW_LINES = 16  # are counted faster one by one than by numpy
+_FEW_LINES = 16  # Up to this many entries are faster to count in Python than in numpy.
 
 
 class Addend(NamedTuple):
-    """Adds *weight* to ``counts[codes[node]]`` for each pod on a node; code −1 is the spare last slot."""
+    """An instruction to add ``weight`` to ``counts[codes[node]]`` per pod. Code -1 selects the spare last slot."""
 
     counts: NDArray[np.int64]  # (domains + 1,)
     codes: NDArray[np.intp]  # (nodes,)
@@ -26,10 +26,10 @@ class Addend(NamedTuple):
 
 
 class RequestedResources:
-    """The journal as columns: which signature came to (+1) or left (−1) which node.
+    """The state's binding journal as columns: which signature joined (+1) or left (-1) which node.
 
-    It begins with what is there, ordered by signature. ``present`` follows the pod's stay on the node, ``staying`` ends
-    already when its deletion begins.
+    The log starts with the pods that are already bound, sorted by signature. ``present`` counts a pod until it leaves
+    its node, and ``staying`` only until it starts terminating.
     """
 
     def __init__(self, state: ClusterState):
@@ -48,21 +48,21 @@ class RequestedResources:
         self.present = array("b", [1]) * len(pods)
         self.staying = array("b", (~leaving).tobytes())
         self._ordered = len(pods)
-        self._later = defaultdict[int, list[int]](list)  # signature: its lines after the ordered ones
+        self._later = defaultdict[int, list[int]](list)  # signature -> its entries after the sorted initial ones
 
     def __len__(self) -> int:
         return len(self.node)
 
     def signature_of(self, template: int) -> int:
-        """The signature's number of a template that the state had at the last ``catch_up``."""
+        """Return the signature ID of a *template* row that existed at the last ``catch_up``."""
         return self._known.numbers.item(template)
 
     def signatures_of(self, templates: NDArray[np.integer]) -> NDArray[np.int64]:
-        """The same of several."""
+        """Return the signature ID of each of the *templates* rows."""
         return self._known.numbers[templates]
 
     def lines_of(self, signature: int, first: int) -> list[int]:
-        """The lines from *first* on that are about pods of *signature*."""
+        """Return the indices of the log entries for *signature*, starting at index *first*."""
         later = self._later.get(signature, [])
         if first >= self._ordered:
             return later[bisect_left(later, first) :]
@@ -70,7 +70,7 @@ class RequestedResources:
         return [*range(start, bisect_left(self.signature, signature + 1, start, self._ordered)), *later]
 
     def catch_up(self) -> None:
-        """Read what the templates and the journal gained."""
+        """Append the templates and bindings that the state gained since the last call."""
         state = self._state
         numbers = self._known.of_templates(state)
         for pod, node, sign in state.journal[self._read :]:
@@ -91,33 +91,36 @@ class RequestedResources:
 
 
 class Tally(PodCounts):
-    """Counts that follow the pods on nodes.
+    """Base class for pod counters that follow the binding log.
 
-    Only signatures in the lists *among*, which are those of ``Signatures`` and grow, are asked what they add.
-    *staying* leaves out pods that are being deleted.
+    Only the signatures in *among*, a sequence of live lists from ``Signatures``, are considered. With *staying*,
+    terminating pods are not counted.
     """
 
-    def __init__(self, requested_resources: RequestedResources, among: Sequence[list[int]], *, staying: bool = False):
-        self._journal = requested_resources
-        self._templates = requested_resources.signatures.templates
-        self._signs = requested_resources.staying if staying else requested_resources.present
+    def __init__(self, bindings: RequestedResources, among: Sequence[list[int]], *, staying: bool = False):
+        self._journal = bindings
+        self._templates = bindings.signatures.templates
+        self._signs = bindings.staying if staying else bindings.present
         self._among = among
-        self._learned = 0  # signatures
-        self._seen = 0  # lines
-        self._addends: dict[int, tuple[Addend, ...]] = {}  # signatures that add nothing are left out
-        self.pods = 0  # on nodes now that add something
+        self._learned = 0  # Number of signatures examined.
+        self._seen = 0  # Number of log entries read.
+        self._addends: dict[int, tuple[Addend, ...]] = {}  # Omits signatures that add nothing.
+        self.pods = 0  # Number of bound pods that add something.
 
     @abstractmethod
     def addends(self, signature: int) -> Iterable[Addend]:
-        """What one pod of *signature* adds; it is asked once for each. Those that get one tuple count together."""
+        """Return the increments for one pod of *signature*.
+
+        It is called once per signature. Signatures that return the same tuple object are counted together.
+        """
 
     @property
     def inert(self) -> bool:
-        """Whether no signature seen so far adds anything."""
+        """True if no signature seen so far affects the counts."""
         return not self._addends
 
     def catch_up(self) -> None:
-        """Count what the journal gained, by its lines or by the signatures that count, whichever are fewer."""
+        """Count the new log entries, iterating over the entries or the relevant signatures, whichever are fewer."""
         if self._learned < len(self._templates):
             self._learn()
         journal, first = self._journal, self._seen
@@ -129,11 +132,11 @@ class Tally(PodCounts):
                 self._count(journal.signature[line], journal.node[line], self._signs[line])
             return
         is_long = end - first > len(self._addends)
-        alike: dict[int, list[int]] = {}  # the lines of the signatures that have one and the same addends
+        grouped: dict[int, list[int]] = {}  # Entries grouped by the identity of their increments.
         for signature in self._addends if is_long else self._addends.keys() & journal.signature[first:]:
             if lines := journal.lines_of(signature, first):
-                alike.setdefault(id(self._addends[signature]), []).extend(lines)
-        for lines in alike.values():
+                grouped.setdefault(id(self._addends[signature]), []).extend(lines)
+        for lines in grouped.values():
             self._count_lines(lines)
 
     def counted_signatures(self) -> Iterable[int]:
@@ -141,11 +144,11 @@ class Tally(PodCounts):
         return self._addends
 
     def suppose(self, signature: int, node: int, sign: int) -> None:
-        """Count a pod as there (+1) or gone (−1) that is not; take it back with the opposite sign."""
         self.catch_up()
         self._count(signature, node, sign)
 
     def _learn(self) -> None:
+        """Compute the increments of the signatures added since the last call."""
         unseen = {number for numbers in self._among for number in numbers[bisect_left(numbers, self._learned) :]}
         self._learned = len(self._templates)
         for number in sorted(unseen):
@@ -159,7 +162,7 @@ class Tally(PodCounts):
                 counts[codes[node]] += weight * sign
 
     def _count_lines(self, lines: list[int]) -> None:
-        """Count *lines* whose signatures have the same addends."""
+        """Count the log entries *lines*, whose signatures all have the same increments."""
         journal = self._journal
         if len(lines) <= _FEW_LINES:
             for line in lines:
@@ -173,7 +176,7 @@ class Tally(PodCounts):
 
 
 class Tallies(PodCounts):
-    """The tallies that one demand reads; all demands that count the same pods in the same places share one."""
+    """The tallies that one demand reads. Demands that count the same pods in the same domains share them."""
 
     def __init__(self, tallies: Iterable[Tally]):
         self.tallies = list(dict.fromkeys(tallies))
@@ -184,7 +187,7 @@ class Tallies(PodCounts):
 
     @property
     def pods(self) -> int:
-        """The sum of ``Tally.pods``."""
+        """The total number of pods counted by the tallies."""
         pods = 0
         for tally in self.tallies:
             pods += tally.pods

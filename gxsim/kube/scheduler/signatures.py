@@ -1,7 +1,7 @@
-"""What plugins count pods by, and an index that says which pods a selector may mean.
+"""Group pod templates by the fields that inter-pod plugins count, and index them by label.
 
-What plugins count depends on a pod's labels, affinity terms, ports and volumes only. Templates that agree in these
-share a *signature*, so that thousands of templates that differ in size are counted as one.
+These fields are the namespace, labels, affinity terms, host ports and volumes. Templates that agree in them share a
+"signature", so thousands of templates that differ only in size are counted as one.
 """
 
 from collections.abc import Hashable, Iterable
@@ -16,11 +16,12 @@ from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
-DISKS = frozenset({"gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd"})  # sources that pods may fight over
+# In-tree volume sources that can conflict between pods.
+DISKS = frozenset({"gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd"})
 
 
 class HeldTerm(NamedTuple):
-    """A pod's term, with the pod's values of its label keys in its selector; *sign* is −1 for anti-affinity."""
+    """A pod's affinity term with ``matchLabelKeys`` resolved. ``sign`` is +1 for affinity and -1 for anti-affinity."""
 
     term: PodAffinityTerm
     sign: int
@@ -28,13 +29,13 @@ class HeldTerm(NamedTuple):
 
 
 class Signatures:
-    """Signatures by number, in the order they came, and lists of their numbers that grow with them."""
+    """Assigns consecutive IDs to signatures and affinity terms. The lists of IDs grow as signatures are added."""
 
     def __init__(self) -> None:
-        self.templates: list[PodTemplate] = []  # one of each signature
-        self.terms: list[HeldTerm] = []  # each once, whichever signatures have it
-        self.holders: list[list[int]] = []  # for each of the terms
-        self.terms_of: list[list[int]] = []  # for each signature, places in ``terms``
+        self.templates: list[PodTemplate] = []  # One representative per signature.
+        self.terms: list[HeldTerm] = []  # Distinct terms by ID.
+        self.holders: list[list[int]] = []  # term ID -> signatures that have it
+        self.terms_of: list[list[int]] = []  # signature -> its term IDs
         self.with_ports: list[int] = []
         self.with_disks: list[int] = []
         self.with_claims: list[int] = []
@@ -43,17 +44,17 @@ class Signatures:
         self._by_labels, self._by_terms = LabelIndex(), LabelIndex()
 
     def number(self, template: PodTemplate) -> int:
-        """The number of the signature of *template*, which is taken in when it is new."""
-        near, apart = template.pod_affinity, template.pod_anti_affinity
-        has_terms = near.required or near.preferred or apart.required or apart.preferred
+        """Return the signature ID of *template*, registering it if it is new."""
+        affinity, anti_affinity = template.pod_affinity, template.pod_anti_affinity
+        has_terms = affinity.required or affinity.preferred or anti_affinity.required or anti_affinity.preferred
         has_disks = not all(map(DISKS.isdisjoint, template.volumes))
         signature = (
             template.namespace,
             frozenset(template.labels.items()),
-            (near, apart) if has_terms else None,
+            (affinity, anti_affinity) if has_terms else None,
             template.host_ports,
             template.claims,
-            template if has_disks else None,  # volume sources are rarely equal
+            template if has_disks else None,  # Volume sources are rarely equal, so use the template itself.
         )
         number = self._numbers.setdefault(signature, len(self.templates))
         if number == len(self.templates):
@@ -69,40 +70,41 @@ class Signatures:
         return number
 
     def _hold(self, held: HeldTerm, signature: int) -> int:
-        """Note that *signature* has the term *held*; returns the place of the term."""
-        place = self._places.setdefault(held, len(self.terms))
-        if place == len(self.terms):
+        """Record that *signature* has the term *held*, and return the term's ID."""
+        term_id = self._places.setdefault(held, len(self.terms))
+        if term_id == len(self.terms):
             self.terms.append(held)
             self.holders.append([])
-            self._by_terms.file(place, dict.fromkeys(self._by_terms.headings_of_terms([held.term])))
-        self.holders[place].append(signature)
-        return place
+            self._by_terms.file(term_id, dict.fromkeys(self._by_terms.headings_of_terms([held.term])))
+        self.holders[term_id].append(signature)
+        return term_id
 
     def for_selector(self, namespace: str, selector: LabelSelector) -> list[list[int]]:
-        """Lists that have every signature in *namespace* that *selector* matches, and few others."""
+        """Return live lists of signatures that include every match of *selector* in *namespace*, and few others."""
         return self._by_labels.under(self._by_labels.headings_of_selector(namespace, selector))
 
     def for_terms(self, terms: Iterable[PodAffinityTerm]) -> list[list[int]]:
-        """Lists that have every signature that one of *terms* means."""
+        """Return live lists of signatures that include every match of any of *terms*."""
         return self._by_labels.under(self._by_labels.headings_of_terms(terms))
 
     def meaning(self, template: PodTemplate) -> list[list[int]]:
-        """Lists that have, once, the place of every term so far that means pods of *template*; none is empty."""
+        """Return nonempty lists of term IDs that include, once, every known term that selects pods of *template*."""
         return self._by_terms.filled(headings_of_pod(template.namespace, template.labels))
 
 
 @dataclass(slots=True)
 class KnownSignatures:
-    """The signatures of a state's templates; a record of the state.
+    """State record of each template's signature ID.
 
-    Its copies share ``signatures``: one that no pod of a state has counts nothing there.
+    Copies of the state share ``signatures``. That is safe because a signature without pods counts for nothing.
     """
 
     signatures: Signatures = field(default_factory=Signatures)
-    numbers: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))  # (templates,) as far as seen
+    # By template row, for the templates seen so far.
+    numbers: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))
 
     def of_templates(self, state: ClusterState) -> NDArray[np.int64]:
-        """(templates,) the number of each template's signature."""
+        """Return the signature ID of every template, registering new templates first."""
         if len(state.templates) > len(self.numbers):
             unseen = state.templates[len(self.numbers) :]
             self.numbers = np.append(self.numbers, [self.signatures.number(template) for template in unseen])
@@ -110,7 +112,7 @@ class KnownSignatures:
 
 
 def held_terms(template: PodTemplate) -> list[HeldTerm]:
-    """All terms of *template* about other pods."""
+    """Return all pod affinity and anti-affinity terms of *template*, with their label keys resolved."""
     return [
         HeldTerm(_resolved(term, template), sign, required)
         for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity))
@@ -120,14 +122,14 @@ def held_terms(template: PodTemplate) -> list[HeldTerm]:
 
 
 def _resolved(term: PodAffinityTerm, template: PodTemplate) -> PodAffinityTerm:
-    """*term* with its label keys as part of its selector; keys that the pod lacks are ignored."""
+    """Merge the term's ``matchLabelKeys`` and ``mismatchLabelKeys`` into its selector, ignoring absent keys."""
     if term.selector is None or not (term.match_label_keys or term.mismatch_label_keys):
         return term
-    own = [
+    label_requirements = [
         Requirement(key, operator, (template.labels[key],))
         for operator, keys in (("In", term.match_label_keys), ("NotIn", term.mismatch_label_keys))
         for key in keys
         if key in template.labels
     ]
-    selector = LabelSelector((*term.selector.requirements, *own))
+    selector = LabelSelector((*term.selector.requirements, *label_requirements))
     return replace(term, selector=selector, match_label_keys=(), mismatch_label_keys=())

@@ -1,4 +1,4 @@
-"""How unevenly the pods of each topology spread constraint stand."""
+"""Measure the current skew of each topology spread constraint."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -12,7 +12,7 @@ from gxsim.model.k8s.pod import TopologySpreadConstraint
 
 
 class Skew(NamedTuple):
-    """The *skew* that a constraint of *pod* has now."""
+    """The current ``skew`` of a ``constraint``, with one ``pod`` that has it."""
 
     pod: int
     constraint: TopologySpreadConstraint
@@ -20,9 +20,10 @@ class Skew(NamedTuple):
 
 
 def skews_of(state: ClusterState) -> Iterator[Skew]:
-    """Each spread constraint of a pod template that has pods.
+    """Yield the skew of each distinct topology spread constraint among the bound pods.
 
-    Domains and pods count as for the scheduler: by nodeTaintsPolicy, nodeAffinityPolicy, minDomains, matchLabelKeys.
+    Domains and pods are counted as the scheduler does, honoring nodeTaintsPolicy, nodeAffinityPolicy, minDomains and
+    matchLabelKeys.
     """
     bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
     pods = bound[np.unique(state.pod_template[bound], return_index=True)[1]].tolist()

@@ -1,4 +1,4 @@
-"""What a plugin may answer: a refusal with its reasons, or one verdict for many nodes at once."""
+"""Results of filter plugins: a rejection with its reasons, and a verdict for many nodes at once."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -8,8 +8,8 @@ from numpy.typing import NDArray
 
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint, Violation
 
-UNSCHEDULABLE = "Unschedulable"  # removing pods could help
-UNRESOLVABLE = "UnschedulableAndUnresolvable"  # it could not
+UNSCHEDULABLE = "Unschedulable"  # Preempting pods could help.
+UNRESOLVABLE = "UnschedulableAndUnresolvable"  # Preemption cannot help.
 
 Rows = slice | NDArray[np.intp]
 ALL = slice(None)
@@ -29,12 +29,12 @@ class Refusal(NamedTuple):
 
     @property
     def reasons(self) -> tuple[str, ...]:
-        """The violations in kube-scheduler's words."""
+        """The violations in kube-scheduler's wording."""
         return tuple(map(str, self.violations))
 
     @property
     def lacking(self) -> tuple[str, ...]:
-        """The resources that the node has too little of."""
+        """The names of the resources that are insufficient on the node."""
         resources = tuple(names[0] for constraint, names in self.violations if constraint is Constraint.RESOURCE)
         return (*resources, "pods") if Violation(Constraint.POD_COUNT) in self.violations else resources
 
@@ -44,7 +44,7 @@ class Refusal(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """Per node 0 where the pod passes, else k where ``refusals[k - 1]`` says why not."""
+    """A filter's result per node. A code is 0 if the node passes, otherwise a 1-based index of its rejection."""
 
     codes: NDArray[Any]  # (rows,) integers
     refusals: tuple[Refusal, ...]
@@ -54,15 +54,15 @@ class Verdict(NamedTuple):
         return self.codes == 0
 
 
-def refuse_where(refused: NDArray[np.bool_], plugin: str, code: str, constraint: Constraint) -> Verdict:
-    """A verdict with one reason."""
-    return Verdict(refused.view(np.int8), (Refusal.of(plugin, code, constraint),))
+def refuse_where(rejected: NDArray[np.bool_], plugin: str, code: str, constraint: Constraint) -> Verdict:
+    """Build a verdict that rejects the nodes in the mask *rejected* for one reason."""
+    return Verdict(rejected.view(np.int8), (Refusal.of(plugin, code, constraint),))
 
 
-def first_of(refused: Mapping[Refusal, NDArray[np.bool_]]) -> Verdict:
-    """A verdict from several reasons in the order they are tried; the first that holds counts."""
-    masks = list(refused.values())
+def first_of(rejected: Mapping[Refusal, NDArray[np.bool_]]) -> Verdict:
+    """Build a verdict from a node mask per rejection. Each node reports the first rejection that applies."""
+    masks = list(rejected.values())
     codes = np.zeros(len(masks[0]), np.int8)
     for number in range(len(masks), 0, -1):
         codes[masks[number - 1]] = number
-    return Verdict(codes, tuple(refused))
+    return Verdict(codes, tuple(rejected))

@@ -1,4 +1,4 @@
-"""Supposing pods away from nodes, or onto them, to see whether another pod would then fit."""
+"""Test whether a pod would fit if other pods were hypothetically removed from or added to nodes."""
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
@@ -13,69 +13,74 @@ from gxsim.kube.scheduler.plugin import Demand, Situation
 from gxsim.kube.scheduler.requested_resources import RequestedResources
 from gxsim.kube.scheduler.status import ALL, Refusal
 
-_FEW = 2  # nodes that are asked sooner one by one than all together
+_FEW = 2  # Up to this many nodes are faster to check one by one.
 
 
 class Trial:
-    """One demand, and some pods supposed to be elsewhere than they are.
+    """A dry run for one demand in which other pods are hypothetically added or removed.
 
-    *promised* are the pods that it must leave room for, by node: it has to fit there with them and without them, as
-    neither is certain (RunFilterPluginsWithNominatedPods, pkg/scheduler/framework/runtime/framework.go).
-    ``undo`` before anything else is asked of the plugins: their counts are the ones that are changed.
+    *reserved* lists, by node, the nominated and assumed pods that the demand must leave capacity for. It must fit both
+    with and without them, because neither outcome is certain (RunFilterPluginsWithNominatedPods in
+    pkg/scheduler/framework/runtime/framework.go).
+
+    The trial modifies the plugins' counts in place, so call ``undo`` before using the plugins again.
     """
 
     def __init__(
         self,
         plugins: ActivePlugins,
-        requested_resources: RequestedResources,
+        bindings: RequestedResources,
         demand: Demand,
-        promised: Mapping[int, Sequence[int]],
+        reserved: Mapping[int, Sequence[int]],
     ):
         self._plugins = plugins
         self._state = plugins.nodes.state
-        self._requested_resources = requested_resources
+        self._requested_resources = bindings
         self.demand = demand
-        self._promised = promised
+        self._promised = reserved
         self._counts = [part for part in demand.counts if part.filters]
         self._arithmetic = not self._counts and "NodeVolumeLimits" not in demand.prepared
         self._requested = self._state.requested.copy()
-        self._supposed: dict[int, tuple[int, int]] = {}  # pod → node and +1 or −1
+        self._supposed: dict[int, tuple[int, int]] = {}  # pod -> (node, +1 if added or -1 if removed)
 
     def remove(self, pod: int, node: int) -> None:
-        """Suppose that *pod* is not on *node*, or take back that it is."""
+        """Hypothetically remove *pod* from *node*, or undo an earlier ``add``."""
         self._suppose(pod, node, -1)
 
     def add(self, pod: int, node: int) -> None:
-        """Suppose that *pod* is on *node*, or take back that it is not."""
+        """Hypothetically add *pod* to *node*, or undo an earlier ``remove``."""
         self._suppose(pod, node, 1)
 
     def admits(self, node: int) -> bool:
-        """Whether the demand would fit on *node* without removed pods."""
+        """Return True if the demand fits on *node* with the current changes."""
         if not self._arithmetic:
             return self.refusal(node) is None
-        promised = self._promised.get(node, ())
-        for pod in promised:  # they only take room: what fits with them fits without
+        reserved = self._promised.get(node, ())
+        for pod in reserved:  # Reserved pods only use resources here, so fitting with them is sufficient.
             self.add(pod, node)
         fits = self._plugins.fit.fits(self.demand, node, self._requested)
-        for pod in promised:
+        for pod in reserved:
             self.remove(pod, node)
         return fits and self._passing.item(node)
 
     def refusal(self, node: int) -> Refusal | None:
-        """Why *node* would still refuse; None when it would not."""
+        """Return the rejection of *node* with the current changes, or None if the demand fits."""
         if self._arithmetic and self.admits(node):
             return None
-        promised = self._promised.get(node, ())
-        for pod in promised:
+        reserved = self._promised.get(node, ())
+        for pod in reserved:
             self.add(pod, node)
-        refusal = self._refusal(node)
-        for pod in promised:
+        rejection = self._refusal(node)
+        for pod in reserved:
             self.remove(pod, node)
-        return self._refusal(node) if promised and refusal is None else refusal
+        return self._refusal(node) if reserved and rejection is None else rejection
 
     @cached_property
     def _passing(self) -> NDArray[np.bool_]:
-        """(nodes,) True where all filters pass but that for resources; only where no pod changes their answers."""
+        """The mask of nodes that pass every filter except resources.
+
+        It is valid only if no pod affects those filters.
+        """
         passing = self.demand.mask
         for plugin in self.demand.filters:
             if (verdict := plugin.refuse(self.demand, ALL, Situation(self._requested))) is not None:
@@ -83,20 +88,21 @@ class Trial:
         return passing
 
     def _refusal(self, node: int) -> Refusal | None:
+        """Run the filters on *node* with the current changes, and return the first rejection or None."""
         gone = frozenset(pod for pod, (_, sign) in self._supposed.items() if sign < 0)
-        there = tuple(pod for pod, (at, sign) in self._supposed.items() if sign > 0 and at == node)
-        return self._plugins.first_refusal(self.demand, node, Situation(self._requested, gone, there))
+        added = tuple(pod for pod, (at, sign) in self._supposed.items() if sign > 0 and at == node)
+        return self._plugins.first_refusal(self.demand, node, Situation(self._requested, gone, added))
 
     def refusals_beside_promised(self, nodes: Sequence[int]) -> dict[int, Refusal]:
-        """``refusal`` of those of *nodes* that have one."""
-        refuse = self.refusal
+        """Return the rejection of each of *nodes* on which the demand does not fit beside the reserved pods."""
+        get_rejection = self.refusal
         if self._arithmetic and len(nodes) > _FEW:
-            refuse = self._plugins.diagnose(self.demand, Situation(self._with_promised)).refusal
-        return {node: refusal for node in nodes if (refusal := refuse(node)) is not None}
+            get_rejection = self._plugins.diagnose(self.demand, Situation(self._with_promised)).refusal
+        return {node: rejection for node in nodes if (rejection := get_rejection(node)) is not None}
 
     @cached_property
     def _with_promised(self) -> NDArray[np.int64]:
-        """(nodes, resources) what the pods on nodes request, and those that are promised them."""
+        """The requested resources of every node including its reserved pods, with shape (nodes, resources)."""
         state, requested = self._state, self._state.requested.copy()
         nodes = [node for node, pods in self._promised.items() for _ in pods]
         templates = state.pod_template[[pod for pods in self._promised.values() for pod in pods]]
@@ -104,25 +110,25 @@ class Trial:
         return requested
 
     def victims(self, node: int, pods: list[int]) -> list[int] | Refusal:
-        """Remove *pods* from *node*, then take back each in turn that leaves the demand its place; returns the others.
+        """Return which of *pods* must be preempted from *node*, or the rejection if removing all is not enough.
 
-        Returns why *node* refuses where it does so without all of them. Nothing stays supposed.
+        All *pods* are removed, then each is reprieved in order if the demand still fits. The trial is left unchanged.
         """
         if self._arithmetic and (victims := self._victims_by_requests(node, pods)) is not None:
             return victims
         for pod in pods:
             self.remove(pod, node)
-        refusal, victims = self.refusal(node), []
-        for pod in pods if refusal is None else ():
+        rejection, victims = self.refusal(node), []
+        for pod in pods if rejection is None else ():
             self.add(pod, node)
             if not self.admits(node):
                 self.remove(pod, node)
                 victims.append(pod)
         self.undo()
-        return refusal or victims
+        return rejection or victims
 
     def _victims_by_requests(self, node: int, pods: list[int]) -> list[int] | None:
-        """The same where nothing but their requests counts; None where *node* refuses."""
+        """Select victims by resource requests alone, or return None if the full filters must decide."""
         state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._with_promised)
         if spare is None or not self._passing.item(node):
             return None
@@ -139,13 +145,14 @@ class Trial:
 
     @cached_property
     def _amounts(self) -> NDArray[np.int64]:
-        """(templates, requested) what their pods request of the resources that the demand asks for."""
+        """The requests of every template for the resources that the demand requests."""
         return self._state.template_requests[:, self.demand.requested]
 
     def refusals_without(self, pods: NDArray[np.intp]) -> Diagnosis:
-        """Why each node would still refuse if its own of *pods* were gone, for all nodes at once.
+        """Diagnose all nodes at once as if *pods* were removed.
 
-        Code 0 also where that takes a trial of the node: a filter counts its promised pods, or one of *pods*.
+        A node also gets code 0 if it needs an individual trial, because a filter counts its reserved pods or one of
+        *pods*.
         """
         state = self._state
         if "NodeVolumeLimits" in self.demand.prepared:
@@ -161,7 +168,7 @@ class Trial:
         return diagnosis
 
     def undo(self) -> None:
-        """Take everything back."""
+        """Revert all hypothetical changes."""
         for pod, (node, sign) in list(self._supposed.items()):
             self._suppose(pod, node, -sign)
 

@@ -1,4 +1,4 @@
-"""Copies of a state in which the scheduler is tried."""
+"""Copy a state cheaply for scheduling trials."""
 
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.default_selector import KnownServices
@@ -7,9 +7,9 @@ from gxsim.kube.state import ClusterState
 
 
 def trial_state(state: ClusterState) -> ClusterState:
-    """A copy of *state* with the same owners, which must not be changed there.
+    """Return a copy of *state* for scheduling trials. Its owners are shared and must not be modified.
 
-    The scheduler's indexes are built in *state* itself, so that all such copies share them.
+    The scheduler's indexes are first built in *state* itself, so that all such copies share them.
     """
     NodeTable(state)
     state.records.take(KnownSignatures).of_templates(state)

@@ -1,4 +1,4 @@
-"""Which nodes reach a volume that is made for a claim: all, those of a zone or region, or the node of its first pod."""
+"""Infer the node affinity of a newly provisioned PV: any node, one zone or region, or a single node."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -10,51 +10,51 @@ from gxsim.model.k8s.volume_drivers import ZONE, is_exclusive, known_driver
 
 
 def node_affinity(state: ClusterState, claim: Claim, provisioner: str, node: int) -> NodeSelector | None:
-    """The node affinity of a volume that *provisioner* makes for *claim*, whose first pod goes to *node*."""
-    first = state.nodes[node]
-    (keys,) = topology_keys(state, claim, provisioner, [first])
-    keys = (ZONE,) if keys is None else keys  # where nothing tells: most disks keep to their zone
-    values = {key: first.labels[key] for key in keys if key in first.labels}
+    """Return the node affinity of the PV that *provisioner* creates for *claim* when its pod goes to *node*."""
+    selected_node = state.nodes[node]
+    (keys,) = topology_keys(state, claim, provisioner, [selected_node])
+    keys = (ZONE,) if keys is None else keys  # Assume a zonal disk, which is the most common kind.
+    values = {key: selected_node.labels[key] for key in keys if key in selected_node.labels}
     if HOSTNAME in keys:
-        values.setdefault(HOSTNAME, first.name)
+        values.setdefault(HOSTNAME, selected_node.name)
     return selecting(values) if values else None
 
 
 def topology_keys(
     state: ClusterState, claim: Claim, provisioner: str, nodes: Sequence[Node]
 ) -> list[tuple[str, ...] | None]:
-    """For each of *nodes* its labels whose values a new volume of *claim* keeps to; None where nothing tells of them.
+    """Return, for each of *nodes*, the label keys that a new PV for *claim* is tied to, or None if unknown.
 
-    What the cluster shows counts before what is known of the provisioner: the other volumes that it made, then the
-    ``topologyKeys`` of its driver in the CSINode, from which the external-provisioner makes the node affinity
+    Evidence from the cluster takes precedence over the list of known provisioners. The provisioner's existing PVs come
+    first, then its driver's ``topologyKeys`` in the CSINode, which the external-provisioner uses for the node affinity
     (pkg/controller/topology.go).
     """
     if claim.volume_mode == "Filesystem" and not is_exclusive(claim):
-        return [()] * len(nodes)  # pods on several nodes share it
+        return [()] * len(nodes)  # Pods on several nodes share it.
     volumes = state.cluster.volumes
-    shown = [_keys_of(volume) for volume in _made_by(volumes, claim, provisioner)] if volumes else []
+    observed = [_keys_of(volume) for volume in _made_by(volumes, claim, provisioner)] if volumes else []
     registered = {csi_node.name: csi_node.topology_keys.get(provisioner) for csi_node in state.cluster.csi_nodes}
     driver = known_driver(provisioner)
     known = None if driver is None else tuple(filter(None, [driver.topology]))
     choices = []
     for node in nodes:
-        keys = next((keys for keys in shown if all(key in node.labels for key in keys)), registered.get(node.name))
+        keys = next((keys for keys in observed if all(key in node.labels for key in keys)), registered.get(node.name))
         choices.append(known if keys is None else keys)
     return choices
 
 
 def selecting(values: Mapping[str, str]) -> NodeSelector:
-    """What selects the nodes whose labels have these *values*."""
+    """Build a node selector that requires the label *values*."""
     return NodeSelector((NodeSelectorTerm(tuple(Requirement(key, "In", (values[key],)) for key in values)),))
 
 
 def _made_by(volumes: Iterable[Volume], claim: Claim, provisioner: str) -> Iterator[Volume]:
-    """One volume of the class of *claim*, and one that *provisioner* made, as far as the input has any."""
-    shown = (volume for volume in volumes if volume.claim and volume.spec)  # those that gxsim made have no spec
-    alike = [volume for volume in shown if is_exclusive(volume) == is_exclusive(claim)]
-    of_class = (volume for volume in alike if claim.storage_class and volume.storage_class == claim.storage_class)
-    of_driver = (volume for volume in alike if volume.csi_driver == provisioner)
-    yield from (volume for volume in (next(of_class, None), next(of_driver, None)) if volume is not None)
+    """Yield up to two sample PVs from the input: one of the PVC's StorageClass and one from *provisioner*."""
+    from_input = (volume for volume in volumes if volume.claim and volume.spec)  # Simulated PVs have no spec.
+    similar = [volume for volume in from_input if is_exclusive(volume) == is_exclusive(claim)]
+    same_class = (volume for volume in similar if claim.storage_class and volume.storage_class == claim.storage_class)
+    same_driver = (volume for volume in similar if volume.csi_driver == provisioner)
+    yield from (volume for volume in (next(same_class, None), next(same_driver, None)) if volume is not None)
 
 
 def _keys_of(volume: Volume) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""Claims that wait for their first consumer: which volume each would get on which node, and binding them."""
+"""Match, provision and bind PVs for PVCs with the WaitForFirstConsumer binding mode."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -20,7 +20,7 @@ NO_PROVISIONER = ("", HAND_MADE)
 
 
 class PodVolumes(NamedTuple):
-    """What binding a pod to one node would do to its claims: *matched* claims get a volume, the others a new one."""
+    """A pod's unbound PVCs on one node: those ``matched`` to existing PVs, and those to be ``provisioned``."""
 
     matched: tuple[tuple[Claim, Volume], ...] = ()
     provisioned: tuple[Claim, ...] = ()
@@ -28,7 +28,7 @@ class PodVolumes(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """One claim over all nodes: ``chosen`` (nodes,) points into ``volumes``; −1 where none matches."""
+    """The PV that a PVC would bind to on each node. ``chosen`` indexes ``volumes``, or is -1 if none matches."""
 
     claim: Claim
     volumes: tuple[Volume, ...]
@@ -36,14 +36,14 @@ class Choice:
 
 
 class VolumeFinder:
-    """Matches claims to volumes and checks whether new ones could be made, for all nodes at once."""
+    """Matches PVCs to PVs and checks whether they can be provisioned, for all nodes at once."""
 
     def __init__(self, nodes: NodeTable):
         self._nodes = nodes
         self._state = nodes.state
         cluster = nodes.state.cluster
         self.classes = {c.name: c for c in cluster.storage_classes}
-        # A driver that tracks its capacity has objects for it; without any, the input lacks them.
+        # Capacity tracking is ignored if the input has no CSIStorageCapacity objects at all.
         tracking = cluster.csi_drivers if cluster.csi_storage_capacities else ()
         self._tracking = {d.name for d in tracking if d.storage_capacity}
         self._free: FreeVolumes | None = None
@@ -51,22 +51,22 @@ class VolumeFinder:
         self._unmatched = np.full(nodes.count, -1)
 
     def delays(self, claim: Claim) -> bool:
-        """Whether *claim* waits for its first consumer."""
+        """Return True if *claim* uses the WaitForFirstConsumer binding mode."""
         storage_class = self.classes.get(claim.storage_class or "")
         return storage_class is not None and storage_class.binding_mode == "WaitForFirstConsumer"
 
     def reaches(self, volume: Volume) -> NDArray[np.bool_]:
-        """(nodes,) True where the volume's node affinity allows it."""
+        """Return a (nodes,) mask of the nodes that match the PV's node affinity."""
         if volume.node_affinity is None:
             return self._everywhere
         return self._nodes.selected_by(volume.node_affinity)
 
     def match(self, claims: Sequence[Claim]) -> list[Choice]:
-        """The smallest fitting volume for each claim, smaller claims first; no volume twice on one node."""
+        """Choose the smallest suitable PV for each PVC on each node, smallest PVC first and using no PV twice."""
         storage, choices, taken = self._state.storage, [], list[NDArray[np.intp]]()
         for claim in sorted(claims, key=lambda c: c.size_bytes):
             reserved = [volume for volume in storage.volumes_of(claim.key) if could_serve(volume, claim)]
-            if reserved:  # for this very claim: this one or none
+            if reserved:  # A PVC with a reserved PV can bind only to that one.
                 volume = min(reserved, key=lambda v: (v.size_bytes, v.name))
                 choices.append(Choice(claim, (volume,), np.where(self.reaches(volume), 0, -1)))
             elif not storage.unclaimed:
@@ -79,27 +79,28 @@ class VolumeFinder:
         return choices
 
     def provisions(self, claim: Claim) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
-        """(nodes,) True where a volume could be made for *claim*, and where there is room for it."""
+        """Return two node masks: where a PV can be provisioned for *claim*, and where there is capacity for it."""
         nowhere, everywhere = self._nowhere, self._everywhere
         storage_class = self.classes.get(claim.storage_class or "")
         if storage_class is None or storage_class.provisioner in NO_PROVISIONER:
             return nowhere, everywhere
-        if why_not_provisioned(claim, storage_class, self._state.cluster):  # the pod stays Pending, as a note says
+        # The pod stays Pending, and a note says why.
+        if why_not_provisioned(claim, storage_class, self._state.cluster):
             return nowhere, everywhere
         topologies = storage_class.allowed_topologies
         allowed = everywhere if topologies is None else self._nodes.selected_by(topologies)
         if without := self._state.cluster.nodes_without_driver(storage_class.provisioner):
-            allowed = allowed & ~self._nodes.named(without)  # not the scheduler's rule: see the loader's note
+            allowed = allowed & ~self._nodes.named(without)  # This is not a scheduler rule; see the loader's note.
         if storage_class.provisioner not in self._tracking:
             return allowed, everywhere
         return allowed, self.capacity_bytes(claim) >= 0
 
     def capacity_bytes(self, claim: Claim) -> NDArray[np.int64]:
-        """(nodes,) capacity of the first CSIStorageCapacity that has room for *claim*; −1 where there is none."""
-        room = np.full(self._nodes.count, -1, np.int64)
+        """Return each node's free bytes in the first CSIStorageCapacity that fits *claim*, or -1 if none does."""
+        free_bytes = np.full(self._nodes.count, -1, np.int64)
         storage_class = self.classes.get(claim.storage_class or "")
         if storage_class is None or storage_class.provisioner not in self._tracking:
-            return room
+            return free_bytes
         used_bytes = self._made_bytes(storage_class.name)
         for capacity in self._state.cluster.csi_storage_capacities:
             if (
@@ -108,26 +109,29 @@ class VolumeFinder:
                 and capacity.limit_bytes is not None
                 and capacity.limit_bytes >= claim.size_bytes
             ):
-                here = self._nodes.selected_by(NodeSelector((NodeSelectorTerm(capacity.node_topology.requirements),)))
-                used = int(used_bytes[here].max(initial=0)) if capacity.refreshed else 0
+                in_topology = self._nodes.selected_by(
+                    NodeSelector((NodeSelectorTerm(capacity.node_topology.requirements),))
+                )
+                used = int(used_bytes[in_topology].max(initial=0)) if capacity.refreshed else 0
                 if not (used and capacity.capacity_bytes) or capacity.capacity_bytes - used >= claim.size_bytes:
-                    room[here & (room < 0)] = max(0, capacity.capacity_bytes - used)
-        return room
+                    free_bytes[in_topology & (free_bytes < 0)] = max(0, capacity.capacity_bytes - used)
+        return free_bytes
 
     def _made_bytes(self, storage_class: str) -> NDArray[np.int64]:
-        """(nodes,) the volumes that were made since the input; their provisioner takes them off what it publishes.
+        """Return the bytes of PVs provisioned during the simulation that each node can access.
 
-        Source: refreshes after CreateVolume in kubernetes-csi/external-provisioner pkg/capacity/provision.go.
+        The provisioner subtracts them from its published capacity. Source: the refresh after CreateVolume in
+        kubernetes-csi/external-provisioner pkg/capacity/provision.go.
         """
-        made = np.zeros(self._nodes.count, np.int64)
+        provisioned = np.zeros(self._nodes.count, np.int64)
         for volume in self._state.storage.volumes.values():
             if volume.storage_class == storage_class and volume.is_new:
-                made += self.reaches(volume) * volume.size_bytes
-        return made
+                provisioned += self.reaches(volume) * volume.size_bytes
+        return provisioned
 
 
 def bind_volumes(state: ClusterState, volumes: PodVolumes, node: int) -> None:
-    """Give each claim its volume: matched ones are bound, the others are made on *node* and bound."""
+    """Bind the matched PVCs in *volumes*, and provision and bind the others on *node*."""
     for claim, volume in volumes.matched:
         state.storage.put_volume(replace(volume, claim=claim.key, claim_uid=claim.uid, phase="Bound"))
         state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
@@ -138,17 +142,17 @@ def bind_volumes(state: ClusterState, volumes: PodVolumes, node: int) -> None:
 
 
 def provisioned_volume(state: ClusterState, claim: Claim, node: int) -> Volume:
-    """The volume a provisioner makes for *claim* when its pod goes to *node*."""
+    """Build the PV that is provisioned for *claim* when its pod is scheduled to *node*."""
     storage_class = next(c for c in state.cluster.storage_classes if c.name == claim.storage_class)
     affinity = node_affinity(state, claim, storage_class.provisioner, node)
     volume = new_volume(state.cluster, claim, storage_class, affinity)
-    if volume.name in state.records.take(LostDisks).volumes:  # that was the volume of an earlier claim of this name
+    if volume.name in state.records.take(LostDisks).volumes:  # An earlier PVC with this name used that PV name.
         return replace(volume, name=f"{volume.name}-{state.storage.deletions[claim.key]}")
     return volume
 
 
 def new_volume(cluster: Cluster, claim: Claim, storage_class: StorageClass, affinity: NodeSelector | None) -> Volume:
-    """A volume that is made for *claim*."""
+    """Build a PV of *storage_class* that is bound to *claim*."""
     name = f"pvc-{claim.uid or f'{claim.namespace}-{claim.name}'}" + (f"-{claim.pod_row}" if claim.pod else "")
     csi_driver = storage_class.provisioner if is_csi(storage_class.provisioner, cluster) else ""
     return Volume(

@@ -1,4 +1,4 @@
-"""Which pods belong together when a pod names no spread constraints of its own."""
+"""Build the selector for the default topology spread constraints from a pod's Services and controller."""
 
 from dataclasses import dataclass, field
 
@@ -15,31 +15,31 @@ _OF_EACH_POD = ("controller-revision-hash", "statefulset.kubernetes.io/pod-name"
 
 @dataclass(slots=True)
 class KnownServices:
-    """The places in ``services`` by what they select; a record of the state, whose copies share the index."""
+    """State record that indexes Services by their selector. Copies of the state share the index."""
 
     services: tuple[Service, ...] = ()
     index: LabelIndex = field(default_factory=LabelIndex)
 
     def catch_up(self, state: ClusterState) -> None:
-        """File the Services of *state* anew where they have changed."""
+        """Rebuild the index if the state's Services have changed."""
         if self.services is not state.cluster.services:
             self.services, self.index = state.cluster.services, LabelIndex()
-            for place, service in enumerate(self.services):
+            for position, service in enumerate(self.services):
                 if service.selector is not None:
-                    self.index.file(place, self.index.headings_of_selector(service.namespace, service.selector))
+                    self.index.file(position, self.index.headings_of_selector(service.namespace, service.selector))
 
     def selectors(self, state: ClusterState, template: PodTemplate) -> list[LabelSelector]:
-        """The selectors of the Services of *state* that select pods of *template*."""
+        """Return the selectors of the Services that select pods of *template*."""
         self.catch_up(state)
         return [
             selector
-            for place in self.index.numbers(headings_of_pod(template.namespace, template.labels))
-            if (selector := self.services[place].selector) is not None and selector.matches(template.labels)
+            for position in self.index.numbers(headings_of_pod(template.namespace, template.labels))
+            if (selector := self.services[position].selector) is not None and selector.matches(template.labels)
         ]
 
 
 def default_selector(state: ClusterState, template: PodTemplate, owner: int) -> LabelSelector | None:
-    """All Services that select the pod and its controller, as one selector; None when nothing selects it."""
+    """Combine the selectors of the pod's Services and its controller, or return None if there are none."""
     requirements: list[Requirement] = []
     for selector in state.records.take(KnownServices).selectors(state, template):
         requirements += selector.requirements
@@ -49,7 +49,7 @@ def default_selector(state: ClusterState, template: PodTemplate, owner: int) -> 
 
 
 def _of_controller(owner: Owner, template: PodTemplate) -> tuple[Requirement, ...]:
-    """The controller's own selector; a Deployment's ReplicaSet adds the hash that names it."""
+    """Return the controller's selector requirements, including the template hash for a Deployment."""
     if owner.kind not in _SELECTING:
         return ()
     if owner.workload.selector is None:
@@ -61,13 +61,13 @@ def _of_controller(owner: Owner, template: PodTemplate) -> tuple[Requirement, ..
 
 
 def _of_pods(owner: Owner) -> tuple[Requirement, ...]:
-    """The labels that the pods of a controller share which the input lacks: its selector has some of them.
+    """Approximate the selector of a controller that is missing from the input by its pods' shared labels.
 
-    Of other controllers kube-scheduler asks for no selector (DefaultSelector in kubernetes
+    kube-scheduler ignores controllers of other kinds (DefaultSelector in kubernetes
     pkg/scheduler/framework/plugins/helper/spread.go).
     """
-    made_by = owner.workload.owner
-    if made_by is None or made_by.kind not in _SELECTING:
+    reference = owner.workload.owner
+    if reference is None or reference.kind not in _SELECTING:
         return ()
     labels = owner.template.labels.items()
     return tuple(Requirement(name, "In", (value,)) for name, value in labels if name not in _OF_EACH_POD)

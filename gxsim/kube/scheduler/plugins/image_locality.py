@@ -1,4 +1,4 @@
-"""ImageLocality: nodes that hold the pod's images score, each image weighted by how many nodes hold it."""
+"""ImageLocality: prefer nodes that already have the pod's images, weighted by how many nodes have each."""
 
 from collections.abc import Hashable
 
@@ -21,14 +21,14 @@ class ImageLocality(TemplateScore):
         self._images = handle.nodes.index.images
 
     def key(self, template: PodTemplate) -> Hashable:
-        """The images; the same for all templates of which no node holds any."""
+        """Return the template's image names, or None if no node has any of them."""
         if not self._images:
             return None
         names = _names(template)
         return None if self._images.keys().isdisjoint(names) else names
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
-        """(nodes,) 0..100 as they are."""
+        """Return each node's score from 0 to 100. It needs no normalization."""
         exists, names = self._nodes.state.node_exists, _names(template)
         total_bytes = np.zeros(self._nodes.count, np.int64)
         images = [self._images[name] for name in names if name in self._images]
@@ -38,9 +38,9 @@ class ImageLocality(TemplateScore):
             holders = np.compress(exists[image.nodes], image.nodes)
             if len(holders):
                 total_bytes[holders] += int(image.size_bytes * (len(holders) / int(np.count_nonzero(exists))))
-        most = MAX_BYTES_PER_CONTAINER * len(names)
-        clamped = np.clip(total_bytes, MIN_BYTES, most)
-        return 100 * (clamped - MIN_BYTES) // (most - MIN_BYTES)
+        max_bytes = MAX_BYTES_PER_CONTAINER * len(names)
+        clamped = np.clip(total_bytes, MIN_BYTES, max_bytes)
+        return 100 * (clamped - MIN_BYTES) // (max_bytes - MIN_BYTES)
 
 
 def _names(template: PodTemplate) -> tuple[str, ...]:
@@ -48,5 +48,5 @@ def _names(template: PodTemplate) -> tuple[str, ...]:
 
 
 def normalised(image: str) -> str:
-    """The name with ``:latest`` where it has no tag; registries are left as they stand."""
+    """Append ``:latest`` to an image name without a tag. The registry is left unchanged."""
     return image if image.rfind(":") > image.rfind("/") else f"{image}:latest"

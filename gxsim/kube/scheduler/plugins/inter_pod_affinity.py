@@ -1,4 +1,4 @@
-"""InterPodAffinity: terms for and against other pods in a topology domain, required and preferred."""
+"""InterPodAffinity: required and preferred pod affinity and anti-affinity."""
 
 import math
 from collections.abc import Hashable, Iterable
@@ -30,16 +30,16 @@ _MAX_PREPARED = 512
 
 
 class Codes(NamedTuple):
-    """(nodes,) where a pod counts for one topology key: in the domain of its node, and in slot 0 if there is one."""
+    """Each node's counter index for one topology key: its domain, and 0 in ``keyed`` if it has one (else -1)."""
 
     domains: NDArray[np.intp]
     keyed: NDArray[np.intp]
 
 
 class Terms:
-    """Which pods the terms mean, and where these count.
+    """Matches affinity terms to pods and maps nodes to topology domains.
 
-    It stands apart from the plugin, which holds all tallies: a cycle would keep each state that was tried in memory.
+    It is separate from the plugin because a reference cycle with the tallies would keep every trial state in memory.
     """
 
     def __init__(self, handle: Handle):
@@ -49,30 +49,30 @@ class Terms:
         self._codes: dict[str, Codes] = {}
 
     def forget(self) -> None:
-        """Drop where pods count: the nodes changed."""
+        """Drop the cached domains, because the nodes changed."""
         self._codes.clear()
 
     def codes(self, key: str) -> Codes:
-        """Where pods count for *key*; those on deleted nodes count nowhere."""
+        """Return each node's domain for the topology *key*. Deleted nodes have none."""
         if key not in self._codes:
             domains = np.where(self._nodes.state.node_exists, self._nodes.topology(key).codes, -1)
             self._codes[key] = Codes(domains, np.minimum(domains, 0))
         return self._codes[key]
 
     def zeros(self, key: str) -> NDArray[np.int64]:
-        """(domains + 1,) no pods in the domains of *key*."""
+        """Return zeroed counters for the domains of *key*, plus one spare slot."""
         return np.zeros(self._nodes.topology(key).size + 1, np.int64)
 
     def of(self, signature: int) -> list[HeldTerm]:
-        """The terms that pods of *signature* have."""
-        return [self.signatures.terms[place] for place in self.signatures.terms_of[signature]]
+        """Return the affinity and anti-affinity terms of the pods with this *signature*."""
+        return [self.signatures.terms[term_id] for term_id in self.signatures.terms_of[signature]]
 
     def matches(self, term: PodAffinityTerm, other: PodTemplate) -> bool:
-        """Whether a pod of *other* is meant by the *term* of a ``HeldTerm``."""
+        """Return True if the resolved *term* selects pods of the template *other*."""
         return self._in_namespaces(term, other.namespace) and term.selects({}, other.labels)
 
     def weight(self, held: HeldTerm) -> int | None:
-        """What a pod on a node adds to the score of pods that its term means; None where the term is not scored."""
+        """Return the score that an existing pod's term adds for a pod that it selects, or None if it is unscored."""
         if not held.required:
             return held.sign * held.term.weight
         weight = self._profile.hard_pod_affinity_weight
@@ -83,7 +83,7 @@ class Terms:
 
 
 class DomainTally(Tally):
-    """``counts`` (domains + 1,) by topology key; a key is there once a signature is known that counts for it."""
+    """Pod counts per domain, by topology key. A key appears once a signature is known to count for it."""
 
     def __init__(self, terms: Terms, among: list[list[int]]):
         super().__init__(terms.journal, among)
@@ -93,7 +93,7 @@ class DomainTally(Tally):
 
     @property
     def touched(self) -> bool:
-        """Whether a pod is counted in some domain."""
+        """True if a pod is counted in any domain."""
         return bool(self._keyed[0])
 
     def _add(self, key: str, weight: int) -> tuple[Addend, Addend]:
@@ -104,11 +104,11 @@ class DomainTally(Tally):
 
 
 class Meant(DomainTally):
-    """The pods that all of the terms *meaning* mean, once for each term."""
+    """Counts the pods that match all of the *selecting* terms, once per term."""
 
-    def __init__(self, terms: Terms, meaning: tuple[PodAffinityTerm, ...]):
-        super().__init__(terms, terms.signatures.for_terms(meaning))
-        self._meaning = meaning
+    def __init__(self, terms: Terms, selecting: tuple[PodAffinityTerm, ...]):
+        super().__init__(terms, terms.signatures.for_terms(selecting))
+        self._meaning = selecting
         self._each: tuple[Addend, ...] = ()
 
     def addends(self, signature: int) -> tuple[Addend, ...]:
@@ -121,28 +121,28 @@ class Meant(DomainTally):
 
 
 class Holders(DomainTally):
-    """The pods that have certain terms, each with a weight; *weights* has these by the places of the terms."""
+    """Counts the pods that have certain terms. *weights* maps each term ID to its weight."""
 
     def __init__(self, terms: Terms, weights: dict[int, int]):
-        super().__init__(terms, [terms.signatures.holders[place] for place in weights])
+        super().__init__(terms, [terms.signatures.holders[term_id] for term_id in weights])
         self._weights = weights
         self._by_places: dict[tuple[int, ...], tuple[Addend, ...]] = {}
 
     def addends(self, signature: int) -> tuple[Addend, ...]:
         signatures, weights = self._terms.signatures, self._weights
-        places = tuple([place for place in signatures.terms_of[signature] if place in weights])
-        if places not in self._by_places:
-            pairs = [self._add(signatures.terms[place].term.topology_key, weights[place]) for place in places]
-            self._by_places[places] = tuple(chain(*pairs))
-        return self._by_places[places]
+        term_ids = tuple([term_id for term_id in signatures.terms_of[signature] if term_id in weights])
+        if term_ids not in self._by_places:
+            pairs = [self._add(signatures.terms[term_id].term.topology_key, weights[term_id]) for term_id in term_ids]
+            self._by_places[term_ids] = tuple(chain(*pairs))
+        return self._by_places[term_ids]
 
 
 class Neighbours(Tallies):
-    """Pods on nodes that terms of one signature match, or whose terms match it.
+    """The tallies of the existing pods that affect the scheduling of one signature.
 
-    ``affinity`` counts pods that match all required affinity terms; ``anti_affinity`` pods that match a required
-    anti-affinity term; ``existing_anti_affinity`` pods whose own required anti-affinity matches the signature;
-    ``preference`` has the scored terms of both directions, each tally with a factor.
+    ``affinity`` counts the pods that match all of its required affinity terms, and ``anti_affinity`` those that match a
+    required anti-affinity term. ``existing_anti_affinity`` counts the pods whose required anti-affinity matches it.
+    ``preference`` pairs the tallies of the scored terms, in both directions, with their factors.
     """
 
     def __init__(
@@ -165,7 +165,7 @@ class Neighbours(Tallies):
 
     @property
     def touched(self) -> bool:
-        """Whether any scored term met a pod."""
+        """True if any scored term matches an existing pod."""
         return any(tally.touched for tally, _ in self.preference)
 
 
@@ -177,32 +177,32 @@ class InterPodAffinity(PodFilter, PodScore):
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
         self._profile = handle.profile
-        self._neighbours: dict[tuple[int, int], Neighbours] = {}  # by signature, and how many terms were known
+        self._neighbours: dict[tuple[int, int], Neighbours] = {}  # Keyed by (signature, number of known terms).
         self._meant: dict[tuple[PodAffinityTerm, ...], Meant] = {}
         self._holders: dict[Hashable, Holders] = {}
         self._terms = Terms(handle)
 
     def forget(self) -> None:
-        """Drop what was counted: the nodes changed."""
+        """Drop all tallies, because the nodes changed."""
         self._neighbours.clear()
         self._meant.clear()
         self._holders.clear()
         self._terms.forget()
 
     def prepare(self, demand: Demand) -> Neighbours | None:
-        """None for a pod without terms that no term of another can mean."""
+        """Return the tallies for *demand*, or None if it has no terms and no other pod's term can match it."""
         signatures = self._terms.signatures
         if not signatures.terms:
             return None
-        meaning = signatures.meaning(demand.template)
-        if not signatures.terms_of[demand.signature] and not meaning:
+        candidate_terms = signatures.meaning(demand.template)
+        if not signatures.terms_of[demand.signature] and not candidate_terms:
             return None
         key = (demand.signature, len(signatures.terms))
         if key not in self._neighbours:
-            for kept in (self._neighbours, self._meant, self._holders):
-                if len(kept) >= _MAX_PREPARED:
-                    kept.clear()  # those in use live on in their demands
-            self._neighbours[key] = self._neighbours_of(demand, meaning)
+            for cache in (self._neighbours, self._meant, self._holders):
+                if len(cache) >= _MAX_PREPARED:
+                    cache.clear()  # Demands keep the tallies that they still use.
+            self._neighbours[key] = self._neighbours_of(demand, candidate_terms)
         return self._neighbours[key]
 
     def may_refuse(self, demand: Demand) -> bool:
@@ -211,20 +211,20 @@ class InterPodAffinity(PodFilter, PodScore):
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         neighbours: Neighbours = demand.prepared[self.name]
-        refused: dict[Refusal, NDArray[np.bool_]] = {}
+        rejected: dict[Refusal, NDArray[np.bool_]] = {}
         if neighbours.affinity:
             reason = Constraint.POD_AFFINITY
-            refused[Refusal.of(self.name, UNRESOLVABLE, reason)] = self._unmet(demand, neighbours.affinity, rows)
+            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = self._unmet(demand, neighbours.affinity, rows)
         for tallies, reason in (
             (neighbours.anti_affinity, Constraint.POD_ANTI_AFFINITY),
             (neighbours.existing_anti_affinity, Constraint.EXISTING_POD_ANTI_AFFINITY),
         ):
             if not all(tally.inert for tally in tallies):
-                refused[Refusal.of(self.name, UNSCHEDULABLE, reason)] = self._any(tallies, rows)
-        return first_of(refused) if refused else None
+                rejected[Refusal.of(self.name, UNSCHEDULABLE, reason)] = self._any(tallies, rows)
+        return first_of(rejected) if rejected else None
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
-        """(nodes,) 0..100 over the feasible nodes; None when no term met a pod."""
+        """Return scores from 0 to 100 over the *feasible* nodes, or None if no term matches a pod."""
         neighbours: Neighbours = demand.prepared[self.name]
         if not neighbours.touched or self._skips(demand.template):
             return None
@@ -233,64 +233,67 @@ class InterPodAffinity(PodFilter, PodScore):
 
     def pods_per_node(self, demand: Demand) -> float:
         required = [held for held in self._about_itself(demand) if held.required]
-        near, apart = ([held.term.topology_key for held in required if held.sign == sign] for sign in (1, -1))
-        if near or not all(self._nodes.topology(key).own for key in apart):
+        affinity_keys, anti_affinity_keys = (
+            [held.term.topology_key for held in required if held.sign == sign] for sign in (1, -1)
+        )
+        if affinity_keys or not all(self._nodes.topology(key).own for key in anti_affinity_keys):
             return 0
-        return 1 if apart else math.inf
+        return 1 if anti_affinity_keys else math.inf
 
     def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
         neighbours: Neighbours = demand.prepared[self.name]
-        own = [  # a preferred term counts in both directions
+        self_terms = [  # A preferred term counts in both directions.
             (self._nodes.topology(held.term.topology_key), weight if held.required else 2 * weight)
             for held in self._about_itself(demand)
             if (weight := self._terms.weight(held)) is not None
         ]
-        if self._skips(demand.template) or not (own or neighbours.touched):
+        if self._skips(demand.template) or not (self_terms or neighbours.touched):
             return ()
-        if any(topology.shared for topology, _ in own):
+        if any(topology.shared for topology, _ in self_terms):
             return None
         raw, step = self._raw(neighbours), np.zeros(self._nodes.count, np.int64)
-        for topology, weight in own:
+        for topology, weight in self_terms:
             step += weight * (topology.codes >= 0)
         return (Outlook(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
 
-    def _neighbours_of(self, demand: Demand, meaning: list[list[int]]) -> Neighbours:
-        """The terms of others are counted together where they stand in one list of *meaning*.
+    def _neighbours_of(self, demand: Demand, candidate_terms: list[list[int]]) -> Neighbours:
+        """Build the tallies for *demand*. *candidate_terms* lists the IDs of other pods' terms that may match it.
 
-        So a pod reads few tallies, and one on a label that many workloads share serves them all.
+        The terms in one list are counted together. A pod therefore reads few tallies, and workloads with a common label
+        share one.
         """
-        terms, own = self._terms, self._terms.of(demand.signature)
-        near = tuple([term for term, sign, required in own if required and sign > 0])
+        terms, pod_terms = self._terms, self._terms.of(demand.signature)
+        affinity_terms = tuple([term for term, sign, required in pod_terms if required and sign > 0])
         preference: list[tuple[DomainTally, int]] = [
-            (self._meant_by(term), sign * term.weight) for term, sign, required in own if not required
+            (self._meant_by(term), sign * term.weight) for term, sign, required in pod_terms if not required
         ]
         existing = []
-        for places in meaning:
-            apart, scored = {}, {}
-            for place in places:
-                held = terms.signatures.terms[place]
+        for term_ids in candidate_terms:
+            repelling, scored = {}, {}
+            for term_id in term_ids:
+                held = terms.signatures.terms[term_id]
                 if not terms.matches(held.term, demand.template):
                     continue
                 if held.required and held.sign < 0:
-                    apart[place] = 1
+                    repelling[term_id] = 1
                 elif (weight := terms.weight(held)) is not None:
-                    scored[place] = weight
-            if apart:
-                existing.append(self._holders_of(apart))
+                    scored[term_id] = weight
+            if repelling:
+                existing.append(self._holders_of(repelling))
             if scored:
                 preference.append((self._holders_of(scored), 1))
         return Neighbours(
-            affinity=self._meant_by(*near) if near else None,
-            anti_affinity=[self._meant_by(term) for term, sign, required in own if required and sign < 0],
+            affinity=self._meant_by(*affinity_terms) if affinity_terms else None,
+            anti_affinity=[self._meant_by(term) for term, sign, required in pod_terms if required and sign < 0],
             existing_anti_affinity=existing,
             preference=preference,
         )
 
-    def _meant_by(self, *meaning: PodAffinityTerm) -> Meant:
-        meant = self._meant.get(meaning)
-        if meant is None:
-            meant = self._meant[meaning] = Meant(self._terms, meaning)
-        return meant
+    def _meant_by(self, *selecting: PodAffinityTerm) -> Meant:
+        tally = self._meant.get(selecting)
+        if tally is None:
+            tally = self._meant[selecting] = Meant(self._terms, selecting)
+        return tally
 
     def _holders_of(self, weights: dict[int, int]) -> Holders:
         key = tuple(weights)
@@ -299,15 +302,15 @@ class InterPodAffinity(PodFilter, PodScore):
         return self._holders[key]
 
     def _about_itself(self, demand: Demand) -> list[HeldTerm]:
-        """The terms of *demand* that mean its own pods."""
+        """Return the terms of *demand* that select its own pods."""
         return [held for held in self._terms.of(demand.signature) if self._terms.matches(held.term, demand.template)]
 
     def _skips(self, template: PodTemplate) -> bool:
-        own = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
-        return self._profile.ignore_preferred_terms_of_existing_pods and not own
+        preferred_terms = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
+        return self._profile.ignore_preferred_terms_of_existing_pods and not preferred_terms
 
     def _raw(self, neighbours: Neighbours) -> NDArray[np.int64]:
-        """(nodes,) the weights of all preferred terms that are met in the domains of each node."""
+        """Return each node's raw score, the summed weights of the scored terms matched in its domains."""
         raw = np.zeros(self._nodes.count, np.int64)
         for tally, factor in neighbours.preference:
             for key, weights in tally.counts.items():
@@ -317,7 +320,7 @@ class InterPodAffinity(PodFilter, PodScore):
         return raw
 
     def _any(self, tallies: Iterable[DomainTally], rows: Rows) -> NDArray[np.bool_]:
-        """(rows,) True where the domain of some key holds a counted pod."""
+        """Return a mask of the node *rows* that share a domain with a pod counted in *tallies*."""
         matching = np.zeros(len(self._nodes.rank[rows]), bool)
         for tally in tallies:
             for key, per_domain in tally.counts.items():
@@ -327,9 +330,9 @@ class InterPodAffinity(PodFilter, PodScore):
         return matching
 
     def _unmet(self, demand: Demand, affinity: Meant, rows: Rows) -> NDArray[np.bool_]:
-        """(rows,) True where a required term has no pod in the domain, or the node lacks the key.
+        """Return a mask of the node *rows* that lack a topology key or a matching pod for a required affinity term.
 
-        The first pod of a series with affinity to itself passes: no pod matches yet, and it matches its own terms.
+        As a special case, the first pod of a group with affinity to itself passes although no pod matches yet.
         """
         matching = np.ones(len(self._nodes.rank[rows]), bool)
         keyed = np.ones(len(matching), bool)

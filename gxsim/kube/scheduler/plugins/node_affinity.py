@@ -1,4 +1,4 @@
-"""NodeAffinity: nodeSelector and required terms filter, preferred terms score."""
+"""NodeAffinity: filter by nodeSelector and required node affinity, and score by preferred node affinity."""
 
 from collections.abc import Hashable, Iterable
 
@@ -15,7 +15,7 @@ from gxsim.util.kernels.normalise import by_maximum
 
 
 class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
-    """The profile's ``added_affinity`` and ``added_preferences`` hold for every pod."""
+    """The profile's ``added_affinity`` and ``added_preferences`` apply to every pod."""
 
     name = "NodeAffinity"
     weight = 2
@@ -30,7 +30,7 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
         return tuple(template.node_selector.items()), template.node_affinity, template.preferred_node_terms
 
     def names(self, template: PodTemplate) -> frozenset[str] | None:
-        """The only nodes looked at, when every required term names nodes by ``metadata.name``; else None."""
+        """Return the allowed node names if every required term selects by ``metadata.name``, otherwise None."""
         if template.node_affinity is None or not template.node_affinity.terms:
             return None
         union: frozenset[str] = frozenset()
@@ -42,24 +42,24 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
         return union
 
     def reject(self, template: PodTemplate) -> Refusal | None:
-        """Refuse the pod outright when the names it asks for contradict each other."""
+        """Reject the pod if its terms require contradictory node names."""
         if self.names(template) == frozenset():
             return Refusal.of(self.name, UNRESOLVABLE, Constraint.CONFLICTING_NODE_AFFINITY)
         return None
 
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        refused = {}
+        rejected = {}
         if self._added is not None:
             reason = Constraint.ENFORCED_NODE_AFFINITY
-            refused[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~self._nodes.selected_by(self._added)
+            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~self._nodes.selected_by(self._added)
         matching = required_nodes(self._nodes, template)
         if matching is not None:
             reason = Constraint.NODE_AFFINITY
-            refused[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~matching
-        return first_of(refused) if refused else None
+            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~matching
+        return first_of(rejected) if rejected else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64] | None:
-        """(nodes,) sum of the weights of matching preferred terms; None skips the score."""
+        """Return each node's summed weights of matching preferred terms, or None if there are no such terms."""
         terms = (*self._added_preferences, *template.preferred_node_terms)
         return preference(self._nodes, terms) if terms else None
 
@@ -68,7 +68,7 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
 
 
 def preference(nodes: NodeTable, terms: Iterable[PreferredNodeTerm]) -> NDArray[np.int64]:
-    """(nodes,) sum of the weights of the *terms* that match."""
+    """Return each node's summed weights of the *terms* that match it."""
     total = np.zeros(nodes.count, np.int64)
     for preferred in terms:
         total += preferred.weight * nodes.selected_by(NodeSelector((preferred.term,)))
@@ -76,7 +76,7 @@ def preference(nodes: NodeTable, terms: Iterable[PreferredNodeTerm]) -> NDArray[
 
 
 def required_nodes(nodes: NodeTable, template: PodTemplate) -> NDArray[np.bool_] | None:
-    """(nodes,) True where nodeSelector and required terms hold; None when there are none."""
+    """Return a mask of the nodes that match the nodeSelector and required affinity, or None if neither is set."""
     if not template.node_selector and template.node_affinity is None:
         return None
     matching = nodes.labelled(template.node_selector)

@@ -1,4 +1,4 @@
-"""NodeName: a pod that names its node goes nowhere else."""
+"""NodeName: a pod that sets ``nodeName`` can run only on that node."""
 
 from collections.abc import Hashable
 
@@ -9,7 +9,7 @@ from gxsim.model.k8s.pod import PodTemplate
 
 
 class NodeName(TemplateFilter):
-    """Such a pod is bound when it is made: it comes to the scheduler only where a question is asked about it."""
+    """Such pods normally bypass the scheduler, so this filter matters only in analyses that test where they fit."""
 
     name = "NodeName"
     retry_on = frozenset({NODE_CHANGED})

@@ -1,4 +1,4 @@
-"""NodePorts: a host port is taken once per node and address."""
+"""NodePorts: each host port can be used only once per node, protocol and address."""
 
 import numpy as np
 
@@ -35,14 +35,14 @@ class NodePorts(PodFilter):
 
 
 class Collisions(Tally):
-    """Per node, the pods with a host port that the template requests too."""
+    """Counts the pods on each node whose host ports conflict with those of the template."""
 
-    def __init__(self, nodes: NodeTable, requested_resources: RequestedResources, template: PodTemplate):
+    def __init__(self, nodes: NodeTable, bindings: RequestedResources, template: PodTemplate):
         self._template = template
         self._all = np.zeros(nodes.count + 1, np.int64)
         self.counts = self._all[:-1]  # (nodes,)
         self._codes = nodes.rows
-        super().__init__(requested_resources, [requested_resources.signatures.with_ports])
+        super().__init__(bindings, [bindings.signatures.with_ports])
 
     def addends(self, signature: int) -> tuple[Addend, ...]:
         other = self._templates[signature]
@@ -52,6 +52,6 @@ class Collisions(Tally):
 
 
 def collide(left: HostPort, right: HostPort) -> bool:
-    """Whether both cannot be had on one node; the address 0.0.0.0 collides with every other."""
+    """Return True if two host ports cannot be used on one node. The address 0.0.0.0 conflicts with all others."""
     same_port = (left.protocol, left.port) == (right.protocol, right.port)
     return same_port and (left.ip == right.ip or _ANY in (left.ip, right.ip))

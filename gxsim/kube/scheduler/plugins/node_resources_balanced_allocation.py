@@ -1,4 +1,4 @@
-"""NodeResourcesBalancedAllocation: nodes whose resources would be used evenly score."""
+"""NodeResourcesBalancedAllocation: prefer nodes whose resources would be used in equal proportions."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,13 +21,13 @@ class NodeResourcesBalancedAllocation(ResourceScore):
         self._capacity: dict[tuple[int, ...], Capacity] = {}
 
     def skips(self, demand: Demand) -> bool:
-        """Whether the pod requests none of the resources."""
+        """Return True if the pod requests none of the balanced resources."""
         return not any(map(demand.requests.item, self._resources))
 
     def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
-        """(rows,) 0..100 in whole numbers; extended resources count only when the pod asks for them.
+        """Return an integer score from 0 to 100 per node. Extended resources count only if the pod requests them.
 
-        Since Kubernetes 1.36 a node scores 75 if the pod leaves its balance as it is, and more if it improves it
+        Since Kubernetes 1.36, a node scores 75 if the pod leaves its balance unchanged and more if it improves it
         (balancedResourceScorer in kubernetes pkg/scheduler/framework/plugins/noderesources/balanced_allocation.go).
         """
         columns = self._resources
@@ -35,7 +35,7 @@ class NodeResourcesBalancedAllocation(ResourceScore):
             columns = tuple(r for r in columns if r < len(RESOURCES) or demand.requests[r])
         if columns not in self._capacity:
             self._capacity[columns] = Capacity(self._state.allocatable[:, columns], (1,) * len(columns))
-        # A slice is a view, where a list of columns would copy.
+        # A slice is a view, whereas a list of columns would copy.
         requested = load.requested[:, :2] if columns == (CPU, MEMORY) else load.requested[:, list(columns)]
         capacity = self._capacity[columns].of(load.rows)
         balance = balanced_allocation(requested, *capacity)

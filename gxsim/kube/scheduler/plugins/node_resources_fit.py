@@ -1,4 +1,4 @@
-"""NodeResourcesFit: what is requested must fit; how full the node would be is a score."""
+"""NodeResourcesFit: filter nodes by free resources, and score them by how full they would be."""
 
 from collections.abc import Sequence
 
@@ -24,14 +24,14 @@ from gxsim.util.kernels import fit
 
 
 class Capacity:
-    """What the score kernels divide by and weigh with."""
+    """Allocatable resources and resource weights, prepared for the scoring kernels."""
 
     def __init__(self, allocatable: NDArray[np.int64], weights: Sequence[int]):
         self._columns = np.asfortranarray(np.maximum(allocatable, 1), np.float64)
         self._weights = fit.weights_for(allocatable, weights)
 
     def of(self, rows: Rows) -> tuple[NDArray[np.float64], fit.Weights]:
-        """(rows, resources) capacity, 1 for what is not there, and the weights."""
+        """Return the capacity of the node *rows*, with 1 for absent resources, and the resource weights."""
         weights = self._weights
         if isinstance(weights.total, np.ndarray):
             weights = fit.Weights(weights.each[rows], weights.total[rows])
@@ -49,27 +49,35 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         self._plain = list(self._weights) == ["cpu", "memory"]
         self._capacity = Capacity(self._state.allocatable[:, :2], tuple(self._weights.values())[:2])
         self._filters = self._profile.filters is None or self.name in self._profile.filters
-        self.resources = [r for r, name in enumerate(self._state.resources) if not self._ignores(name)]  # must fit
+        # Columns that must fit.
+        self.resources = [r for r, name in enumerate(self._state.resources) if not self._ignores(name)]
 
     def prepare(self, demand: Demand) -> tuple[int, ...]:
         return demand.requested
 
     def unknown(self, template: PodTemplate) -> tuple[str, ...]:
-        """The resources that *template* requests and no node offers."""
+        """Return the resources that *template* requests and that no node offers."""
         known = self._state.resource_index
         return tuple(
-            [n for n, amount in template.requests.items() if n not in known and amount > 0 and not self._ignores(n)]
+            [
+                name
+                for name, amount in template.requests.items()
+                if name not in known and amount > 0 and not self._ignores(name)
+            ]
         )
 
     def _ignores(self, resource: str) -> bool:
-        """Whether the profile leaves *resource* out of the fit."""
+        """Return True if the profile excludes *resource* from the filter."""
         group = resource.split("/")[0]
         return resource in self._profile.ignored_resources or (
             "/" in resource and group in self._profile.ignored_resource_groups
         )
 
     def passes(self, demand: Demand, load: Load) -> NDArray[np.bool_] | bool:
-        """(rows,) True where everything asked for is free; what is not asked for may be overdrawn."""
+        """Return a mask of the nodes in *load* that have enough of every requested resource, or one bool for all.
+
+        Resources that the pod does not request may be overcommitted.
+        """
         if not self._filters or demand.unknown:
             return not self._filters
         enough = load.requested <= rows_of(self._state.allocatable, load.rows)
@@ -78,49 +86,53 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         return np.logical_and.reduce(enough[:, list(demand.requested)], axis=1)
 
     def fits(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> bool:
-        """The same for a single node."""
+        """Return True if *demand* fits on *node*, given the (nodes, resources) array *requested*."""
         if not self._filters or demand.unknown:
             return not self._filters
-        offered, asked = self._state.allocatable, demand.requests
+        allocatable, pod_requests = self._state.allocatable, demand.requests
         for resource in demand.requested:
-            if requested.item(node, resource) + asked.item(resource) > offered.item(node, resource):
+            if requested.item(node, resource) + pod_requests.item(resource) > allocatable.item(node, resource):
                 return False
         return True
 
     def spare(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> list[int] | None:
-        """What *node* has left beside the demand of each resource that it asks for; None where that decides nothing."""
+        """Return what *node* would have left of each resource in *demand*, or None if that is not decisive."""
         if not self._filters or demand.unknown or not demand.requested:
             return None
-        offered, asked = self._state.allocatable, demand.requests
-        return [offered.item(node, one) - requested.item(node, one) - asked.item(one) for one in demand.requested]
+        allocatable, pod_requests = self._state.allocatable, demand.requests
+        return [
+            allocatable.item(node, resource) - requested.item(node, resource) - pod_requests.item(resource)
+            for resource in demand.requested
+        ]
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        """All that is lacking; what even an empty node lacks cannot be resolved."""
-        taken, offered = situation.requested[rows], self._state.allocatable[rows]
-        lacking = np.zeros(len(taken), np.int64)  # bit per resource; the next higher bits: beyond allocatable
-        hopeless = np.zeros(len(taken), bool)
+        """Report every insufficient resource per node. A request above the node's allocatable is unresolvable."""
+        requested, allocatable = situation.requested[rows], self._state.allocatable[rows]
+        insufficient = np.zeros(len(requested), np.int64)  # One bit per requested resource.
+        unresolvable = np.zeros(len(requested), bool)
         for bit, resource in enumerate(demand.requested):
-            asked = demand.requests[resource]
-            lacking |= (taken[:, resource] + asked > offered[:, resource]).astype(np.int64) << bit
+            pod_requests = demand.requests[resource]
+            insufficient |= (requested[:, resource] + pod_requests > allocatable[:, resource]).astype(np.int64) << bit
             if resource != PODS:
-                hopeless |= asked > offered[:, resource]
+                unresolvable |= pod_requests > allocatable[:, resource]
         if demand.unknown:
-            hopeless[:] = True
-        elif not lacking.any():
+            unresolvable[:] = True
+        elif not insufficient.any():
             return None
-        patterns, codes = _distinct(lacking * 2 + hopeless)
+        patterns, codes = _distinct(insufficient * 2 + unresolvable)
         if patterns[0] == 0:
             return Verdict(codes, tuple(self._refusal(demand, int(p)) for p in patterns[1:]))
         return Verdict(codes + 1, tuple(self._refusal(demand, int(p)) for p in patterns))
 
     def _refusal(self, demand: Demand, pattern: int) -> Refusal:
+        """Build the rejection for a bit *pattern*. Bit 0 means unresolvable, and higher bits mark short resources."""
         lacking = [r for bit, r in enumerate(demand.requested) if pattern >> (bit + 1) & 1]
         names = [self._state.resources[r] for r in lacking] + list(demand.unknown)
         violations = map(Violation.insufficient, sorted(names, key=lambda name: name != "pods"))
         return Refusal(self.name, UNRESOLVABLE if pattern & 1 else UNSCHEDULABLE, tuple(violations))
 
     def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
-        """(rows,) 0..100 in whole numbers by the profile's strategy; cpu and memory as ``scored_requests`` has them."""
+        """Return an integer score from 0 to 100 for each node in *load*, using the profile's scoring strategy."""
         if self._plain:
             return self._by_strategy(load.scored_requested, *self._capacity.of(load.rows))
         counted = {
@@ -129,8 +141,8 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         if not counted:
             return np.zeros(len(load.requested))
         requested = np.stack([taken for taken, _ in counted.values()], axis=1)
-        offered = np.stack([offered for _, offered in counted.values()], axis=1)
-        return self._by_strategy(requested, *Capacity(offered, [self._weights[name] for name in counted]).of(ALL))
+        allocatable = np.stack([allocatable for _, allocatable in counted.values()], axis=1)
+        return self._by_strategy(requested, *Capacity(allocatable, [self._weights[name] for name in counted]).of(ALL))
 
     def _by_strategy(
         self, requested: NDArray[np.int64], capacity: NDArray[np.float64], weights: fit.Weights
@@ -141,7 +153,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         return fit.STRATEGIES[strategy.type](requested, capacity, weights)
 
     def _amounts(self, demand: Demand, name: str, load: Load) -> tuple[NDArray[np.int64], NDArray[np.int64]] | None:
-        """(rows,) requested with the pod and allocatable of one resource; None where it does not count."""
+        """Return the requested and allocatable amounts of one resource per node, or None if it is not scored."""
         resource = self._state.resource_index.get(name)
         if resource is None or (name not in RESOURCES and not demand.requests[resource]):
             return None
@@ -150,8 +162,8 @@ class NodeResourcesFit(PodFilter, ResourceScore):
 
 
 def _distinct(values: NDArray[np.int64]) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
-    """As ``np.unique`` with its inverse; small *values* are counted, which is faster than sorting them."""
+    """Compute ``np.unique(values, return_inverse=True)``, counting small values instead of sorting them."""
     if values.max() > len(values):
         return np.unique(values, return_inverse=True)
-    is_there = np.bincount(values) > 0
-    return np.flatnonzero(is_there), (np.cumsum(is_there) - 1)[values]
+    is_present = np.bincount(values) > 0
+    return np.flatnonzero(is_present), (np.cumsum(is_present) - 1)[values]

@@ -1,4 +1,4 @@
-"""NodeUnschedulable: cordoned nodes take only pods that tolerate the cordon's taint."""
+"""NodeUnschedulable: a cordoned node accepts only pods that tolerate the unschedulable taint."""
 
 from collections.abc import Hashable
 

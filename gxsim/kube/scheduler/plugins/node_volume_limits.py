@@ -1,4 +1,4 @@
-"""NodeVolumeLimits: a CSI driver attaches only so many volumes to a node."""
+"""NodeVolumeLimits: enforce each CSI driver's limit on the volumes attached to a node."""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -14,11 +14,11 @@ from gxsim.kube.state import PHASE_RUNNING
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 
-Attachment = tuple[str, str]  # driver, volume
+Attachment = tuple[str, str]  # (CSI driver, volume handle)
 
 
 class Claims(Tally):
-    """Per node, how many claims its pods have: no more volumes are attached."""
+    """Counts the PVCs of the pods on each node, which is an upper bound on its attached volumes."""
 
     def __init__(self, handle: Handle):
         self.counts = np.zeros(handle.nodes.count + 1, np.int64)
@@ -47,40 +47,46 @@ class NodeVolumeLimits(PodFilter):
 
     @cached_property
     def _lowest_limits(self) -> NDArray[np.float64]:
-        """(nodes,) the lowest limit of any driver."""
+        """The lowest limit of any driver on each node."""
         lowest = np.full(self._nodes.count, np.inf)
         lowest[list(self._limits)] = [min(limits.values()) for limits in self._limits.values()]
         return lowest
 
     def prepare(self, demand: Demand) -> frozenset[Attachment] | None:
-        """The pod's own attachable volumes, if any node limits them."""
+        """Return the pod's CSI volumes, or None if it has none or no node has a limit."""
         if not demand.template.claims or not self._limits:
             return None
         return frozenset(self._attachments(demand.template)) or None
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        """Count each volume once per node, however many pods there use it; only nodes near a limit are counted."""
+        """Reject nodes that would exceed a limit.
+
+        A shared volume counts once, and only nodes near a limit are checked.
+        """
         new: frozenset[Attachment] = demand.prepared[self.name]
         state, nodes = self._nodes.state, self._nodes.rows[rows]
         self._claims.catch_up()
-        further = len(new) + sum(len(state.templates[state.pod_template[pod]].claims) for pod in situation.nominated)
-        refused = self._claims.counts[nodes] + further > self._lowest_limits[nodes]
-        for row in np.flatnonzero(refused).tolist():
+        added = len(new) + sum(len(state.templates[state.pod_template[pod]].claims) for pod in situation.nominated)
+        rejected = self._claims.counts[nodes] + added > self._lowest_limits[nodes]
+        for row in np.flatnonzero(rejected).tolist():
             node = int(nodes[row])
             limits, attached = self._limits[node], self._attached(node, situation)
-            there = Counter(driver for driver, _ in attached)
-            coming = Counter(driver for driver, _ in new - attached)
-            refused[row] = any(there[d] + count > limits[d] for d, count in coming.items() if d in limits)
-        return refuse_where(refused, self.name, UNSCHEDULABLE, Constraint.VOLUME_COUNT)
+            existing = Counter(driver for driver, _ in attached)
+            incoming = Counter(driver for driver, _ in new - attached)
+            rejected[row] = any(
+                existing[driver] + count > limits[driver] for driver, count in incoming.items() if driver in limits
+            )
+        return refuse_where(rejected, self.name, UNSCHEDULABLE, Constraint.VOLUME_COUNT)
 
     def _attached(self, node: int, situation: Situation) -> set[Attachment]:
+        """Return the CSI volumes that the pods on *node* use in *situation*."""
         state = self._nodes.state
-        there = (state.pod_node == node) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
-        pods = set(np.flatnonzero(there).tolist()).union(situation.nominated) - situation.gone
-        return {a for pod in pods for a in self._attachments(state.templates[state.pod_template[pod]])}
+        on_node = (state.pod_node == node) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
+        pods = set(np.flatnonzero(on_node).tolist()).union(situation.nominated) - situation.gone
+        return {volume for pod in pods for volume in self._attachments(state.templates[state.pod_template[pod]])}
 
     def _attachments(self, template: PodTemplate) -> Iterable[Attachment]:
-        """The CSI volumes of a pod's claims; a claim without its volume counts as one that is yet to come."""
+        """Yield the CSI volume of each of the template's PVCs. An unbound PVC counts as one future volume."""
         state = self._nodes.state
         for name in template.claims:
             claim = state.storage.claims.get(f"{template.namespace}/{name}")

@@ -1,4 +1,4 @@
-"""PodTopologySpread: matching pods spread evenly over topology domains, as a filter and as a score."""
+"""PodTopologySpread: spread matching pods evenly over topology domains, as a filter and as a score."""
 
 import math
 from collections.abc import Hashable, Sequence
@@ -36,49 +36,49 @@ from gxsim.util.kernels.spread import crowding, global_minimum, rounded
 
 _MAX_PREPARED = 512
 
-Selection = tuple[LabelSelector | None, bool]  # the selector of a constraint, and whether it matches the pod itself
+Selection = tuple[LabelSelector | None, bool]  # (constraint's selector, whether it matches the incoming pod)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Layout:
-    """Where a constraint counts pods, whatever it selects; all that count on the same nodes share it."""
+    """The nodes and domains in which a constraint counts pods. Constraints with equal layouts share one."""
 
     topology: Topology
-    domains: NDArray[np.bool_]  # (size,) True for those with an eligible node
-    codes: NDArray[np.intp]  # (nodes,) where the pods of each node count; −1 for nowhere
-    by_node: bool  # whether that is the node itself, not its domain
-    members: NDArray[np.intp]  # (size,) a node of each domain
-    slots: int  # of its counts, with the spare one
+    domains: NDArray[np.bool_]  # (domains,) has an eligible node
+    codes: NDArray[np.intp]  # (nodes,) counter index of each node, or -1 if it is not counted
+    by_node: bool  # True if pods are counted per node rather than per domain.
+    members: NDArray[np.intp]  # (domains,) one node of each domain
+    slots: int  # Number of counters, including the spare one.
 
     def domains_of(self, nodes: NDArray[np.bool_]) -> int:
-        """How many domains have one of *nodes*; those without the key are one domain more."""
+        """Count the domains that contain a node in the mask *nodes*. Nodes without the key form one extra domain."""
         topology = self.topology
         if self.by_node or topology.own:
             return int(np.count_nonzero(nodes))
         if topology.complete and np.count_nonzero(nodes[self.members]) == len(self.members):
             return len(self.members)
-        there = np.zeros(topology.size + 1, bool)
-        there[topology.codes[nodes]] = True
-        return int(np.count_nonzero(there))
+        is_present = np.zeros(topology.size + 1, bool)
+        is_present[topology.codes[nodes]] = True
+        return int(np.count_nonzero(is_present))
 
 
 class SpreadRule(NamedTuple):
-    """A *rule* over the nodes of a cluster, with the pods that *selector* matches in place of the rule's own."""
+    """A topology spread constraint with its pod counts. ``selector`` replaces the one in ``rule``."""
 
     rule: TopologySpreadConstraint
     selector: LabelSelector | None
     matches_itself: bool
     layout: Layout
-    counts: NDArray[np.int64]  # (domains + 1,) last: the spare slot
+    counts: NDArray[np.int64]  # (domains + 1,), with a spare last slot
 
     @property
     def resolved(self) -> TopologySpreadConstraint:
-        """The rule with the selector that counts."""
+        """The constraint with its effective selector."""
         return replace(self.rule, selector=self.selector)
 
     @property
     def skew(self) -> int:
-        """Matching pods of the fullest domain with an eligible node, less the global minimum."""
+        """The pod count of the fullest eligible domain minus the global minimum."""
         counts, topology, domains = self.counts[:-1], self.layout.topology, self.layout.domains
         if self.layout.by_node:
             known = topology.codes >= 0
@@ -87,18 +87,21 @@ class SpreadRule(NamedTuple):
 
     @property
     def counts_itself(self) -> bool:
-        """Whether the pods that have this constraint add to its counts."""
+        """True if the pods that have this constraint are counted by it."""
         return self.matches_itself and _counts(self.selector)
 
     def crowding(
-        self, counted: NDArray[np.bool_], rows: Rows, further: NDArray[np.int64] | int | None
+        self, counted: NDArray[np.bool_], rows: Rows, extra_pods: NDArray[np.int64] | int | None
     ) -> NDArray[np.float64]:
-        """(rows,) its part of the raw score among the *counted* nodes, after *further* pods on each if given."""
+        """Return this constraint's part of the raw score for the node *rows*.
+
+        *counted* masks the nodes being compared. *extra_pods* optionally adds pods to each row first.
+        """
         layout, topology = self.layout, self.layout.topology
         domains, max_skew = layout.domains_of(counted), self.rule.max_skew
-        if further is not None and self.counts_itself:
+        if extra_pods is not None and self.counts_itself:
             codes = layout.codes[rows] if layout.by_node else topology.codes[rows]
-            part = crowding(self.counts[codes] + further * (layout.codes[rows] >= 0), domains, max_skew)
+            part = crowding(self.counts[codes] + extra_pods * (layout.codes[rows] >= 0), domains, max_skew)
         else:
             per_domain = crowding(self.counts, domains, max_skew)
             part = per_domain[:-1][rows] if layout.by_node else per_domain.take(topology.codes[rows])
@@ -108,14 +111,14 @@ class SpreadRule(NamedTuple):
 
 
 class Selected(Tally):
-    """The pods that a selector matches, less those being deleted, as ``counts`` for each of *layouts*."""
+    """Counts the non-terminating pods that match a selector, with one array in ``counts`` for each of *layouts*."""
 
     def __init__(
         self, journal: RequestedResources, namespace: str, selector: LabelSelector | None, layouts: Sequence[Layout]
     ):
         self._selector = selector
         self.counts = [np.zeros(layout.slots, np.int64) for layout in layouts]
-        self._each = tuple([Addend(self.counts[place], layout.codes, 1) for place, layout in enumerate(layouts)])
+        self._each = tuple([Addend(self.counts[index], layout.codes, 1) for index, layout in enumerate(layouts)])
         among = journal.signatures.for_selector(namespace, selector) if _counts(selector) else []
         super().__init__(journal, among, staying=True)
 
@@ -124,10 +127,10 @@ class Selected(Tally):
 
 
 class Spread(Tallies):
-    """A template's constraints, and the *tallies* that keep their counts.
+    """A template's hard and soft spread constraints, with the tallies that maintain their counts.
 
-    ``scored`` (nodes,) is True where a node takes part in the score, None if all do. Such a node has every key that a
-    soft constraint names; with the default constraints of the system it needs none.
+    ``scored`` masks the nodes that take part in scoring, or is None if all do. A scored node must have the topology key
+    of every soft constraint, except with the system default constraints.
     """
 
     def __init__(
@@ -147,19 +150,19 @@ class Spread(Tallies):
         return bool(self.hard) and not self.inert
 
     def raw(
-        self, counted: NDArray[np.bool_], rows: Rows = ALL, further: NDArray[np.int64] | int | None = None
+        self, counted: NDArray[np.bool_], rows: Rows = ALL, extra_pods: NDArray[np.int64] | int | None = None
     ) -> NDArray[np.int64]:
-        """(rows,) the raw score where the *counted* nodes are compared; arguments as of ``SpreadRule.crowding``."""
-        total = self.soft[0].crowding(counted, rows, further)
+        """Return the raw score of the node *rows*, summed over the soft constraints. See ``SpreadRule.crowding``."""
+        total = self.soft[0].crowding(counted, rows, extra_pods)
         for constraint in self.soft[1:]:
-            total += constraint.crowding(counted, rows, further)
+            total += constraint.crowding(counted, rows, extra_pods)
         return rounded(total)
 
 
 class PodTopologySpread(PodFilter, PodScore):
     name = "PodTopologySpread"
     weight = 2
-    retry_on = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED})  # a taint may remove a domain
+    retry_on = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED})  # A new taint can remove a domain.
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
@@ -167,23 +170,23 @@ class PodTopologySpread(PodFilter, PodScore):
         self._profile = handle.profile
         self._layouts: dict[Hashable, tuple[tuple[Layout, ...], NDArray[np.bool_] | None]] = {}
         self._distinct: dict[Hashable, Layout] = {}
-        self._selected: dict[Hashable, dict[tuple[Layout, ...], Selected]] = {}  # by namespace and selector
-        self._last: tuple[Hashable, Spread] | None = None  # each pod of a StatefulSet has a demand of its own
+        self._selected: dict[Hashable, dict[tuple[Layout, ...], Selected]] = {}  # Keyed by (namespace, selector).
+        self._last: tuple[Hashable, Spread] | None = None  # Helps StatefulSets, whose pods each have their own demand.
 
     def forget(self) -> None:
-        """Drop what was counted."""
+        """Drop all cached layouts and tallies."""
         self._layouts.clear()
         self._distinct.clear()
         self._selected.clear()
         self._last = None
 
     def prepare(self, demand: Demand) -> Spread | None:
-        """The constraints of *demand*; all that count the same pods in the same domains share a tally."""
+        """Return the constraints of *demand*, or None. Those that count the same pods and domains share a tally."""
         selections = self._selections(demand)
         if not selections:
             return None
         if len(self._layouts) >= _MAX_PREPARED:
-            self.forget()  # those in use live on in their demands
+            self.forget()  # Demands keep the tallies that they still use.
         elif len(self._selected) >= _MAX_PREPARED:
             self._selected.clear()
         template = demand.template
@@ -196,7 +199,7 @@ class PodTopologySpread(PodFilter, PodScore):
         return bool(demand.prepared[self.name].hard)
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        """The first constraint, in the pod's order, that a node breaks."""
+        """Report the first hard constraint, in the pod's order, that each node violates."""
         spread: Spread = demand.prepared[self.name]
         if not spread.hard:
             return None
@@ -210,12 +213,12 @@ class PodTopologySpread(PodFilter, PodScore):
         return Verdict(verdict, (missing, uneven))
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
-        """(nodes,) 0..100 over the feasible nodes; None without a soft constraint."""
+        """Return scores from 0 to 100 over the *feasible* nodes, or None if there is no soft constraint."""
         spread: Spread = demand.prepared[self.name]
         if not spread.soft:
             return None
         if spread.has_all_keys and not spread.pods:
-            return MAX_SCORE  # the first pod of a workload: all nodes are alike
+            return MAX_SCORE  # No pod matches yet, so all nodes are equal.
         counted = feasible if spread.scored is None else feasible & spread.scored
         if spread.scored is not None and not counted.any():
             return 0
@@ -237,7 +240,7 @@ class PodTopologySpread(PodFilter, PodScore):
     # ---- preparation -------------------------------------------------------------------------------------------
 
     def _selections(self, demand: Demand) -> tuple[Selection, ...]:
-        """That of each of the pod's own constraints, or the one of all defaults: its controller's pods."""
+        """Return the selector of each of the pod's constraints, or the one selector of the default constraints."""
         template = demand.template
         if template.topology_spread_constraints:
             selectors = [_resolved(rule, template) for rule in template.topology_spread_constraints]
@@ -248,14 +251,14 @@ class PodTopologySpread(PodFilter, PodScore):
         return tuple([(selector, selector is not None and selector.matches(template.labels)) for selector in selectors])
 
     def _spread(self, demand: Demand, selections: tuple[Selection, ...]) -> Spread:
-        own = demand.template.topology_spread_constraints
-        rules = own or self._profile.default_spread
+        pod_rules = demand.template.topology_spread_constraints
+        rules = pod_rules or self._profile.default_spread
         hard: list[SpreadRule] = []
         soft: list[SpreadRule] = []
         layouts, scored = self._layouts_of(demand)
         tallies, has_all_keys = [], True
-        for place, (selector, matches_itself) in enumerate(selections):
-            part = slice(place, place + 1) if own else slice(None)  # the default constraints share their selector
+        for index, (selector, matches_itself) in enumerate(selections):
+            part = slice(index, index + 1) if pod_rules else slice(None)  # The default constraints share one selector.
             tallies.append(self._selected_by(demand.template.namespace, selector, layouts[part]))
             for rule, layout, counts in zip(rules[part], layouts[part], tallies[-1].counts, strict=True):
                 (hard if _is_hard(rule) else soft).append(SpreadRule(rule, selector, matches_itself, layout, counts))
@@ -269,12 +272,17 @@ class PodTopologySpread(PodFilter, PodScore):
         return known[layouts]
 
     def _layouts_of(self, demand: Demand) -> tuple[tuple[Layout, ...], NDArray[np.bool_] | None]:
-        """The layout of each constraint, and ``Spread.scored``; only nodes with all keys of its sort are eligible."""
-        own = demand.template.topology_spread_constraints
-        shapes = [(r.topology_key, r.when_unsatisfiable, r.node_affinity_policy, r.node_taints_policy) for r in own]
+        """Return each constraint's layout, and the mask of scored nodes (None for all).
+
+        A node is eligible for the hard constraints only if it has all of their keys, and likewise for the soft ones.
+        """
+        pod_rules = demand.template.topology_spread_constraints
+        shapes = [
+            (r.topology_key, r.when_unsatisfiable, r.node_affinity_policy, r.node_taints_policy) for r in pod_rules
+        ]
         key = (demand.constraints, *shapes)
         if key not in self._layouts:
-            rules, lenient = own or self._profile.default_spread, not own and self._profile.system_spread
+            rules, lenient = pod_rules or self._profile.default_spread, not pod_rules and self._profile.system_spread
             for_hard = self._has_keys([rule for rule in rules if _is_hard(rule)])
             for_soft = self._has_keys([rule for rule in rules if not _is_hard(rule) and not lenient])
             layouts = [self._layout(rule, demand.template, for_hard if _is_hard(rule) else for_soft) for rule in rules]
@@ -282,7 +290,7 @@ class PodTopologySpread(PodFilter, PodScore):
         return self._layouts[key]
 
     def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> Layout:
-        """A soft constraint on hostnames counts on the node itself, whatever the policies say."""
+        """Build the layout of *rule* over the *keyed* nodes. A soft hostname constraint ignores inclusion policies."""
         nodes, topology = self._nodes, self._nodes.topology(rule.topology_key)
         by_node = not _is_hard(rule) and rule.topology_key == HOSTNAME
         codes = np.where(nodes.state.node_exists & keyed & self._included(rule, template), topology.codes, -1)
@@ -305,7 +313,7 @@ class PodTopologySpread(PodFilter, PodScore):
         return mask
 
     def _included(self, rule: TopologySpreadConstraint, template: PodTemplate) -> NDArray[np.bool_]:
-        """(nodes,) True where the inclusion policies let a node count."""
+        """Return a mask of the nodes that nodeAffinityPolicy and nodeTaintsPolicy include."""
         mask = np.ones(self._nodes.count, bool)
         if rule.node_affinity_policy == "Honor":
             required = required_nodes(self._nodes, template)
@@ -322,12 +330,12 @@ def _is_hard(rule: TopologySpreadConstraint) -> bool:
 
 
 def _counts(selector: LabelSelector | None) -> TypeGuard[LabelSelector]:
-    """Whether pods are counted for *selector*: the real one counts none for an empty one, although it matches all."""
+    """Return True if pods are counted for *selector*. kube-scheduler counts none for an empty selector."""
     return selector is not None and bool(selector.requirements)
 
 
 def _too_many(constraint: SpreadRule) -> NDArray[np.bool_]:
-    """(domains + 1,) True where one more pod would break the constraint; the spare slot is never asked."""
+    """Return a mask of the domains in which one more pod would exceed maxSkew. The spare slot is unused."""
     counts = constraint.counts
     rule = constraint.rule
     fewest = global_minimum(counts[:-1], constraint.layout.domains, rule.min_domains or 1)
@@ -335,10 +343,10 @@ def _too_many(constraint: SpreadRule) -> NDArray[np.bool_]:
 
 
 def _resolved(rule: TopologySpreadConstraint, template: PodTemplate) -> LabelSelector | None:
-    """The selector of the constraint with ``matchLabelKeys`` as part of it; keys the pod lacks are ignored."""
-    same = tuple(
+    """Return the constraint's selector with ``matchLabelKeys`` merged in, ignoring keys that the pod lacks."""
+    label_matches = tuple(
         Requirement(key, "In", (template.labels[key],)) for key in rule.match_label_keys if key in template.labels
     )
-    if not same:
+    if not label_matches:
         return rule.selector
-    return LabelSelector(same + (rule.selector.requirements if rule.selector else ()))
+    return LabelSelector(label_matches + (rule.selector.requirements if rule.selector else ()))

@@ -10,7 +10,7 @@ NAME = "PrioritySort"
 
 
 def sorted_queue(state: ClusterState, pods: Iterable[int]) -> list[int]:
-    """*pods* in the order the scheduler takes them: by descending priority, then by creation, then by row."""
+    """Sort *pods* in scheduling order: by descending priority, then by creation time, then by row."""
     rows = np.fromiter(pods, np.intp)
     templates = state.templates
     priorities = [-templates[template].priority for template in state.pod_template[rows].tolist()]

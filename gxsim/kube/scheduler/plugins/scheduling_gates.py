@@ -8,5 +8,5 @@ NAME = "SchedulingGates"
 
 
 def gate(template: PodTemplate) -> Refusal:
-    """Why a gated pod is kept out of the queue."""
+    """Return the rejection for a pod with scheduling gates."""
     return Refusal.of(NAME, UNRESOLVABLE, Constraint.SCHEDULING_GATES, " ".join(template.scheduling_gates))

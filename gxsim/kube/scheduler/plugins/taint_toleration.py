@@ -1,4 +1,4 @@
-"""TaintToleration: taints that forbid are a filter, taints that only discourage a score."""
+"""TaintToleration: filter by NoSchedule and NoExecute taints, and score by PreferNoSchedule taints."""
 
 from collections.abc import Hashable, Iterable, Sequence
 from itertools import compress
@@ -29,18 +29,18 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
         return template.tolerations
 
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        """Name the first taint of each node that the pod does not tolerate."""
-        refusals: dict[Refusal, int] = {}
+        """Report the first untolerated taint of each node."""
+        rejections: dict[Refusal, int] = {}
         codes = np.zeros(len(self._state.taints), np.int32)
         seen: dict[tuple[Taint, ...], int] = {}
         for i, taints in self._tainted():
             if taints not in seen:
-                seen[taints] = self._code(taints, template.tolerations, refusals)
+                seen[taints] = self._code(taints, template.tolerations, rejections)
             codes[i] = seen[taints]
-        return Verdict(codes, tuple(refusals)) if refusals else None
+        return Verdict(codes, tuple(rejections)) if rejections else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
-        """(nodes,) how many discouraging taints the pod does not tolerate."""
+        """Count each node's untolerated PreferNoSchedule taints."""
         tolerations = [t for t in template.tolerations if t.effect in ("", _DISCOURAGING)]
         counts = np.zeros(len(self._state.taints), np.int64)
         for i, taints in self._tainted():
@@ -51,18 +51,19 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
         return by_maximum(scores, feasible, reverse=True)
 
     def _tainted(self) -> Iterable[tuple[int, tuple[Taint, ...]]]:
-        """Row and taints of the nodes that have any."""
+        """Return (row, taints) for each node that has taints."""
         taints = self._state.taints
         return [(row, taints[row]) for row in compress(range(len(taints)), taints)]
 
-    def _code(self, taints: Iterable[Taint], tolerations: Sequence[Toleration], refusals: dict[Refusal, int]) -> int:
+    def _code(self, taints: Iterable[Taint], tolerations: Sequence[Toleration], rejections: dict[Refusal, int]) -> int:
+        """Return the verdict code for a node with *taints*, adding its rejection to *rejections* if it is new."""
         taint = first_untolerated(taints, tolerations)
         if taint is None:
             return 0
-        refusal = Refusal.of(self.name, UNRESOLVABLE, Constraint.TAINT, taint.key, taint.value)
-        return refusals.setdefault(refusal, len(refusals) + 1)
+        rejection = Refusal.of(self.name, UNRESOLVABLE, Constraint.TAINT, taint.key, taint.value)
+        return rejections.setdefault(rejection, len(rejections) + 1)
 
 
 def first_untolerated(taints: Iterable[Taint], tolerations: Sequence[Toleration]) -> Taint | None:
-    """The first forbidding taint that no toleration covers."""
+    """Return the first NoSchedule or NoExecute taint that is not tolerated, or None."""
     return next((t for t in taints if t.effect in _FORBIDDING and not is_tolerated(t, tolerations)), None)

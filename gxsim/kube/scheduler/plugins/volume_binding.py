@@ -1,6 +1,6 @@
-"""VolumeBinding: bound volumes must reach the node, unbound claims must find or get a volume there.
+"""VolumeBinding: a node must be able to access the pod's bound PVs, and to bind or provision its unbound PVCs.
 
-With the feature gate StorageCapacityScoring, nodes score by how much of their storage these claims leave free.
+With the StorageCapacityScoring feature gate, nodes also score by the storage that these PVCs would leave free.
 """
 
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.pod import PodTemplate
 
-# In the order the scheduler lists them; bit i of a node's code stands for reason i.
+# In the scheduler's order. Bit i of a node's code stands for reason i.
 _REASONS = (
     Constraint.VOLUME_NODE_AFFINITY,
     Constraint.NO_MATCHING_PV,
@@ -28,11 +28,11 @@ _UNREACHABLE, _UNMATCHED, _FULL, _GONE = (1 << bit for bit in range(4))
 
 @dataclass(frozen=True, slots=True)
 class Binding:
-    """What a template's claims would get: ``problems`` (nodes,) is a set of bits, 0 where all is well."""
+    """How a template's PVCs would be bound on each node. ``problems`` holds a bit set per node, 0 if it fits."""
 
     problems: NDArray[np.int8]
     choices: tuple[Choice, ...]
-    selected: tuple[Claim, ...]  # claims that have been promised a volume on one node
+    selected: tuple[Claim, ...]  # Unbound PVCs that already have a selected node.
 
 
 class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
@@ -46,7 +46,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         self._scores = handle.profile.storage_capacity_scoring
 
     def reject(self, template: PodTemplate) -> Refusal | None:
-        """Refuse a pod with a claim that is missing, lost, going away, or not bound although it should be."""
+        """Reject a pod if one of its PVCs is missing, lost, terminating, or unbound with immediate binding."""
         if not template.claims:
             return None
         for name in template.claims:
@@ -71,33 +71,33 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         if not np.count_nonzero(problems):
             return None
         patterns, codes = np.unique(problems, return_inverse=True)
-        refusals = tuple(self._refusal(int(pattern)) for pattern in patterns if pattern)
-        return Verdict(codes if patterns[0] == 0 else codes + 1, refusals)
+        rejections = tuple(self._refusal(int(pattern)) for pattern in patterns if pattern)
+        return Verdict(codes if patterns[0] == 0 else codes + 1, rejections)
 
     def skips(self, demand: Demand) -> bool:
-        """Whether the gate is off, or no claim of the pod waits for a volume."""
+        """Return True if the feature gate is off or the pod has no unbound PVC."""
         if not self._scores or self.reject(demand.template) is not None:
             return True
         return all(claim.bound for claim in self._claims(demand.template))
 
     def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
-        """(rows,) by the volumes that claims match on a node; where none does, by the room for new ones.
+        """Score the node *rows* by the PVs that the PVCs match there, or else by the capacity for provisioning.
 
         Source: Score in kubernetes pkg/scheduler/framework/plugins/volumebinding/volume_binding.go.
         """
         plan = self._plan(demand.template)
         waiting = [*plan.selected, *(choice.claim for choice in plan.choices)]
-        room = [(claim, self._finder.capacity_bytes(claim)) for claim in waiting]
+        capacities = [(claim, self._finder.capacity_bytes(claim)) for claim in waiting]
         scores = []
         for node in np.arange(self._nodes.count)[rows].tolist():
             matched = [(c.claim, c.volumes[c.chosen[node]].size_bytes) for c in plan.choices if c.chosen[node] >= 0]
-            new = [(claim, int(capacity[node])) for claim, capacity in room if capacity[node] >= 0]
+            new = [(claim, int(capacity[node])) for claim, capacity in capacities if capacity[node] >= 0]
             scores.append(_free_share(matched or new, shared=not matched))
         return np.array(scores, np.float64)
 
     def volumes_for(self, template: PodTemplate, node: int) -> PodVolumes:
-        """What binding a pod of *template* to *node* does to its claims."""
-        if not any(not claim.bound for claim in self._claims(template)):
+        """Return the PVCs of *template* that would be bound to existing PVs or provisioned on *node*."""
+        if all(claim.bound for claim in self._claims(template)):
             return PodVolumes()
         plan = self._plan(template)
         matched, provisioned = [], list(plan.selected)
@@ -118,6 +118,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return [self._state.storage.claims[key] for key in keys]
 
     def _plan(self, template: PodTemplate) -> Binding:
+        """Match the template's PVCs to PVs on every node, and record each node's problems."""
         claims = self._claims(template)
         problems = self._bound([c for c in claims if c.bound])
         waiting = [c for c in claims if not c.bound]
@@ -132,7 +133,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return Binding(problems, choices, selected)
 
     def _bound(self, claims: list[Claim]) -> NDArray[np.int8]:
-        """(nodes,) the first problem with a bound claim, in the pod's order."""
+        """Return each node's first problem with the bound *claims*, in the pod's order."""
         problems = np.zeros(self._nodes.count, np.int8)
         for claim in claims:
             volume = self._state.storage.volumes.get(claim.volume)
@@ -143,21 +144,21 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return problems
 
     def _provisioning(self, selected: tuple[Claim, ...], choices: tuple[Choice, ...]) -> NDArray[np.int8]:
-        """(nodes,) the first problem with making a volume for a claim that matches none there."""
+        """Return each node's first problem with provisioning the PVCs that match no PV there."""
         problems = np.zeros(self._nodes.count, np.int8)
         for claim, chosen in [(claim, -1) for claim in selected] + [(c.claim, c.chosen) for c in choices]:
-            possible, room = self._finder.provisions(claim)
-            if np.count_nonzero(provisioned := possible & room) < len(problems):
-                lacking = (chosen < 0) & ~provisioned & (problems == 0)
-                problems[lacking] = np.where(possible, _FULL, _UNMATCHED)[lacking]
+            possible, has_capacity = self._finder.provisions(claim)
+            if np.count_nonzero(provisioned := possible & has_capacity) < len(problems):
+                failing = (chosen < 0) & ~provisioned & (problems == 0)
+                problems[failing] = np.where(possible, _FULL, _UNMATCHED)[failing]
         return problems
 
 
 def _free_share(claims: Sequence[tuple[Claim, int]], *, shared: bool) -> int:
-    """The percentage of capacity that *claims* leave free, as the rounded mean over their classes; 0 without any.
+    """Return the percentage of capacity that *claims* leave free, averaged over their StorageClasses.
 
-    Each comes with a capacity in bytes: that of its volume, or one that is *shared* by its class. Source:
-    buildScorerFunction in scorer.go, with the shape of SetDefaults_VolumeBindingArgs.
+    Each PVC is paired with a capacity in bytes: that of its PV, or one that is *shared* by its class. The result is 0
+    without PVCs. Source: buildScorerFunction in scorer.go, with the shape from SetDefaults_VolumeBindingArgs.
     """
     classes: dict[str | None, tuple[int, int]] = {}
     for claim, capacity_bytes in claims:

@@ -1,4 +1,4 @@
-"""VolumeRestrictions: disks that only one pod may write, and claims that only one pod may use."""
+"""VolumeRestrictions: reject conflicting mounts of in-tree disks, and shared use of ReadWriteOncePod PVCs."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -29,12 +29,12 @@ _EXCLUSIVE = "ReadWriteOncePod"
 
 
 class Conflicts(Tally):
-    """Per node, the pods that use a disk of the template; on all nodes, those that use one of its exclusive claims."""
+    """Counts the pods per node that mount one of the template's disks, and all users of its *exclusive* PVCs."""
 
     def __init__(
         self,
         nodes: NodeTable,
-        requested_resources: RequestedResources,
+        bindings: RequestedResources,
         template: PodTemplate,
         exclusive: frozenset[str],
     ):
@@ -45,11 +45,11 @@ class Conflicts(Tally):
         self.disks = self._on_node[:-1]  # (nodes,)
         self._nodes = nodes.rows
         self._in_use = np.zeros(2, np.int64)
-        signatures = requested_resources.signatures
+        signatures = bindings.signatures
         among = [signatures.with_disks] if self._disks else []
         if exclusive:
             among += signatures.for_selector(template.namespace, LabelSelector())
-        super().__init__(requested_resources, among)
+        super().__init__(bindings, among)
 
     @property
     def claims_in_use(self) -> bool:
@@ -74,7 +74,7 @@ class VolumeRestrictions(PreFilter, PodFilter):
         self._requested_resources = handle.requested_resources
 
     def reject(self, template: PodTemplate) -> Refusal | None:
-        """Refuse a pod whose claim does not exist."""
+        """Reject a pod if one of its PVCs does not exist."""
         for name in template.lasting_claims:
             if f"{template.namespace}/{name}" not in self._nodes.state.storage.claims:
                 return Refusal.of(self.name, UNRESOLVABLE, Constraint.PVC_NOT_FOUND, name)
@@ -102,7 +102,7 @@ class VolumeRestrictions(PreFilter, PodFilter):
 
 
 def same_disk(left: Source, right: Source) -> bool:
-    """Whether two volume sources are one disk that both may not mount; two read-only mounts may, except of EBS."""
+    """Return True if two volume sources conflict. Two read-only mounts of a disk are allowed, except on EBS."""
     return any(kind in left and kind in right and _SAME[kind](left[kind], right[kind]) for kind in DISKS)
 
 
@@ -112,8 +112,8 @@ def _both_read(left: Source, right: Source) -> bool:
 
 def _same_rbd(left: Source, right: Source) -> bool:
     monitors = set(left.get("monitors") or ()) & set(right.get("monitors") or ())
-    place = [(s.get("pool") or "rbd", s.get("image")) for s in (left, right)]
-    return bool(monitors) and place[0] == place[1] and not _both_read(left, right)
+    images = [(source.get("pool") or "rbd", source.get("image")) for source in (left, right)]
+    return bool(monitors) and images[0] == images[1] and not _both_read(left, right)
 
 
 _SAME = {

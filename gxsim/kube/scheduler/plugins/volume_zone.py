@@ -1,4 +1,4 @@
-"""VolumeZone: a bound volume's zone and region labels must be the node's."""
+"""VolumeZone: the zone and region labels of a bound PV must match those of the node."""
 
 import numpy as np
 
@@ -24,7 +24,7 @@ class VolumeZone(PreFilter, ClaimFilter):
         self._state = handle.nodes.state
 
     def reject(self, template: PodTemplate) -> Refusal | None:
-        """Refuse a pod whose claim is bound to a volume that is not there."""
+        """Reject a pod if one of its PVCs is bound to a PV that does not exist."""
         for name in template.claims:
             claim = self._state.storage.claims.get(f"{template.namespace}/{name}")
             if claim is not None and claim.volume and claim.volume not in self._state.storage.volumes:
@@ -37,23 +37,23 @@ class VolumeZone(PreFilter, ClaimFilter):
         volumes = [storage.volumes[claim.volume] for claim in claims if claim and claim.volume in storage.volumes]
         if not any(key in volume.labels for volume in volumes for key in _KEYS):
             return None
-        refused = np.any([self._elsewhere(volume) for volume in volumes], axis=0)
-        if not refused.any():
+        rejected = np.any([self._elsewhere(volume) for volume in volumes], axis=0)
+        if not rejected.any():
             return None
-        return refuse_where(refused, self.name, UNRESOLVABLE, Constraint.VOLUME_ZONE)
+        return refuse_where(rejected, self.name, UNRESOLVABLE, Constraint.VOLUME_ZONE)
 
     def _elsewhere(self, volume: Volume) -> np.ndarray:
-        """(nodes,) True where a label of *volume* is missing or different; never on nodes without any such label."""
-        refused = np.zeros(self._nodes.count, bool)
+        """Return a mask of the nodes whose zone or region conflicts with *volume*. Nodes without such labels pass."""
+        rejected = np.zeros(self._nodes.count, bool)
         for key in _KEYS:
             if key in volume.labels:
                 allowed = [part.strip() for part in volume.labels[key].split("__")]
                 if all(allowed):
-                    refused |= ~np.isin(self._values(key), allowed)
-        return refused & np.any([self._nodes.topology(key).codes >= 0 for key in _KEYS], axis=0)
+                    rejected |= ~np.isin(self._values(key), allowed)
+        return rejected & np.any([self._nodes.topology(key).codes >= 0 for key in _KEYS], axis=0)
 
     def _values(self, key: str) -> np.ndarray:
-        """(nodes,) the node's value of *key*, or of the stable key that took its place; empty where it has neither."""
+        """Return each node's value for the label *key* or its stable equivalent, or an empty string."""
         topology = self._nodes.topology(key)
         values = np.array([*topology.values, ""])[topology.codes]
         stable = _STABLE.get(key)
