@@ -1,4 +1,8 @@
-"""Programs in containers: a start is not an answer yet. What is true of them needs neither kubelet nor API server."""
+"""Application startup inside containers.
+
+A running container does not serve requests until its application has started up. That delay is independent of the
+kubelet, probes and the API server: without a readiness probe, a pod is Ready before it can respond.
+"""
 
 import heapq
 import math
@@ -11,14 +15,15 @@ from gxsim.kube.state import ClusterState
 
 @dataclass(slots=True)
 class StartingPods:
-    """The pods whose applications are starting up; a record of the state."""
+    """State record of the pods whose applications are starting up."""
 
     pods: Log = field(default_factory=Log)
-    answers: list[tuple[float, int, float]] = field(default_factory=list)  # a heap: when, which pod, of which start
+    # Heap of (time it responds, pod, container start time).
+    answers: list[tuple[float, int, float]] = field(default_factory=list)
 
 
 class Applications:
-    """Lets the applications of all pods answer as long after each start as their Timing says."""
+    """Marks each pod as responding once its startup time has passed since its containers started."""
 
     def __init__(self, timings: Timings, starting: StartingPods):
         self.timings, self._pods, self._answers = timings, starting.pods, starting.answers

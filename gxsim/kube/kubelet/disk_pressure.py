@@ -1,7 +1,7 @@
-"""Kubelets whose disk runs full: image garbage collection, DiskPressure, and evictions one by one.
+"""Node-pressure eviction for disks: image garbage collection, the DiskPressure condition and evictions.
 
-The rules are those of ``kernels.pressure``. Evicting a pod frees what it wrote outside volumes; the data of its claims
-stays where it is, so on a disk that is full of local-path volumes evictions go on until no pod is left.
+The rules are in ``kernels.pressure``. Evicting a pod frees only what it wrote outside its PVCs. If a disk is full of
+local-path volumes, evictions therefore continue until no pod is left.
 """
 
 import math
@@ -22,7 +22,7 @@ from gxsim.util.kernels.pressure import collected_bytes, eviction_order, starved
 
 
 class DiskPressure:
-    """The eviction managers of all kubelets; *leases* says which of them live and reach the API server."""
+    """The disk eviction managers of all kubelets. They act only on the nodes that are online in *leases*."""
 
     def __init__(
         self,
@@ -34,26 +34,27 @@ class DiskPressure:
         phases: Phases,
         pressures: Pressures,
     ):
-        """*pressures* is what the state knows of earlier pressure."""
         self.disks, self.parameters, self.leases, self.informer = disks, parameters, leases, informer
         self.pressure = NodePressure(DISK_PRESSURE, parameters, phases.status_s, pressures)
         self.eviction_s, self.image_gc_s = phases.eviction_s, phases.image_gc_s
         disk = np.where(np.isfinite(disks.disk_bytes), disks.disk_bytes, 0.0)
-        share = max(parameters.nodefs_available, parameters.imagefs_available)  # of one disk the stricter one counts
+        # On a shared disk the stricter threshold applies.
+        share = max(parameters.nodefs_available, parameters.imagefs_available)
         self._least, self._reclaim = threshold(share, disk), threshold(parameters.minimum_reclaim, disk)
         self._collected_below = (1 - parameters.image_gc_high) * disk
         self.first_threshold_bytes = np.maximum(self._least, self._collected_below)
         self._next_s, self._next_gc_s = pressures.next_s, pressures.next_gc_s
 
-    # ---- what it does -------------------------------------------------------------------------------------------
+    # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
         self.disks.follow(state, now)
-        is_calm = self._is_calm(now)
-        changed = not is_calm and self._collect_images(state, now)
-        changed |= self.pressure.refuse(state, now, lambda template: True)  # DaemonSets' pods tolerate the taint
-        for node in () if is_calm else np.flatnonzero(self._looks_s(now) <= now + TOLERANCE_S).tolist():
+        is_clear = self._is_calm(now)
+        changed = not is_clear and self._collect_images(state, now)
+        # DaemonSet pods tolerate the taint but are rejected too.
+        changed |= self.pressure.refuse(state, now, lambda template: True)
+        for node in () if is_clear else np.flatnonzero(self._looks_s(now) <= now + TOLERANCE_S).tolist():
             changed |= self._look(state, node, now)
         return self.pressure.tell(state, now, self.leases.online) or changed
 
@@ -63,47 +64,47 @@ class DiskPressure:
         return self._due_s(self._looks_s(now), now)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When a kubelet has something else to do than an idle look (``engine.fast_forward``)."""
+        """Return when a kubelet next has work, ignoring fruitless checks since the last change at *still_s*."""
         return self._due_s(self._looks_s(now)[~self._idle(still_s)], now)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle looks before *until_s*."""
+        """Fast-forward to *until_s* over the checks that would free nothing."""
         period_s = self.parameters.eviction_period_s
         for node in np.flatnonzero(self._idle(still_s)).tolist():
-            if (looks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
-                self.pressure.see(node, starved=True, now=looks.last_s)
-                self._next_s[node] = looks.last_s + period_s
+            if (checks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
+                self.pressure.see(node, starved=True, now=checks.last_s)
+                self._next_s[node] = checks.last_s + period_s
 
     def _idle(self, still_s: float) -> NDArray[np.bool_]:
-        """(nodes,) True where a look has found nothing to free on a disk that gets no more room."""
+        """Return a mask of the nodes whose last check freed nothing and whose disk usage is not shrinking."""
         levels = self.disks.levels
         starved = self.pressure.starved_after(np.maximum(still_s, levels.since_s))
         return starved & (levels.rate >= 0) & self.leases.online
 
-    def _due_s(self, looks_s: NDArray[np.float64], now: float) -> float:
-        first_s = min(looks_s.min(initial=math.inf), self._collects_s(now).min(initial=math.inf))
+    def _due_s(self, checks_s: NDArray[np.float64], now: float) -> float:
+        first_s = min(checks_s.min(initial=math.inf), self._collects_s(now).min(initial=math.inf))
         return min(float(first_s), self.pressure.due_s(self.leases.online))
 
-    # ---- when it looks ------------------------------------------------------------------------------------------
+    # ---- timing of checks ---------------------------------------------------------------------------------------
 
     def _is_calm(self, now: float) -> bool:
-        """Whether all disks are more than a second from both thresholds, so that no look would find anything now."""
+        """Return True if no node is under pressure and every disk is over a second away from both thresholds."""
         if self.disks.have_room:
             return not np.count_nonzero(self.pressure.starved | self.pressure.says)
         is_near = self.disks.available_bytes(now) - np.abs(self.disks.levels.rate) <= self.first_threshold_bytes
         return not np.count_nonzero(is_near | self.pressure.starved | self.pressure.says | self._short_of_inodes())
 
     def _looks_s(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) the next look that finds something: soon while there is pressure, else once it begins."""
-        falls_s = self.disks.falls_to_s(self._least - 1.0, now)  # it is met below the threshold
+        """Return the time of each node's next eviction check that finds or follows disk pressure."""
+        falls_s = self.disks.falls_to_s(self._least - 1.0, now)  # The threshold is met only strictly below it.
         busy = self.pressure.starved | self.pressure.says
         begins_s = np.where(self._short_of_inodes(), now, falls_s)
         first_s = tick_s(self.eviction_s, self.parameters.eviction_period_s, begins_s)
-        looks_s = np.where(busy, self._next_s, np.maximum(first_s, self._next_s))
-        return np.where(self.leases.online, looks_s, math.inf)
+        checks_s = np.where(busy, self._next_s, np.maximum(first_s, self._next_s))
+        return np.where(self.leases.online, checks_s, math.inf)
 
     def _collects_s(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) the next image collection that finds too much used and images that nothing uses."""
+        """Return each node's next image garbage collection that will find high usage and unused images."""
         collects = self.leases.online & ((self.disks.unused_image_bytes >= 1.0) | (self.disks.unused_image_rates > 0))
         if not collects.any():
             return np.full(len(collects), math.inf)
@@ -114,10 +115,13 @@ class DiskPressure:
     def _short_of_inodes(self) -> NDArray[np.bool_]:
         return 1.0 - self.disks.inodes_used < self.parameters.inodes_free
 
-    # ---- what follows -------------------------------------------------------------------------------------------
+    # ---- reclaiming disk space ----------------------------------------------------------------------------------
 
     def _look(self, state: ClusterState, node: int, now: float) -> bool:
-        """Compare with the thresholds; a shortage takes unused images first, then one pod."""
+        """Check the thresholds on *node*, removing unused images and then one pod if needed.
+
+        Return True if it evicted.
+        """
         is_short = self._is_short(node, now)
         self.pressure.see(node, starved=is_short, now=now)
         self._next_s[node] = now + self.parameters.eviction_period_s
@@ -127,12 +131,13 @@ class DiskPressure:
         return is_short and self._evict(state, node, now)
 
     def _is_short(self, node: int, now: float) -> bool:
+        """Return True if the disk of *node* is below its eviction threshold for bytes or inodes."""
         available = self.disks.available_bytes(now)[node]
         lacks_bytes = starved(available, self._least[node], self._reclaim[node], self.pressure.starved[node])
         return bool(lacks_bytes | self._short_of_inodes()[node])
 
     def _collect_images(self, state: ClusterState, now: float) -> bool:
-        """The image garbage collector's own look, which removes no more than is needed."""
+        """Run the periodic image garbage collection, which frees only down to its low threshold."""
         parameters, changed = self.parameters, False
         for node in np.flatnonzero(self._collects_s(now) <= now + TOLERANCE_S).tolist():
             disk = self.disks.disk_bytes[node]
@@ -155,7 +160,10 @@ class DiskPressure:
         state.emit(Event(now, "Node", state.nodes[node].name, "ImageGarbageCollected", message))
 
     def _evict(self, state: ClusterState, node: int, now: float) -> bool:
-        """Put out the first pod in order; the next look comes as soon as it is gone."""
+        """Evict the highest-ranked pod on *node*, and return True if there was one.
+
+        The next check follows its cleanup.
+        """
         pods = self.informer.live_on(state, node)
         pods = [pod for pod in pods if not state.pod_terminating[pod] and pod not in self.pressure.arrived]
         templates = [state.templates[state.pod_template[pod]] for pod in pods]

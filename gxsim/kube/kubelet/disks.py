@@ -1,7 +1,10 @@
-"""What is on every node's disk over time: volumes, images, logs, and what faults write; freed when pods go.
+"""Disk usage of every node over time: volumes, images, logs and data written by faults.
 
-Everything on a node shares one disk, as with K3s: a local-path volume is a folder, its claim's size a promise. Pods
-write while they run. Their logs, layers and emptyDirs go with them; the data of their claims stays.
+Everything on a node shares one disk, as in K3s, and a local-path volume is a directory whose PVC size is not enforced.
+Pods write while they run. Their logs, writable layers and emptyDirs are freed with them, but PVC data stays.
+
+Usage is linear between changes, so a month of growth needs no events. Each disk has a clock that stops while it is
+full, which keeps every writer's share exact.
 """
 
 import math
@@ -18,13 +21,13 @@ from gxsim.kube.state.node_resources import DiskUse, Written
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels.levels import Levels
 
-NETWORK = -1  # the node of a volume that is on no node's disk
-HOST = -1  # the writer, where it is no pod
-CLEAR_S, CLEAR_BYTES = 2.0, 1024.0  # more than any rounding of times and amounts
+NETWORK = -1  # Node row of a network volume.
+HOST = -1  # Writer that is not a pod.
+CLEAR_S, CLEAR_BYTES = 2.0, 1024.0  # Safety margins larger than any rounding error.
 
 
 def disk_bytes(state: ClusterState) -> NDArray[np.int64]:
-    """(nodes,) size of the disk that volumes, images and logs share; what is allocatable where no capacity is given."""
+    """Return each node's disk size: its ephemeral-storage capacity, or else its allocatable amount."""
     offered = state.allocatable[:, STORAGE].tolist()
     return np.array(
         [node.capacity.get("ephemeral-storage", offered[i]) for i, node in enumerate(state.nodes)], np.int64
@@ -32,18 +35,18 @@ def disk_bytes(state: ClusterState) -> NDArray[np.int64]:
 
 
 def disk_empty_dirs(template: PodTemplate) -> list[Mapping[str, Any]]:
-    """The emptyDirs of a pod that are on the node's disk; those in memory do not count."""
-    found = (volume for volume in template.volumes if "emptyDir" in volume)
-    return [volume for volume in found if (volume["emptyDir"] or {}).get("medium") != "Memory"]
+    """Return the template's emptyDir volumes that are backed by disk rather than memory."""
+    volumes = (volume for volume in template.volumes if "emptyDir" in volume)
+    return [volume for volume in volumes if (volume["emptyDir"] or {}).get("medium") != "Memory"]
 
 
 def empty_dirs(template: PodTemplate) -> int:
-    """How many of them a pod has."""
+    """Count the template's disk-backed emptyDir volumes."""
     return len(disk_empty_dirs(template))
 
 
 class NetworkVolume(NamedTuple):
-    """A volume on no node's disk: its claim, its size (inf: unknown), what it holds and what its pod adds a second."""
+    """A network volume: its PVC key, its size (inf if unknown), its initial usage and its growth per second."""
 
     claim: str
     size_bytes: float
@@ -52,7 +55,7 @@ class NetworkVolume(NamedTuple):
 
 
 class Member(NamedTuple):
-    """A member of a replicated store: the namespace and name of its claim, and the node with that volume or NETWORK."""
+    """A member of a replicated datastore: the key of its PVC, and the row of the volume's node or NETWORK."""
 
     claim: str
     node: int
@@ -60,9 +63,10 @@ class Member(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replication:
-    """A primary, the first of *members*, and standbys for which it keeps its WAL (``kubelet.replication_slots``).
+    """A primary (the first of ``members``) and the standbys for which it retains WAL.
 
-    A slot is given up at *most_bytes* or after *timeout_s*, a standby is promoted after *failover_s*; inf: never.
+    A replication slot is dropped when it reaches its size limit or after ``timeout_s``. A standby is promoted after
+    ``failover_s``. For all three, inf means never. See ``kubelet.replication_slots``.
     """
 
     members: tuple[Member, ...]
@@ -74,18 +78,18 @@ class Replication:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contents:
-    """What is on the disks when the clock starts, and how fast it grows; arrays are (nodes,), rates per second.
+    """Disk usage at t = 0 and its growth per second. Arrays have shape (nodes,).
 
-    ``used_bytes`` is everything, what pods wrote outside volumes included; a disk of a node that does not say its size
-    is infinite. ``host_rate_bytes`` is written whatever runs, ``claim_rates_bytes`` by claim while its pod runs. A
-    container and an emptyDir hold so much at the start, and grow while their pod runs.
+    ``used_bytes`` is the total, including what pods wrote outside volumes. A disk of unknown size is infinite.
+    ``host_rate_bytes`` is always written, and ``claim_rates_bytes`` is written per PVC while its pod runs. Each
+    container and emptyDir has an initial size and grows while its pod runs.
     """
 
     disk_bytes: NDArray
     used_bytes: NDArray
     host_rate_bytes: NDArray
     unused_image_bytes: NDArray
-    unused_image_rate_bytes: NDArray | float = 0.0  # a part of host_rate_bytes
+    unused_image_rate_bytes: NDArray | float = 0.0  # Included in host_rate_bytes.
     claim_rates_bytes: Mapping[str, float] = field(default_factory=dict)
     container_bytes: float = 0.0
     container_rate_bytes: float = 0.0
@@ -96,31 +100,31 @@ class Contents:
 
     @classmethod
     def nothing(cls, state: ClusterState) -> "Contents":
-        """Empty disks on which nothing writes."""
+        """Create the contents of empty disks that nothing writes to."""
         sizes, none = sized(disk_bytes(state)), np.zeros(len(state.nodes))
         return cls(disk_bytes=sizes, used_bytes=none, host_rate_bytes=none, unused_image_bytes=none)
 
     def pod_bytes(self, template: PodTemplate) -> float:
-        """What a pod has written outside volumes when the clock starts."""
+        """Return the bytes that a pod of *template* has outside its PVCs at t = 0."""
         return len(template.containers) * self.container_bytes + empty_dirs(template) * self.empty_dir_bytes
 
     def pod_rate_bytes(self, template: PodTemplate) -> float:
-        """What a pod writes outside volumes per second."""
+        """Return the bytes per second that a pod of *template* writes outside its PVCs."""
         return len(template.containers) * self.container_rate_bytes + empty_dirs(template) * self.empty_dir_rate_bytes
 
     def claims_rate_bytes(self, template: PodTemplate) -> float:
-        """What a pod writes to its claims per second."""
-        rates, space = self.claim_rates_bytes, template.namespace
-        return sum(rates.get(f"{space}/{claim}", 0.0) for claim in template.claims) if rates else 0.0
+        """Return the bytes per second that a pod of *template* writes to its PVCs."""
+        rates, namespace = self.claim_rates_bytes, template.namespace
+        return sum(rates.get(f"{namespace}/{claim}", 0.0) for claim in template.claims) if rates else 0.0
 
 
 def sized(disks: NDArray) -> NDArray[np.float64]:
-    """Sizes of disks, infinite where a node does not say."""
+    """Replace unknown disk sizes, which are 0, with inf."""
     return np.where(disks > 0, disks, np.inf)
 
 
 def used(contents: Contents) -> DiskUse:
-    """The disks when the clock starts."""
+    """Create the disk usage record for t = 0."""
     return DiskUse(
         levels=Levels.of(contents.used_bytes, contents.host_rate_bytes, contents.disk_bytes),
         unused_image_bytes=contents.unused_image_bytes.copy(),
@@ -129,10 +133,10 @@ def used(contents: Contents) -> DiskUse:
 
 
 class Disks:
-    """The disks of all nodes, each a level that pods, images and faults write to."""
+    """The fill level of every node's disk, as changed by pods, images and faults."""
 
     def __init__(self, contents: Contents, use: DiskUse | None = None):
-        """*use* is what the state knows of them; without it they are as *contents* says."""
+        """Resume from the state record *use*, or start from *contents* if it is None."""
         self.contents, self.disk_bytes = contents, contents.disk_bytes
         self.use = use = use or used(contents)
         self.levels, self.rate_bytes = use.levels, use.levels.rate
@@ -140,54 +144,53 @@ class Disks:
         self.unused_image_rates = np.broadcast_to(contents.unused_image_rate_bytes, self.disk_bytes.shape)
         self._pods, self._claim_rates, self._fills = use.pods, use.claim_rates, use.fills
         self.have_room = False  # see ``look_ahead``
-        self._ahead = math.inf, self.disk_bytes  # the end of the run, and what each disk may hold by then
+        self._ahead = math.inf, self.disk_bytes  # The end of the run, and the most that each disk may hold until then.
 
-    # ---- how full they are --------------------------------------------------------------------------------------
+    # ---- queries ------------------------------------------------------------------------------------------------
 
-    def look_ahead(self, until_s: float, least_bytes: NDArray | float = 0.0) -> None:
-        """Find whether all disks ``have_room``: at their rates they keep clearly more than *least_bytes* until then.
+    def look_ahead(self, until_s: float, min_free_bytes: NDArray | float = 0.0) -> None:
+        """Determine whether every disk will keep more than *min_free_bytes* free until *until_s* at its current rate.
 
-        That spares the looks at every disk in every step. It ends with the first change after which it may not hold.
+        If so, per-step disk checks are skipped until a change makes that uncertain.
         """
-        until_s, most_bytes = self._ahead = until_s + CLEAR_S, self.disk_bytes - least_bytes - CLEAR_BYTES
-        is_clear = self.levels.most(slice(None), until_s) < most_bytes
+        until_s, max_bytes = self._ahead = until_s + CLEAR_S, self.disk_bytes - min_free_bytes - CLEAR_BYTES
+        is_clear = self.levels.most(slice(None), until_s) < max_bytes
         self.have_room = bool(is_clear.all() and not self.inodes_used.any())
 
     def available_bytes(self, now: float) -> NDArray[np.float64]:
-        """(nodes,) what is left; never negative."""
+        """Return the free bytes on each disk, which are never negative."""
         return self.levels.free(now)
 
     def turned(self, now: float) -> list[int]:
-        """Nodes whose disk changed its amount or rate just now."""
+        """Return the nodes whose disk usage jumped or changed its rate at *now*."""
         return (self.levels.since_s == now).nonzero()[0].tolist()
 
     def used_bytes(self, node: int, now: float) -> float:
-        """What is on the disk of *node*."""
         return self.levels.at(node, now)
 
     def removable_bytes(self, node: int, now: float) -> float:
-        """The images on *node* that nothing uses: those of the start, and those that have come since."""
+        """Return the size of the unused images on *node*, including those accumulated during the run."""
         return float(self.unused_image_bytes[node] + self.unused_image_rates[node] * self.levels.clock(node, now))
 
     def falls_to_s(self, available_bytes: NDArray | float, now: float) -> NDArray[np.float64]:
-        """(nodes,) when so little is left: now where it is already, inf where it will not be."""
+        """Return when each disk's free space falls to *available_bytes*: *now* if it already has, inf if never."""
         return self.levels.frees_only_s(available_bytes, now)
 
     def written_bytes(self, pod: int, now: float) -> float:
-        """What *pod* has written outside volumes, which goes with it."""
+        """Return the bytes that *pod* has written outside its PVCs, which are freed when it is deleted."""
         return sum(self._amount(fill, now) for fill in self._of_pod(pod))
 
     def filled_bytes(self, name: str, node: int, now: float) -> float:
-        """What something called *name* has written on *node*."""
+        """Return the bytes that the host-level writer *name* has written on *node*."""
         fill = self._fills.get((name, node, HOST))
         return self._amount(fill, now) if fill else 0.0
 
     def writers(self) -> list[int]:
-        """Pods that faults let write."""
+        """Return the pods that a fault has made write to disk."""
         return sorted({writer for _, _, writer in self._fills if writer != HOST})
 
     def exceeds_s(self, pod: int, amount_bytes: float, now: float) -> float:
-        """When *pod* has written more than an amount, if it goes on as now: now where it has, inf where it will not."""
+        """Return when the data of *pod* exceeds *amount_bytes* at its current rate: *now* if it does, inf if never."""
         missing = amount_bytes - self.written_bytes(pod, now)
         rate_bytes = sum(fill.rate_bytes for fill in self._of_pod(pod))
         if missing < 0:
@@ -195,37 +198,41 @@ class Disks:
         return now + missing / rate_bytes if rate_bytes > 0 else math.inf
 
     def _of_pod(self, pod: int) -> list[Written]:
-        own = [self._pods[pod]] if pod in self._pods else []
-        return own + [fill for (_, _, writer), fill in self._fills.items() if writer == pod]
+        regular = [self._pods[pod]] if pod in self._pods else []
+        return regular + [fill for (_, _, writer), fill in self._fills.items() if writer == pod]
 
     def _amount(self, fill: Written, now: float) -> float:
+        """Return the bytes that the writer *fill* has on its disk at *now*."""
         written_s = self.levels.clock(fill.node, now) - fill.clock_s
         return min(fill.most_bytes, fill.amount_bytes + fill.rate_bytes * written_s)
 
-    # ---- what changes them --------------------------------------------------------------------------------------
+    # ---- updates ------------------------------------------------------------------------------------------------
 
     def add(self, node: int, amount_bytes: float, now: float, rate_bytes: float = 0.0) -> None:
-        """Write (or free, if negative) an amount at once, and let the disk fill faster by a rate from now on."""
+        """Add *amount_bytes* to a disk at once, and change its growth by *rate_bytes* per second.
+
+        Both may be negative.
+        """
         self.levels.add(node, amount_bytes, now, rate_bytes)
-        until_s, most_bytes = self._ahead
-        self.have_room = self.have_room and bool(self.levels.most(node, until_s) < most_bytes[node])
+        until_s, max_bytes = self._ahead
+        self.have_room = self.have_room and bool(self.levels.most(node, until_s) < max_bytes[node])
 
     def take_inodes(self, node: int, share: float) -> None:
-        """Use so much more of the inodes of *node*, or free it."""
+        """Use an additional fraction *share* of the inodes on *node*, or free it if it is negative."""
         self.inodes_used[node] = min(max(0.0, self.inodes_used[node] + share), 1.0)
         self.have_room = False
 
     def is_full(self, now: float) -> NDArray[np.bool_]:
-        """(nodes,) True where nothing can be written: no byte is left, or no inode."""
-        rounding = 1.0 + 10 * TOLERANCE_S * np.maximum(self.rate_bytes, 0.0)  # what the clock may lose
+        """Return a (nodes,) mask of the disks that have no free bytes or no free inodes."""
+        rounding = 1.0 + 10 * TOLERANCE_S * np.maximum(self.rate_bytes, 0.0)  # Allows for rounding in the clock.
         return (self.available_bytes(now) < rounding) | (self.inodes_used >= 1.0)
 
     def fill(
         self, name: str, node: int, amount_bytes: float, now: float, rate_bytes: float = math.inf, *, pod: int = HOST
     ) -> None:
-        """Let something called *name* write an amount, at once or at a rate, as far as there is room.
+        """Start a writer *name* that writes up to *amount_bytes* on *node*, at once or at *rate_bytes* per second.
 
-        What a *pod* writes is outside its volumes, counts for it, and goes with it.
+        If *pod* is given, the data counts as that pod's ephemeral storage and is freed with it.
         """
         if math.isinf(rate_bytes):
             amount = min(amount_bytes, float(self.available_bytes(now)[node]))
@@ -236,7 +243,7 @@ class Disks:
         self._fills[name, node, pod] = Written(node, 0.0, rate_bytes, float(self.levels.clock_s[node]), amount_bytes)
 
     def fill_at(self, name: str, node: int, rate_bytes: float, now: float) -> None:
-        """Let something called *name* write at another rate from now on; what it has written stays."""
+        """Change the rate of the host-level writer *name*, keeping the data it has written."""
         fill = self._fills.get((name, node, HOST))
         before_bytes = fill.rate_bytes if fill else 0.0
         if rate_bytes != before_bytes:
@@ -245,13 +252,13 @@ class Disks:
             self._fills[name, node, HOST] = Written(node, amount_bytes, rate_bytes, float(self.levels.clock_s[node]))
 
     def empty(self, name: str, node: int, now: float, *, pod: int = HOST) -> None:
-        """Free what *name* has written on *node*, unless it went with its pod, and let it write no more."""
+        """Stop the writer *name* on *node* and free its data, unless that was already freed with its pod."""
         fill = self._fills.pop((name, node, pod), None)
         if fill is not None:
             self.add(node, -self._amount(fill, now), now, -fill.rate_bytes)
 
     def erase(self, node: int, now: float) -> None:
-        """Everything on the disk of *node* is gone; what writes there goes on."""
+        """Wipe the disk of *node*. Active writers continue."""
         self.add(node, -self.used_bytes(node, now), now)
         self.unused_image_bytes[node] -= self.removable_bytes(node, now)
         self.inodes_used[node] = 0.0
@@ -260,12 +267,12 @@ class Disks:
                 fill.amount_bytes, fill.clock_s = 0.0, float(self.levels.clock_s[node])
 
     def collect_images(self, node: int, amount_bytes: float, now: float) -> None:
-        """Remove so much of the images that nothing uses."""
+        """Remove *amount_bytes* of unused images from *node*."""
         self.unused_image_bytes[node] -= amount_bytes
         self.add(node, -amount_bytes, now)
 
     def advance(self, now: float) -> None:
-        """End fills that have written everything, or that have met the end of the disk."""
+        """Stop the writers that have written their full amount or whose disk is full."""
         if not self._fills or (self.have_room and self.due_s(now) == math.inf):
             return
         full = self.is_full(now)
@@ -276,7 +283,7 @@ class Disks:
                 fill.rate_bytes = 0.0
 
     def due_s(self, now: float) -> float:
-        """When the next fill has written everything."""
+        """Return when the next writer finishes, or inf."""
         ending = (fill for fill in self._fills.values() if fill.most_bytes < math.inf and fill.rate_bytes)
         return min((self._ends_s(fill, now) for fill in ending), default=math.inf)
 
@@ -288,24 +295,27 @@ class Disks:
     # ---- pods ---------------------------------------------------------------------------------------------------
 
     def follow(self, state: ClusterState, now: float) -> None:
-        """Take note of pods that began or ceased to write, and free what those that are over wrote outside volumes."""
+        """Start or stop the writes of changed pods, and free the ephemeral storage of finished ones."""
         for pod in self.use.touched.news(state.touched):
             node = int(state.pod_node[pod])
             if node == PENDING:
                 continue
-            there = bool(state.pod_exists[pod]) and state.pod_phase[pod] <= PHASE_RUNNING
-            if there:
+            is_live = bool(state.pod_exists[pod]) and state.pod_phase[pod] <= PHASE_RUNNING
+            if is_live:
                 self._write(pod, node, state.templates[state.pod_template[pod]], now, bool(state.pod_running[pod]))
             elif pod in self._pods:
                 fill = self._pods.pop(pod)
                 rate_bytes = fill.rate_bytes + self._claim_rates.pop(pod)
                 self.add(node, -self._amount(fill, now), now, -rate_bytes)
-                for name, at, writer in [key for key in self._fills if key[2] == pod]:
-                    self.empty(name, at, now, pod=writer)
+                for name, fill_node, writer in [key for key in self._fills if key[2] == pod]:
+                    self.empty(name, fill_node, now, pod=writer)
         self.use.began = True
 
     def _write(self, pod: int, node: int, template: PodTemplate, now: float, runs: bool) -> None:
-        """Let *pod* write while it runs; one that was there at the start has written something already."""
+        """Set the write rates of *pod* according to whether it *runs*.
+
+        A pod present at t = 0 starts with initial data.
+        """
         if pod not in self._pods:
             amount = 0.0 if self.use.began else self.contents.pod_bytes(template)
             self._pods[pod], self._claim_rates[pod] = Written(node, amount, 0.0, float(self.levels.clock_s[node])), 0.0

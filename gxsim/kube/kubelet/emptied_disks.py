@@ -1,8 +1,8 @@
-"""What a kubelet finds of its pods' volumes on a disk that was emptied: nothing to mount, or an empty directory.
+"""Decide whether a pod's volumes can still be mounted after its node's disk was wiped.
 
-The path of a ``local`` volume is never made: 'MountVolume.NewMounter initialization failed for volume: path does not
-exist' (github.com/kubernetes-sigs/sig-storage-local-static-provisioner, issue 107). That of a ``hostPath`` is, unless
-its type requires it to be there.
+The path of a ``local`` volume is never created: 'MountVolume.NewMounter initialization failed for volume: path does not
+exist' (github.com/kubernetes-sigs/sig-storage-local-static-provisioner, issue 107). A ``hostPath`` is created unless
+its type requires it to exist.
 """
 
 from typing import NamedTuple
@@ -13,38 +13,40 @@ from gxsim.kube.state.lost_disks import LostDisks, lost_volumes_of
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.volume_drivers import LOCAL_PATH
 
-FAILED_MOUNT = "FailedMount"  # the reason of the Event
-K3S_CLASS = "local-path"  # has the annotation defaultVolumeType: local in manifests/local-storage.yaml of K3s
+FAILED_MOUNT = "FailedMount"  # Event reason.
+K3S_CLASS = "local-path"  # K3s annotates it with defaultVolumeType: local (manifests/local-storage.yaml).
 
 
 class Mount(NamedTuple):
-    """Whether a volume without its directory *starts_empty*, and whether that *is_assumed*."""
+    """Whether a volume whose directory is gone mounts as an empty one, and whether that is an assumption."""
 
     starts_empty: bool
     is_assumed: bool = False
 
 
 def mount_without_directory(state: ClusterState, volume: Volume) -> Mount:
-    """What becomes of *volume* once its directory or device is gone.
+    """Determine how *volume* behaves once its directory or device is gone.
 
-    local-path-provisioner makes a hostPath with DirectoryOrCreate unless an annotation asks for ``local`` (Volume
-    Types in its README, and its issue 137). A class with the name that K3s gives its own is taken to be that.
+    local-path-provisioner creates a hostPath of type DirectoryOrCreate unless an annotation requests ``local`` (Volume
+    Types in its README, and its issue 137). A class with K3s's default name is assumed to be K3s's.
     """
     if "hostPath" in volume.spec:
         return Mount((volume.spec["hostPath"] or {}).get("type") not in REQUIRED)
     if "local" in volume.spec:
         return Mount(False)
-    made_by = next((one for one in state.cluster.storage_classes if one.name == volume.storage_class), None)
-    if made_by is None or made_by.provisioner != LOCAL_PATH:
+    storage_class = next(
+        (candidate for candidate in state.cluster.storage_classes if candidate.name == volume.storage_class), None
+    )
+    if storage_class is None or storage_class.provisioner != LOCAL_PATH:
         return Mount(False, is_assumed=True)
-    if stated := made_by.annotations.get("defaultVolumeType"):
-        return Mount(stated.lower() != "local")
-    is_assumed = made_by.missing or made_by.name == K3S_CLASS
+    if volume_type := storage_class.annotations.get("defaultVolumeType"):
+        return Mount(volume_type.lower() != "local")
+    is_assumed = storage_class.missing or storage_class.name == K3S_CLASS
     return Mount(not is_assumed, is_assumed)
 
 
 def why_not_mounted(state: ClusterState, pod: int) -> str:
-    """What the bound *pod* mounts and its node no longer has; empty where that is nothing."""
+    """Return why the bound *pod* cannot mount a volume on its reinstalled node, or an empty string."""
     node = state.pod_node.item(pod)
     if node not in state.records.take(LostDisks).reinstalls:
         return ""

@@ -1,4 +1,4 @@
-"""Data of pods that goes with them: in an emptyDir, in memory after a reboot, or in the files of a container."""
+"""Find pod data that is lost with the pod: in an emptyDir, in a tmpfs, or in a container's filesystem."""
 
 from collections.abc import Mapping
 from pathlib import PurePosixPath
@@ -8,21 +8,21 @@ from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.kubelet.host_paths import host_paths
 from gxsim.kube.state import NO_OWNER, ClusterState, root_of
 
-IN_MEMORY = "Memory"  # the medium of an emptyDir that is a tmpfs
-DATA_NAMES = ("data", "database", "db", "storage")  # ends of names of volumes and directories that hold data
-STATE_DIRECTORY = "/var/lib/"  # of programs, as the Filesystem Hierarchy Standard 3.0 has it; others hold caches
-# What proxies, builds and Rook's daemons write there is made anew with each of their pods.
+IN_MEMORY = "Memory"  # Medium of a tmpfs emptyDir.
+DATA_NAMES = ("data", "database", "db", "storage")  # Name suffixes of volumes and directories that hold data.
+STATE_DIRECTORY = "/var/lib/"  # Application state, according to the Filesystem Hierarchy Standard 3.0.
+# Proxies, builds and Rook daemons regenerate these directories in every pod.
 SCRATCH = tuple(f"{STATE_DIRECTORY}{name}/" for name in "ceph containers docker haproxy istio nginx".split())
-# Directories of sockets, settings and the like, wherever they are: /run of CloudNativePG, /opt/bitnami/redis/tmp.
+# Directories for sockets, settings and similar files, such as /run in CloudNativePG or /opt/bitnami/redis/tmp.
 SCRATCH_NAMES = frozenset("cache conf config etc log logs run shm socket sockets tmp".split())
-WITHOUT_OWN_DATA = ("DaemonSet", "Job", "CronJob")  # kinds whose pods keep nothing that others do not have
-# Sources of volumes that are deleted with their pod, or are no data of it; ``host_paths`` tells of the last.
+WITHOUT_OWN_DATA = ("DaemonSet", "Job", "CronJob")  # Kinds whose pods hold no unique data.
+# Volume sources that are deleted with the pod or do not hold its data. ``host_paths`` handles hostPath.
 NOT_LASTING = frozenset("emptyDir ephemeral csi configMap secret downwardAPI projected image gitRepo hostPath".split())
-IN_CONTAINER = ""  # in place of a directory: the files of a container, which no volume holds
+IN_CONTAINER = ""  # Stands for data in the container's filesystem rather than in a volume.
 
 
 def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> list[str]:
-    """Names of the emptyDir volumes of *pod*; with *in_memory* only those that a reboot empties."""
+    """Return the names of the pod's emptyDir volumes, or with *in_memory* only those that a reboot empties."""
     volumes = state.templates[state.pod_template[pod]].volumes
     return [
         volume["name"] for volume in volumes if "emptyDir" in volume and (not in_memory or _medium(volume) == IN_MEMORY)
@@ -30,18 +30,18 @@ def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> lis
 
 
 def working_dirs(state: ClusterState, pod: int, *, in_memory: bool) -> list[str]:
-    """Names of the emptyDir volumes of *pod* that are not for sockets, settings or the like: *in_memory* or on disk."""
+    """Return the names of the pod's non-scratch emptyDirs that are in memory or, unless *in_memory*, on disk."""
     manifest, tmpfs = state.templates[state.pod_template[pod]].manifest, empty_dirs(state, pod, in_memory=True)
     names = (name for name in empty_dirs(state, pod) if (name in tmpfs) == in_memory)
     return [name for name in names if not all(_is_scratch(path) for path in _mount_paths(manifest, name))]
 
 
 def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[str]:
-    """Where *pod* has data of its own, as a database has it, that goes with those of its emptyDir *volumes*.
+    """Return the mount paths of the pod's unique data, such as a database's, in the given emptyDir *volumes*.
 
-    Caches and scratch space do not count, nor what replicas have that stand in for each other, nor what a pod has
-    beside its data on a volume that lasts. ``IN_CONTAINER`` stands for a store without any volume for its data: each
-    start of a container begins with the files of its image (kubernetes.io/docs/concepts/storage/volumes).
+    Caches and scratch space are excluded, as are interchangeable replicas and pods that keep their data on a persistent
+    volume. ``IN_CONTAINER`` denotes a datastore with no data volume at all, which loses its data on every container
+    restart (kubernetes.io/docs/concepts/storage/volumes).
     """
     root = root_of(state, pod)
     if root != NO_OWNER:
@@ -58,7 +58,7 @@ def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[
 
 
 def _data_directory(manifest: Mapping[str, Any], volume: str) -> str:
-    """Where the emptyDir *volume* is mounted if it looks like data; else empty."""
+    """Return the mount path of the emptyDir *volume* if it appears to hold data, otherwise an empty string."""
     paths = _mount_paths(manifest, volume)
     if any(_is_scratch(path) for path in paths):
         return ""
@@ -67,13 +67,13 @@ def _data_directory(manifest: Mapping[str, Any], volume: str) -> str:
 
 
 def has_lasting_data(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* has its data on a volume that is not deleted with it; one for backups is not that."""
+    """Return True if *pod* has a volume that outlives it, other than one for backups."""
     template = state.templates[state.pod_template[pod]]
-    written = {(volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in template.volumes}
-    if not written.issuperset(template.lasting_claims):  # those of claim templates
+    declared = {(volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in template.volumes}
+    if not declared.issuperset(template.lasting_claims):  # The others come from volumeClaimTemplates.
         return True
-    lasting = [volume["name"] for volume in template.volumes if not NOT_LASTING & volume.keys()]
-    mounted = [_mount_paths(template.manifest, name) for name in lasting]
+    persistent = [volume["name"] for volume in template.volumes if not NOT_LASTING & volume.keys()]
+    mounted = [_mount_paths(template.manifest, name) for name in persistent]
     return bool(host_paths(state, pod)) or any(
         not all("backup" in path for path in paths) or not paths for paths in mounted
     )

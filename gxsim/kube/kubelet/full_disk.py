@@ -1,7 +1,7 @@
-"""What happens to programs when not a byte is left on their node's disk, and when there is room again.
+"""Crash programs whose node's disk is completely full, and let them start again once space is freed.
 
-This is no controller's doing: it happens with or without a control plane. ``datastores.catalog`` says what each program
-does at its first failed write.
+This happens with or without a control plane. ``datastores.catalog`` describes how each program reacts to a failed
+write.
 """
 
 import math
@@ -16,14 +16,15 @@ from gxsim.kube.state.node_resources import FullDisks
 from gxsim.kube.state.timeline import LevelKey
 
 NO_SPACE = "no space left on device"
-ROOM_BYTES = 64 * 1024**2  # what a start needs: etcd and Fabric preallocate log segments of 64 MB, PostgreSQL 16 MB
+# Free space needed to start. etcd and Fabric preallocate 64 MB log segments, and PostgreSQL 16 MB.
+ROOM_BYTES = 64 * 1024**2
 
 
 class NoSpace:
-    """Which nodes can write, and the programs that end because theirs cannot.
+    """Tracks which nodes can write to disk, and crashes the programs that cannot.
 
-    ``writable`` (nodes,) is recorded in the Timeline as the level ``writable/<node>``, from the first time a disk is
-    full on: 0 while nothing can be written on it, volumes included, 1 again once there is room for a start.
+    Once a disk has been full, ``writable`` is recorded in the Timeline as the level ``writable/<node>``. It is 0 while
+    nothing can be written, including to local volumes, and 1 once a program could start again.
     """
 
     def __init__(self, disks: Disks, informer: Informer, full: FullDisks):
@@ -31,7 +32,7 @@ class NoSpace:
         self.writable, self.since_s = full.writable, full.since_s
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        """End what cannot write, and what was started since on a full disk."""
+        """Crash the programs on full disks that cannot tolerate it or that started after the disk filled."""
         self.informer.follow(state)
         self.disks.follow(state, now)
         self.disks.advance(now)
@@ -46,43 +47,47 @@ class NoSpace:
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        """When the next disk is full, or the next fault has written all."""
+        """Return when the next disk fills up or the next fault finishes writing."""
         return min(next_full_s(self.disks, self.full, now), self.disks.due_s(now))
 
     def levels(self, state: ClusterState) -> dict[LevelKey, float]:
-        """``("writable", node)`` of every node whose disk was full at some time."""
+        """Return the ``("writable", node)`` Timeline level of every node whose disk has ever been full."""
         full = np.flatnonzero(self.since_s >= 0).tolist()
         return {("writable", state.nodes[node].name): float(self.writable[node]) for node in full}
 
     def _turn(self, state: ClusterState, now: float) -> None:
-        """Take note of disks that are full now, or have room again."""
+        """Emit an Event for each disk that has just filled up or become writable again."""
         for node in turn(self.disks, self.full, now):
-            reason, message = (
-                ("SpaceLeft", "disk space is available again") if self.writable[node] else ("NoSpaceLeft", NO_SPACE)
-            )
+            if self.writable[node]:
+                reason, message = "SpaceLeft", "disk space is available again"
+            else:
+                reason, message = "NoSpaceLeft", NO_SPACE
             state.emit(Event(now, "Node", state.nodes[node].name, reason, message))
 
 
-def next_full_s(disks: Disks, known: FullDisks, now: float) -> float:
-    """When the next of *disks* that is *known* to be writable is full."""
+def next_full_s(disks: Disks, record: FullDisks, now: float) -> float:
+    """Return when the next disk that *record* marks as writable fills up, or inf."""
     if disks.have_room:
         return math.inf
-    return float(np.min(disks.falls_to_s(0.0, now), where=known.writable, initial=math.inf))
+    return float(np.min(disks.falls_to_s(0.0, now), where=record.writable, initial=math.inf))
 
 
-def turn(disks: Disks, known: FullDisks, now: float) -> list[int]:
-    """Write into *known* which of *disks* are full now or have room again, and return their rows."""
+def turn(disks: Disks, record: FullDisks, now: float) -> list[int]:
+    """Update *record* for the disks that have just filled up or become writable, and return their rows."""
     full = disks.is_full(now)
-    if np.count_nonzero(known.writable & ~full) == len(full):  # as nearly always
+    if np.count_nonzero(record.writable & ~full) == len(full):  # Fast path for the usual case.
         return []
-    room = ~full & (disks.available_bytes(now) >= np.minimum(ROOM_BYTES, disks.disk_bytes))
-    rows = np.flatnonzero(np.where(known.writable, full, room))
-    known.writable[rows], known.since_s[rows] = ~known.writable[rows], now
+    has_space = ~full & (disks.available_bytes(now) >= np.minimum(ROOM_BYTES, disks.disk_bytes))
+    rows = np.flatnonzero(np.where(record.writable, full, has_space))
+    record.writable[rows], record.since_s[rows] = ~record.writable[rows], now
     return rows.tolist()
 
 
 def meet_full_disk(state: ClusterState, pod: int, full_s: float, now: float) -> bool:
-    """Whether the program of *pod* ends on a disk that is full since *full_s*: it may, and a start always fails."""
+    """Crash *pod* if it cannot run on a disk that has been full since *full_s*, and return True if it crashed.
+
+    A program that was already running may survive, but a new start always fails.
+    """
     if state.pod_started_s[pod] < full_s and software_of(state.templates[state.pod_template[pod]]).at_full != "ends":
         return False
     state.emit(Event(now, "Pod", state.pod_key(pod), "NoSpaceLeft", NO_SPACE))

@@ -1,4 +1,4 @@
-"""Images on nodes: which are there, which a start has to ask a registry for, and pods that wait for one."""
+"""Track the images on each node, and delay pods whose images must be pulled from a registry."""
 
 import math
 from dataclasses import dataclass, field
@@ -13,15 +13,16 @@ from gxsim.model.spec.model import LocalImage
 
 HUB = "docker.io/"
 NEVER_PULLED, BACK_OFF = "ErrImageNeverPull", "ImagePullBackOff"  # pkg/kubelet/images/types.go
-NO_REGISTRY = "Back-off pulling image"  # the message while no registry answers
-MOST_LISTED = 50  # images in the status of a node: NodeStatusMaxImages in pkg/kubelet/apis/config/v1beta1/defaults.go
+NO_REGISTRY = "Back-off pulling image"  # Event message while the registry is unavailable.
+# Images listed in a node's status: NodeStatusMaxImages in pkg/kubelet/apis/config/v1beta1/defaults.go.
+MOST_LISTED = 50
 
 
 @lru_cache(maxsize=1 << 14)
 def full_name(image: str) -> str:
-    """*image* with the registry and tag that a container runtime adds, as nodes list it.
+    """Expand *image* with the default registry and tag, as nodes list it.
 
-    ``nginx`` is ``docker.io/library/nginx:latest`` (ParseDockerRef in distribution/reference).
+    For example, ``nginx`` becomes ``docker.io/library/nginx:latest`` (ParseDockerRef in distribution/reference).
     """
     first, slash, rest = image.partition("/")
     if slash and first in ("docker.io", "index.docker.io"):
@@ -30,27 +31,27 @@ def full_name(image: str) -> str:
         image = f"{HUB}library/{image}"
     elif "." not in first and ":" not in first and first != "localhost":
         image = f"{HUB}{image}"
-    if "@" in image:  # a tag beside a digest is dropped
+    if "@" in image:  # A digest makes the tag irrelevant.
         return f"{_repository(image)}@{image.partition('@')[2]}"
     return image if image != _repository(image) else f"{image}:latest"
 
 
 def _repository(image: str) -> str:
-    """*image* without tag and digest."""
+    """Strip the tag and digest from *image*."""
     folder, slash, name = image.partition("@")[0].rpartition("/")
     return f"{folder}{slash}{name.partition(':')[0]}"
 
 
 @lru_cache(maxsize=1 << 14)
 def is_named_by(image: str, pattern: str) -> bool:
-    """Whether *pattern* matches *image* as it is written, in full or in short, with its tag or without."""
+    """Return True if the glob *pattern* matches the written, full or short name of *image*, with or without tag."""
     full = full_name(image)
     names = (image, full, full.removeprefix(HUB), full.removeprefix(f"{HUB}library/"))
     return any(fnmatchcase(name, pattern) or fnmatchcase(_repository(name), pattern) for name in names)
 
 
 class Unpullable(NamedTuple):
-    """The *image* that keeps a pod from starting on a node whatever registries do: the kubelet's *reason*, and why."""
+    """An ``image`` that can never be obtained on a node, with the kubelet's ``reason`` and an explanation."""
 
     image: str
     reason: str
@@ -59,37 +60,43 @@ class Unpullable(NamedTuple):
 
 @dataclass(slots=True)
 class Images:
-    """The images on all nodes, and the pods that wait for one; a record of the state."""
+    """State record of the images on each node and of the pods that are waiting for a pull."""
 
-    registry_back_s: float = -math.inf  # since when images can be pulled; inf while they cannot
-    pulled: set[tuple[int, str]] = field(default_factory=set)  # (node, full name of an image) that is there
-    waiting: set[int] = field(default_factory=set)  # pods that wait for a registry
-    local: tuple[LocalImage, ...] = ()  # what no registry has
-    emptied: set[int] = field(default_factory=set)  # nodes that have lost the images that they had at the start
-    before: frozenset[tuple[str, str]] | None = None  # ``Case.images_before``
+    registry_back_s: float = -math.inf  # Since when pulls succeed, or inf while the registry is down.
+    pulled: set[tuple[int, str]] = field(default_factory=set)  # (node, full image name)
+    waiting: set[int] = field(default_factory=set)  # Pods waiting for a registry.
+    local: tuple[LocalImage, ...] = ()  # Images that are in no registry.
+    emptied: set[int] = field(default_factory=set)  # Nodes that have lost their initial images.
+    before: frozenset[tuple[str, str]] | None = None  # See ``Case.images_before``.
 
     def entry_of(self, image: str) -> LocalImage | None:
-        """The entry of the Model which says that no registry has *image*."""
+        """Return the Model's entry that declares *image* to be in no registry, or None."""
         return next((entry for entry in self.local if is_named_by(image, entry.image)), None)
 
     def has(self, state: ClusterState, node: int, image: str) -> bool:
-        """Whether *image* is known to be on *node*."""
+        """Return True if *image* is known to be on *node*."""
         if (node, full_name(image)) in self.pulled:
             return True
         entry = self.entry_of(image)
         return entry is not None and state.nodes[node].name in entry.nodes and node not in self.emptied
 
     def never_pulled(self, template: PodTemplate) -> list[Container]:
-        """The containers of *template* whose image no kubelet can or may pull."""
+        """Return the containers whose image is in no registry or whose imagePullPolicy is Never."""
         containers = (*template.init_containers, *template.containers)
-        return [one for one in containers if one.image_pull_policy == "Never" or self.entry_of(one.image)]
+        return [
+            container
+            for container in containers
+            if container.image_pull_policy == "Never" or self.entry_of(container.image)
+        ]
 
     def unpullable(self, state: ClusterState, template: PodTemplate, node: int) -> Unpullable | None:
-        """What keeps pods of *template* from starting on *node* for good."""
-        return next(filter(None, (self.obstacle(state, one, node) for one in self.never_pulled(template))), None)
+        """Return the first image that permanently keeps pods of *template* from starting on *node*, or None."""
+        return next(
+            filter(None, (self.obstacle(state, container, node) for container in self.never_pulled(template))), None
+        )
 
     def obstacle(self, state: ClusterState, container: Container, node: int) -> Unpullable | None:
-        """The same for one *container* among those that are ``never_pulled``."""
+        """Return why a *container* from ``never_pulled`` cannot get its image on *node*, or None if it has it."""
         image, policy, name = container.image, container.image_pull_policy, state.nodes[node].name
         if policy == "Always":
             return Unpullable(image, BACK_OFF, f"image {image} is not in any registry, and imagePullPolicy is Always")
@@ -100,28 +107,36 @@ class Images:
         return Unpullable(image, BACK_OFF, f"image {image} is not on {name} or in any registry")
 
     def is_known(self, state: ClusterState, node: int, image: str) -> bool:
-        """Whether the input says if *image* is on *node*: the Model names its nodes, or the node lists all it has."""
+        """Return True if the input shows whether *image* is on *node*.
+
+        That is so if the Model lists the image's nodes, or if the node's image list is not truncated.
+        """
         entry = self.entry_of(image)
-        is_stated = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MOST_LISTED
-        return is_stated or node in self.emptied or self.has(state, node, image)
+        is_listed = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MOST_LISTED
+        return is_listed or node in self.emptied or self.has(state, node, image)
 
     def is_missing(self, state: ClusterState, node: int, image: str) -> bool:
-        """Whether *image*, which is not known to be on *node*, is missing even for a pod that begins there."""
-        is_new_place = self.before is not None and (state.nodes[node].name, full_name(image)) not in self.before
-        return is_new_place or self.is_known(state, node, image)
+        """Return True if *image*, which is not known to be on *node*, must be treated as absent for an initial pod.
+
+        That is so if its absence is known, or if the image did not run on that node before the change being analyzed.
+        """
+        is_new_on_node = self.before is not None and (state.nodes[node].name, full_name(image)) not in self.before
+        return is_new_on_node or self.is_known(state, node, image)
 
     def keep(self, template: PodTemplate, node: int) -> None:
-        """Take note that a pod of *template* runs on *node*: its images are there, and stay."""
-        self.pulled.update((node, full_name(one.image)) for one in (*template.init_containers, *template.containers))
+        """Record that the images of *template* are on *node*."""
+        self.pulled.update(
+            (node, full_name(container.image)) for container in (*template.init_containers, *template.containers)
+        )
 
     def empty(self, node: int) -> None:
-        """All images of *node* are gone."""
+        """Remove all images from *node*."""
         self.pulled.difference_update([entry for entry in self.pulled if entry[0] == node])
         self.emptied.add(node)
 
 
 class ImagePulls:
-    """Says when the images of a pod are on its node."""
+    """Computes when a pod's images are available on its node."""
 
     def __init__(self, parameters: Parameters, images: Images):
         self.parameters, self.images = parameters, images
@@ -129,25 +144,25 @@ class ImagePulls:
         self._seen_s = -math.inf
 
     def keep(self, state: ClusterState, pod: int) -> None:
-        """Take note that *pod* runs: its images have been pulled to its node, and stay."""
+        """Record that *pod* is running, so its images are on its node."""
         self.images.keep(state.templates[state.pod_template[pod]], int(state.pod_node[pod]))
         self._waiting.discard(pod)
 
     def forget(self, pod: int) -> None:
-        """*pod* waits no more."""
+        """Stop tracking *pod* as waiting for a pull."""
         self._waiting.discard(pod)
 
     def woken(self) -> list[int]:
-        """Pods that waited, once after each change of the registry."""
+        """Return the waiting pods if the registry's availability changed since the last call."""
         if self.images.registry_back_s == self._seen_s:
             return []
         self._seen_s = self.images.registry_back_s
         return sorted(self._waiting)
 
     def ready_s(self, state: ClusterState, pod: int, tries_s: float, pull_s: float) -> float:
-        """When the images for a start of *pod* are there, tried from *tries_s* on; inf while they cannot be pulled.
+        """Return when the pod's images are available if pulls begin at *tries_s*, or inf while they cannot succeed.
 
-        Those that the node lacks take *pull_s*.
+        Pulling the missing images takes *pull_s*.
         """
         node, containers = int(state.pod_node[pod]), _containers(state, pod)
         if unpullable := self.images.unpullable(state, state.templates[state.pod_template[pod]], node):
@@ -156,23 +171,24 @@ class ImagePulls:
         missing = [container for container in containers if not self.images.has(state, node, container.image)]
         if not missing and not any(container.image_pull_policy == "Always" for container in containers):
             return tries_s
-        asks_s = self._asks_s(state, pod, tries_s)
-        return asks_s + (pull_s if missing else self.parameters.image_check_s)
+        request_s = self._asks_s(state, pod, tries_s)
+        return request_s + (pull_s if missing else self.parameters.image_check_s)
 
     def _asks_s(self, state: ClusterState, pod: int, tries_s: float) -> float:
-        """The first try at or after *tries_s* that finds the registry; pauses double up to their cap."""
+        """Return the first pull attempt from *tries_s* on that reaches the registry, with exponential back-off."""
         if math.isinf(self.images.registry_back_s) and self.images.registry_back_s > 0:
             self._wait(state, pod, tries_s, BACK_OFF, NO_REGISTRY)
             return math.inf
         if pod not in self._waiting:
             return tries_s
-        pause_s = self.parameters.pull_backoff_s
+        backoff_s = self.parameters.pull_backoff_s
         while tries_s < self.images.registry_back_s:
-            tries_s += pause_s
-            pause_s = min(2 * pause_s, self.parameters.pull_backoff_cap_s)
+            tries_s += backoff_s
+            backoff_s = min(2 * backoff_s, self.parameters.pull_backoff_cap_s)
         return tries_s
 
     def _wait(self, state: ClusterState, pod: int, now: float, reason: str, message: str) -> None:
+        """Mark *pod* as waiting for an image, emitting an Event the first time."""
         if pod not in self._waiting:
             self._waiting.add(pod)
             state.emit(Event(now, "Pod", state.pod_key(pod), reason, message))

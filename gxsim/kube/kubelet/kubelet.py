@@ -1,8 +1,10 @@
-"""Kubelets: start, readiness, restarts and end of the containers on every node that has a living kubelet.
+"""The pod lifecycle in the kubelet: container start, probes, restarts and termination.
 
-One object stands for all of them. What a kubelet knows of a pod is in the state's columns. A plan is the next thing to
-happen to one pod; it is made anew whenever the pod or its node changes, so that what is planned is always what the
-pod's present state calls for.
+One object simulates the kubelets of all nodes. Their knowledge of each pod is stored in the state's columns. Each pod
+has at most one "plan", its next action and the time of it, which is recomputed whenever the pod or its node changes.
+
+Without an API server, a running kubelet keeps restarting, probing and killing containers but reports nothing. A kubelet
+that restarts in that time has no pod list and waits.
 """
 
 import heapq
@@ -27,30 +29,30 @@ from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER,
 from gxsim.kube.state.control_plane import Processes
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 
-Plan = tuple[float, str]  # when, and which method of Kubelet carries it out
+Plan = tuple[float, str]  # (time, key in ACTIONS)
 
 
 @dataclass(slots=True)
 class StoppedKubelets:
-    """Nodes whose kubelet was stopped and has not reported its pods since; a record of the state."""
+    """State record of the nodes whose kubelet was stopped and has not reported its pods since."""
 
     nodes: set[int] = field(default_factory=set)
 
 
 @dataclass(slots=True)
 class Plans:
-    """What the kubelets have seen, and what they do next; a record of the state."""
+    """State record of each pod's next action."""
 
     pods: Log = field(default_factory=Log)
     of_pod: dict[int, Plan] = field(default_factory=dict)
-    heap: list[tuple[float, int]] = field(default_factory=list)  # when, and which pod
-    counted: set[int] = field(default_factory=set)  # pods whose next start has been counted
-    unmounted: set[int] = field(default_factory=set)  # pods that wait for a volume to be attached
-    without_path: set[int] = field(default_factory=set)  # pods of which it is reported that a path is gone
+    heap: list[tuple[float, int]] = field(default_factory=list)  # (time, pod)
+    counted: set[int] = field(default_factory=set)  # Pods whose next restart is already counted.
+    unmounted: set[int] = field(default_factory=set)  # Pods waiting for a volume to attach.
+    without_path: set[int] = field(default_factory=set)  # Pods whose missing volume path has been reported.
 
 
 class Kubelet:
-    """All kubelets; *leases* says which of them live and reach the API server."""
+    """The kubelets of all nodes. *leases* tells which of them are running and can reach the API server."""
 
     def __init__(
         self,
@@ -66,9 +68,10 @@ class Kubelet:
         processes: Processes | None = None,
         counts_restarts_early: bool = False,
     ):
-        """A time in *phases* that is nan is unknown: pods are compared half a period after there is something to do.
+        """Create the kubelets.
 
-        With *counts_restarts_early* a restart counts when the end before it is reported, else at the new start.
+        A nan offset in *phases* is unknown, so the sync is assumed to take half a period. With *counts_restarts_early*,
+        a restart is counted when the preceding exit is reported rather than at the new start.
         """
         self._counts_early = counts_restarts_early
         self.parameters, self.timings = parameters, timings
@@ -78,22 +81,22 @@ class Kubelet:
         self.attachments, self.processes = attachments, processes or Processes()
         self._attachments_seen = 0
         self.images = ImagePulls(parameters, images)
-        self._posts: dict[int, float] = {}  # node the API does not hold for ready: when its kubelet says that it is
+        self._posts: dict[int, float] = {}  # Node with an outdated Ready condition -> when its kubelet posts the status
         self.online, self.alive = leases.online.copy(), leases.alive.copy()
         self._pods, self._plans, self._heap = plans.pods, plans.of_pod, plans.heap
         self._counted, self._unmounted, self._without_path = plans.counted, plans.unmounted, plans.without_path
 
-    # ---- what it does -------------------------------------------------------------------------------------------
+    # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
         changed = False
         online, alive = self.leases.online, self.leases.alive
         if differ(self.online, online) or differ(self.alive, alive):
-            back = np.flatnonzero((online & ~self.online) | (alive & ~self.alive))
+            recovered = np.flatnonzero((online & ~self.online) | (alive & ~self.alive))
             self.online, self.alive = online.copy(), alive.copy()
             changed |= self._follow_restarts(state, now)
-            for node in back:
+            for node in recovered:
                 changed |= self._return(state, int(node), now)
         changed |= self._post(state, now)
         for pod in self._pods.news(state.touched):
@@ -111,17 +114,17 @@ class Kubelet:
         return min(self._next_s(), min(self._posts.values(), default=math.inf))
 
     def shut_down(self, state: ClusterState, node: int, now: float) -> None:
-        """Before a planned reboot: where it shuts down gracefully, the kubelet reports its node and ends its pods.
+        """Perform a graceful node shutdown before a planned reboot, if it is enabled for *node*.
 
-        They end at once, as Failed; static pods start again after the reboot. Source: kubernetes pkg/kubelet/
-        nodeshutdown.
+        The node becomes NotReady and its pods fail immediately. Static pods start again after the reboot. Source:
+        kubernetes pkg/kubelet/nodeshutdown.
         """
-        which = self.parameters.graceful_shutdown
-        if not self.leases.online[node] or not (which == "all" or (which == "spot" and state.nodes[node].is_spot)):
+        mode = self.parameters.graceful_shutdown
+        if not self.leases.online[node] or not (mode == "all" or (mode == "spot" and state.nodes[node].is_spot)):
             return
         state.mark_ready(node, NOT_READY)
-        here = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
-        for pod in np.flatnonzero(here).tolist():
+        on_node = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
+        for pod in np.flatnonzero(on_node).tolist():
             if state.pod_terminating[pod]:
                 self._stop(state, pod, now)
             elif not state.details.pod_static[pod]:
@@ -131,23 +134,25 @@ class Kubelet:
                 state.finish(pod, PHASE_FAILED)
 
     def _next_s(self) -> float:
+        """Return the time of the next planned pod action, or inf."""
         while self._heap and not self._is_current(*self._heap[0]):
             heapq.heappop(self._heap)
         return self._heap[0][0] if self._heap else math.inf
 
     def _post(self, state: ClusterState, now: float) -> bool:
-        """Node status: at once after a return, else at the next comparison."""
+        """Post the node statuses that are due, and return True if there were any."""
         if not self._posts and not differ(state.node_ready, state.node_reports):
             return False
-        wrong = (self.online & (state.node_ready != state.node_reports) & state.node_exists).nonzero()[0].tolist()
-        self._posts = {node: self._posts.get(node, self._post_s(node, now)) for node in wrong}
-        ready = [node for node, time_s in self._posts.items() if time_s <= now + TOLERANCE_S]
-        for node in ready:
+        outdated = (self.online & (state.node_ready != state.node_reports) & state.node_exists).nonzero()[0].tolist()
+        self._posts = {node: self._posts.get(node, self._post_s(node, now)) for node in outdated}
+        due = [node for node, time_s in self._posts.items() if time_s <= now + TOLERANCE_S]
+        for node in due:
             state.mark_ready(node, int(state.node_reports[node]))
             del self._posts[node]
-        return bool(ready)
+        return bool(due)
 
     def _post_s(self, node: int, now: float) -> float:
+        """Return when the kubelet posts its node status: at once after coming back, otherwise at its next sync."""
         if self.leases.since_s[node] == now:
             return now
         return float(tick_s(self.status_s[node], self.parameters.status_period_s, now))
@@ -157,6 +162,7 @@ class Kubelet:
         return plan is not None and plan[0] == time_s
 
     def _act(self, state: ClusterState, now: float) -> bool:
+        """Run the planned actions that are due, and return True if there were any."""
         changed = False
         while self._next_s() <= now + TOLERANCE_S:
             pod = heapq.heappop(self._heap)[1]
@@ -167,10 +173,10 @@ class Kubelet:
                 changed = True
         return changed
 
-    # ---- what it sees -------------------------------------------------------------------------------------------
+    # ---- observing pods and planning their next action ----------------------------------------------------------
 
     def _follow_restarts(self, state: ClusterState, now: float) -> bool:
-        """Take note of kubelets that are stopped, and of those that report again: these have no results of probes."""
+        """Track stopped kubelets, and reset the probe results of those that are back online."""
         stopped = state.records.take(StoppedKubelets).nodes
         stopped.update(np.flatnonzero(state.node_kubelet_down > 0).tolist())
         restarted = [node for node in sorted(stopped) if self.online[node]]
@@ -182,9 +188,10 @@ class Kubelet:
         return changed
 
     def _forget_probes(self, state: ClusterState, pod: int, now: float) -> bool:
-        """Let *pod* wait for its next probes, unless its restarted kubelet goes by the status that the API has.
+        """Make *pod* wait for new probe results after a kubelet restart, unless the API's status is trusted.
 
-        Source: UpdatePodStatus and setReadyStateOnKubeletRestart in kubernetes pkg/kubelet/prober/prober_manager.go.
+        Return True if the pod lost its Ready condition. Source: UpdatePodStatus and setReadyStateOnKubeletRestart in
+        kubernetes pkg/kubelet/prober/prober_manager.go.
         """
         if not (state.pod_running[pod] and state.details.pod_seen_ready[pod]):
             return False
@@ -202,14 +209,14 @@ class Kubelet:
         return was_ready
 
     def _return(self, state: ClusterState, node: int, now: float) -> bool:
-        """A kubelet that is back looks at all its pods."""
+        """Sync all pods on a node whose kubelet has come back."""
         changed = False
         for pod in self.informer.pods_on(node):
             changed |= self._look(state, pod, now)
         return changed
 
     def _look(self, state: ClusterState, pod: int, now: float) -> bool:
-        """Notice what happened to the containers of *pod*, and plan what comes next."""
+        """Observe the containers of *pod* and plan its next action. Return True if the pod's status changed."""
         node = int(state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             self._plans.pop(pod, None)
@@ -217,22 +224,20 @@ class Kubelet:
             self.images.forget(pod)
             return False
         known = not math.isnan(state.details.pod_seen_s[pod])
-        alone = node != PENDING and not self.online[node] and known and self._runs_alone(state, pod)
-        if node == PENDING or not (self.online[node] or alone):
+        is_offline = node != PENDING and not self.online[node] and known and self._runs_alone(state, pod)
+        if node == PENDING or not (self.online[node] or is_offline):
             if state.details.pod_seen_running[pod] and not state.pod_running[pod] and _may_finish(state, pod):
                 state.details.pod_gone_s[pod] = min(float(state.details.pod_gone_s[pod]), now)
             self._plans.pop(pod, None)
             return False
         if not known:
             state.details.pod_seen_s[pod] = now
-            state.details.pod_seen_running[pod], state.details.pod_seen_ready[pod] = (
-                state.pod_running[pod],
-                state.pod_ready[pod],
-            )
+            state.details.pod_seen_running[pod] = state.pod_running[pod]
+            state.details.pod_seen_ready[pod] = state.pod_ready[pod]
             if state.pod_running[pod]:
                 self.images.keep(state, pod)
         changed = self._notice(state, pod, now)
-        plan = self._plan_alone(state, pod, now) if alone else self._plan(state, pod, now)
+        plan = self._plan_alone(state, pod, now) if is_offline else self._plan(state, pod, now)
         if plan is None or math.isinf(plan[0]):
             self._plans.pop(pod, None)
         elif self._plans.get(pod) != plan:
@@ -241,12 +246,12 @@ class Kubelet:
         return changed
 
     def _runs_alone(self, state: ClusterState, pod: int) -> bool:
-        """Whether its kubelet keeps *pod* up without an API server: it has heard of it there, or from a file."""
+        """Return True if the kubelet can manage *pod* without an API server, as a known or static pod."""
         node = int(state.pod_node[pod])
         return bool(self.leases.informed[node] or (state.details.pod_static[pod] and self.alive[node]))
 
     def _notice(self, state: ClusterState, pod: int, now: float) -> bool:
-        """Compare the containers with what is known of them."""
+        """Update the kubelet's view of the pod's containers, and return True if that made the pod not Ready."""
         if state.pod_stalled[pod] and math.isinf(state.details.pod_silent_s[pod]):
             state.details.pod_silent_s[pod] = now
         elif not state.pod_stalled[pod] and not math.isinf(state.details.pod_silent_s[pod]):
@@ -258,8 +263,12 @@ class Kubelet:
         rebooted = state.details.pod_rebooted[pod] = self._back_s(state, pod) == now
         if not rebooted and self._relists_s(state, pod, gone_s) > now + TOLERANCE_S:
             return False
-        reset = gone_s - float(state.details.pod_exited_s[pod]) > self.parameters.crash_backoff_reset_s
-        exits = 0 if rebooted else (1 if reset else int(state.details.pod_exits[pod]) + 1)
+        if rebooted:
+            exits = 0
+        elif gone_s - float(state.details.pod_exited_s[pod]) > self.parameters.crash_backoff_reset_s:
+            exits = 1
+        else:
+            exits = int(state.details.pod_exits[pod]) + 1
         state.details.pod_exits[pod], state.details.pod_exited_s[pod] = exits, gone_s
         state.details.pod_gone_s[pod] = state.details.pod_killed_s[pod] = math.inf
         state.details.pod_seen_running[pod] = state.details.pod_seen_ready[pod] = False
@@ -269,16 +278,17 @@ class Kubelet:
         return False
 
     def _plan(self, state: ClusterState, pod: int, now: float) -> Plan | None:
-        """The next thing that will happen to *pod* if nothing else does."""
+        """Return the pod's next action and its time, assuming nothing else changes, or None if there is none."""
         if _is_at_rest(state, pod):
             return None
         timing = self.timings.of(state, pod)
         resumed_s = self._back_s(state, pod) + self.parameters.resync_s
         if state.pod_terminating[pod]:
             stops_s = self._stops_s(state, pod, timing, resumed_s)
-            if _may_finish(state, pod) or state.details.pod_rebooted[pod]:  # what has ended needs no time to stop
+            if _may_finish(state, pod) or state.details.pod_rebooted[pod]:  # Exited containers need no time to stop.
                 ends_s = self._own_end_s(state, pod, timing) if state.pod_running[pod] else now
-                stops_s = stops_s if math.isinf(stops_s) else min(stops_s, max(ends_s, resumed_s, now))
+                if not math.isinf(stops_s):
+                    stops_s = min(stops_s, max(ends_s, resumed_s, now))
             return stops_s, "stop"
         if not state.pod_running[pod] and state.details.pod_seen_running[pod]:
             return self._relists_s(state, pod, float(state.details.pod_gone_s[pod])), "notice"
@@ -298,24 +308,24 @@ class Kubelet:
         return max(time_s, now), action
 
     def _stays_down(self, state: ClusterState, pod: int, timing: Timing, now: float) -> bool:
-        """Whether containers that have ended are not restarted (ShouldContainerBeRestarted)."""
+        """Return True if the pod's exited containers are not restarted (ShouldContainerBeRestarted)."""
         return timing.never_restarts or (timing.run_s < math.inf and self._exit_of(state, pod, now)[0] == 0)
 
     def _own_end_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
-        """When the containers that *pod* last started end by themselves, also while their node is cut off."""
+        """Return when the pod's current containers finish their work, even if their node is partitioned."""
         ends_s, seen_s = float(state.pod_started_s[pod]) + timing.run_s, float(state.details.pod_seen_s[pod])
-        if ends_s < seen_s:  # a pod of a snapshot that takes longer than others: nothing says how much
+        if ends_s < seen_s:  # A snapshot pod that has already overrun, so its remaining time is unknown.
             return seen_s + self.parameters.run_s
         return ends_s
 
     def _exit_of(self, state: ClusterState, pod: int, now: float) -> tuple[int, float]:
-        """With which code and when the containers of *pod* have ended; those that still run are stopped now."""
+        """Return the exit code and exit time of the pod's containers, stopping them at *now* if they still run."""
         timing, details = self.timings.of(state, pod), state.details
         crashed_s = float(details.pod_gone_s[pod] if details.pod_seen_running[pod] else details.pod_exited_s[pod])
         has_crashed = not state.pod_running[pod] and crashed_s <= now
-        own_s = math.inf if pod in self._counted else self._own_end_s(state, pod, timing)
-        if own_s <= (crashed_s if has_crashed else now) + TOLERANCE_S:
-            return own_exit_code(state, pod, timing.stated), own_s
+        natural_end_s = math.inf if pod in self._counted else self._own_end_s(state, pod, timing)
+        if natural_end_s <= (crashed_s if has_crashed else now) + TOLERANCE_S:
+            return own_exit_code(state, pod, timing.stated), natural_end_s
         if has_crashed:
             return int(details.pod_exit_code[pod]), crashed_s
         grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
@@ -323,9 +333,10 @@ class Kubelet:
         return stop_exit_code(state, pod, timing.stated, is_killed=is_killed), now
 
     def _expires_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
-        """When *pod* has ended because of its activeDeadlineSeconds (kubernetes pkg/kubelet/active_deadline.go).
+        """Return when *pod* is terminated for its activeDeadlineSeconds (pkg/kubelet/active_deadline.go), or inf.
 
-        They count from the first look of the kubelet, for a pod of a snapshot from its creation where that is known.
+        The deadline counts from when the kubelet first saw the pod, or from the creation time of a snapshot pod if that
+        is known.
         """
         if math.isinf(timing.deadline_s):
             return math.inf
@@ -336,12 +347,15 @@ class Kubelet:
         return created_s + timing.deadline_s + timing.stops_after_s(grace_s)
 
     def _stops_s(self, state: ClusterState, pod: int, timing: Timing, resumed_s: float) -> float:
-        """When a terminating pod is gone; one that should have gone before the first look takes its grace."""
-        deleted_s, grace_s, seen_s = (
-            float(c[pod]) for c in (state.pod_deleted_s, state.pod_grace_s, state.details.pod_seen_s)
-        )
+        """Return when a terminating pod has stopped, and record its SIGTERM time.
+
+        *resumed_s* is when its kubelet last resumed work. A snapshot pod that should already be gone takes its full
+        grace period.
+        """
+        deleted_s, grace_s = float(state.pod_deleted_s[pod]), float(state.pod_grace_s[pod])
+        seen_s = float(state.details.pod_seen_s[pod])
         if state.details.pod_stuck[pod] and deleted_s < 0:
-            return math.inf  # a finalizer, or a volume that cannot be unmounted, kept it in the snapshot
+            return math.inf  # The snapshot shows it stuck on a finalizer or a failed unmount.
         if deleted_s >= 0 and _has_no_container(state, pod):
             return max(deleted_s, resumed_s, seen_s)
         state.records.take(StopSignals).send(pod, max(deleted_s, resumed_s) + timing.signalled_after_s(grace_s))
@@ -349,7 +363,7 @@ class Kubelet:
         return stops_s if stops_s >= seen_s else max(seen_s, deleted_s + timing.hangs_for_s(grace_s))
 
     def _plan_alone(self, state: ClusterState, pod: int, now: float) -> Plan | None:
-        """The same without an API server: containers are kept running, and nothing is reported."""
+        """Plan the pod's next action without an API server. Containers keep running, but nothing is reported."""
         timing = self.timings.of(state, pod)
         if state.pod_terminating[pod]:
             return None
@@ -358,18 +372,17 @@ class Kubelet:
         if state.details.pod_seen_running[pod]:
             time_s, action = min(plan for plan in self._ends(state, pod, timing) if plan[1] in ALONE)
             return max(time_s, now), action
-        if not (state.details.pod_exits[pod] or state.details.pod_rebooted[pod]) or self._stays_down(
-            state, pod, timing, now
-        ):
+        has_exited = state.details.pod_exits[pod] or state.details.pod_rebooted[pod]
+        if not has_exited or self._stays_down(state, pod, timing, now):
             return None
         return max(now, self._start_s(state, pod, timing)), "start"
 
     def _ends(self, state: ClusterState, pod: int, timing: Timing) -> list[Plan]:
-        """How the running containers of *pod* may end."""
-        started_s, own_s = float(state.pod_started_s[pod]), self._own_end_s(state, pod, timing)
-        ends = [(max(own_s, self._back_s(state, pod) + self.parameters.resync_s), "finish")]
+        """Return a plan for each way in which the pod's running containers can exit."""
+        started_s, natural_end_s = float(state.pod_started_s[pod]), self._own_end_s(state, pod, timing)
+        ends = [(max(natural_end_s, self._back_s(state, pod) + self.parameters.resync_s), "finish")]
         if not timing.never_restarts and own_exit_code(state, pod, timing.stated):
-            ends = [(own_s, "exit")]
+            ends = [(natural_end_s, "exit")]
         crashes_after_s = float(state.details.pod_crashes_after_s[pod])
         if crashes_after_s < math.inf:
             ends.append((started_s + crashes_after_s, "exit"))
@@ -380,7 +393,7 @@ class Kubelet:
         return ends
 
     def _failure(self, state: ClusterState, pod: int, timing: Timing) -> Failure:
-        """When startup or liveness probes have the containers of *pod* killed."""
+        """Return when a startup or liveness probe fails and kills the pod's containers."""
         run = self._run(state, pod, timing)
         if state.details.pod_stuck[pod]:
             return Failure()
@@ -393,9 +406,10 @@ class Kubelet:
         return failure
 
     def _readiness(self, state: ClusterState, pod: int, timing: Timing, now: float) -> list[Plan]:
-        """When *pod* gets Ready, or ceases to be."""
+        """Return the plan for the next change of the pod's Ready condition, as a list of at most one."""
         run, resumed_s = self._run(state, pod, timing), self._back_s(state, pod) + self.parameters.resync_s
-        if state.details.pod_seen_ready[pod] and not state.pod_ready[pod]:  # the node controller thought otherwise
+        # The node lifecycle controller marked it not Ready.
+        if state.details.pod_seen_ready[pod] and not state.pod_ready[pod]:
             return [(resumed_s if resumed_s >= now else self._compares_s(int(state.pod_node[pod]), now), "ready")]
         if state.details.pod_stuck[pod]:
             return []
@@ -403,20 +417,21 @@ class Kubelet:
             failed_s = unready_s(timing.readiness, timing.startup, run, float(state.details.pod_silent_s[pod]))
             return [(failed_s, "unready")] if state.pod_ready[pod] else []
         if timing.readiness and (unmet_s := float(state.details.pod_unready_s[pod])) < math.inf:
-            return (
-                [(unready_s(timing.readiness, timing.startup, run, unmet_s), "unready")] if state.pod_ready[pod] else []
-            )
+            if not state.pod_ready[pod]:
+                return []
+            return [(unready_s(timing.readiness, timing.startup, run, unmet_s), "unready")]
         if state.pod_ready[pod] and state.details.pod_seen_ready[pod]:
             return []
         run = replace(run, answers_s=max(run.answers_s, float(state.details.pod_answers_s[pod])))
         ready_s = passing_s(timing.readiness, timing.startup, run)
         ready_s = max(ready_s, run.started_s + timing.least_ready_s)
-        if state.pod_ready[pod] and ready_s > now:  # it restarted while nothing could be reported
+        if state.pod_ready[pod] and ready_s > now:  # It restarted while its status could not be reported.
             return [(max(now, resumed_s), "unready")]
-        # One write: the patch of the status (syncPod in kubernetes pkg/kubelet/status/status_manager.go).
+        # The status patch takes one write (syncPod in kubernetes pkg/kubelet/status/status_manager.go).
         return [(max(ready_s, resumed_s) + self.processes.commit_s, "ready")]
 
     def _run(self, state: ClusterState, pod: int, timing: Timing) -> Run:
+        """Return the times of the pod's current container run, for computing probe results."""
         started_s = float(state.pod_started_s[pod])
         return Run(
             started_s=started_s,
@@ -426,29 +441,32 @@ class Kubelet:
         )
 
     def _relists_s(self, state: ClusterState, pod: int, time_s: float) -> float:
-        """When the kubelet sees what happened to containers of *pod* at *time_s*."""
+        """Return the relist at which the kubelet notices a container change that happened at *time_s*."""
         if self.parameters.relist_s == 0:
             return time_s
         return float(tick_s(self.relist_s[state.pod_node[pod]], self.parameters.relist_s, time_s))
 
     def _compares_s(self, node: int, now: float) -> float:
-        """When the kubelet of *node* next compares its pods with the API's; on average where its phase is unknown."""
+        """Return the next pod status sync on *node*, or the average time until it if its offset is unknown."""
         phase_s, period_s = float(self.reconcile_s[node]), self.parameters.status_period_s
         return now + period_s / 2 if math.isnan(phase_s) else float(tick_s(phase_s, period_s, now))
 
     def _start_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
-        """When containers that do not run will: after the start delay, or after the crash back-off."""
+        """Return when the pod's containers start, or inf while they are blocked.
+
+        This accounts for dependencies, volume mounts, image pulls, reboots and CrashLoopBackOff.
+        """
         crashes = state.details.pod_crashes_after_s[pod] < math.inf
         if state.details.pod_stuck[pod] and not (state.details.pod_exits[pod] or crashes):
             return math.inf
         if state.details.pod_waits[pod] > (IN_INIT_CONTAINER if state.details.pod_exits[pod] else NO_WAIT):
             return math.inf
         node, template = int(state.pod_node[pod]), state.templates[state.pod_template[pod]]
-        if why := why_not_mounted(state, pod):
+        if mount_error := why_not_mounted(state, pod):
             if pod not in self._without_path:
                 self._without_path.add(pod)
                 tries_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod))
-                state.emit(Event(tries_s, "Pod", state.pod_key(pod), FAILED_MOUNT, why))
+                state.emit(Event(tries_s, "Pod", state.pod_key(pod), FAILED_MOUNT, mount_error))
             return math.inf
         mounted_s = self.attachments.mountable_s(state, template, node)
         if math.isinf(mounted_s) and mounted_s > 0:
@@ -462,32 +480,32 @@ class Kubelet:
         if state.details.pod_exits[pod]:
             restarts_s = float(state.details.pod_exited_s[pod]) + self._backoff_s(int(state.details.pod_exits[pod]))
             return self.images.ready_s(state, pod, restarts_s, timing.pull_s) + self.parameters.restart_s
-        if mounted_s > state.details.pod_seen_s[pod]:  # else another pod here uses the volumes already
+        if mounted_s > state.details.pod_seen_s[pod]:  # Otherwise another pod on the node already uses the volumes.
             seen_s = max(seen_s, self._lists_s(node, float(state.details.pod_seen_s[pod])))
         tries_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod))
         pulled_s = self.images.ready_s(state, pod, tries_s, timing.pull_s)
         return max(seen_s, pulled_s) + timing.start_s
 
     def _lists_s(self, node: int, seen_s: float) -> float:
-        """When the status of *node* lists volumes of a pod in ``volumesInUse``, before which they are not mounted.
+        """Return when *node* lists a new pod's volumes in ``volumesInUse``, which must precede the mount.
 
-        Source: GenerateVerifyControllerAttachedVolumeFunc in kubernetes pkg/volume/util/operationexecutor/
-        operation_generator.go.
+        Source: GenerateVerifyControllerAttachedVolumeFunc in kubernetes
+        pkg/volume/util/operationexecutor/operation_generator.go.
         """
         return float(tick_s(self.status_s[node], self.parameters.status_period_s, seen_s))
 
     def _backoff_s(self, exits: int) -> float:
-        """CrashLoopBackOff: the first restart at once, then doubling pauses."""
+        """Return the CrashLoopBackOff delay after *exits* consecutive exits. The first restart is immediate."""
         if exits <= 1:
             return 0.0
         parameters = self.parameters
         return min(parameters.crash_backoff_cap_s, parameters.crash_backoff_s * 2.0 ** min(exits - 2, 60))
 
     def _back_s(self, state: ClusterState, pod: int) -> float:
-        """When the pod's node came back; -inf if it was never away."""
+        """Return when the pod's kubelet last came back, or -inf if it was never down."""
         return float(self.leases.since_s[state.pod_node[pod]])
 
-    # ---- what it then does --------------------------------------------------------------------------------------
+    # ---- actions ------------------------------------------------------------------------------------------------
 
     def _start(self, state: ClusterState, pod: int, now: float) -> None:
         if (state.details.pod_rebooted[pod] or state.details.pod_exits[pod]) and pod not in self._counted:
@@ -501,6 +519,7 @@ class Kubelet:
         self._look(state, pod, now)
 
     def _count(self, state: ClusterState, pod: int, now: float) -> None:
+        """Count the pod's next restart before its containers start again."""
         self._counted.add(pod)
         state.restart(pod)
 
@@ -512,7 +531,7 @@ class Kubelet:
         state.mark_pod_ready(pod, now)
 
     def _lost(self, state: ClusterState, pod: int, now: float) -> None:
-        """Report that the containers are gone since a reboot."""
+        """Mark *pod* as not Ready because its containers are gone, as after a reboot."""
         state.mark_pod_not_ready(pod)
 
     def _unready(self, state: ClusterState, pod: int, now: float) -> None:
@@ -521,7 +540,7 @@ class Kubelet:
         state.emit(Event(now, "Pod", state.pod_key(pod), "Unhealthy", "Readiness probe failed"))
 
     def _kill(self, state: ClusterState, pod: int, now: float) -> None:
-        """A startup or liveness probe has failed: the containers get their grace period, and end."""
+        """Begin killing the pod's containers, with a grace period, after a failed startup or liveness probe."""
         timing = self.timings.of(state, pod)
         grace_s = self._failure(state, pod, timing).grace_s
         if grace_s is None:
@@ -530,29 +549,31 @@ class Kubelet:
         state.details.pod_killed_s[pod] = now + (
             timing.hangs_for_s(grace_s) if hangs else timing.stops_after_s(grace_s)
         )
-        which = "liveness" if state.pod_answering[pod] or hangs or not timing.startup else "startup"
-        message = f"Container failed {which} probe, will be restarted"
-        state.emit(Event(now, "Pod", state.pod_key(pod), "Killing", message, probe=which))
+        probe = "liveness" if state.pod_answering[pod] or hangs or not timing.startup else "startup"
+        message = f"Container failed {probe} probe, will be restarted"
+        state.emit(Event(now, "Pod", state.pod_key(pod), "Killing", message, probe=probe))
         self._look(state, pod, now)
 
     def _exit(self, state: ClusterState, pod: int, now: float) -> None:
         state.crash(pod, EXIT_KILLED if state.details.pod_killed_s[pod] < math.inf else EXIT_ERROR)
-        while state.pod_stalled[pod] > state.details.pod_broken[pod]:  # a restart cures what hangs
+        while state.pod_stalled[pod] > state.details.pod_broken[pod]:  # A restart clears a hang.
             state.unstall(pod)
 
     def _finish(self, state: ClusterState, pod: int, now: float) -> None:
-        """The containers have ended and are not restarted; their exit code decides the phase (getPhase)."""
+        """Move a pod whose containers will not restart to the phase that their exit code implies (getPhase)."""
         exit_code, finished_s = self._exit_of(state, pod, now)
         state.report_exit(pod, exit_code, finished_s)
         state.finish(pod, PHASE_FAILED if exit_code else PHASE_SUCCEEDED)
 
     def _expire(self, state: ClusterState, pod: int, now: float) -> None:
+        """Fail a pod that has exceeded its activeDeadlineSeconds."""
         message = "Pod was active on the node longer than the specified deadline"
         state.emit(Event(now, "Pod", state.pod_key(pod), "DeadlineExceeded", message))
         state.report_exit(pod, *self._exit_of(state, pod, now))
         state.finish(pod, PHASE_FAILED)
 
     def _stop(self, state: ClusterState, pod: int, now: float) -> None:
+        """Stop the containers of a terminating pod, and remove its object."""
         state.emit(Event(now, "Pod", state.pod_key(pod), "Killing", "Stopping containers"))
         if _may_finish(state, pod):
             self._finish(state, pod, now)
@@ -562,7 +583,7 @@ class Kubelet:
 
 
 def _is_at_rest(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* is known to serve, as most pods do, and has nothing that would end that by itself."""
+    """Return True if *pod* is serving normally and nothing is due to change that, so it needs no plan."""
     details, template = state.details, state.templates[state.pod_template[pod]]
     serves = state.pod_ready[pod] and state.pod_running[pod] and state.pod_answering[pod] and not state.pod_stalled[pod]
     return bool(
@@ -577,16 +598,16 @@ def _is_at_rest(state: ClusterState, pod: int) -> bool:
 
 
 def _has_no_container(state: ClusterState, pod: int) -> bool:
-    """Whether no container of *pod* has been started, so that there is none to stop (killPod in pkg/kubelet)."""
+    """Return True if no container of *pod* has started, so there is none to stop (killPod in pkg/kubelet)."""
     return bool(state.pod_phase[pod] < PHASE_RUNNING and state.details.pod_waits[pod] != IN_INIT_CONTAINER)
 
 
 def _may_finish(state: ClusterState, pod: int) -> bool:
-    """Whether the containers of *pod* may end for good, so that it matters when and how they did."""
+    """Return True if the pod's restart policy lets it finish, so that its exit code and time matter."""
     return state.templates[state.pod_template[pod]].restart_policy != "Always"
 
 
-ALONE = frozenset({"start", "notice", "exit", "kill"})  # what a kubelet does without an API server
+ALONE = frozenset({"start", "notice", "exit", "kill"})  # Actions that need no API server.
 ACTIONS = {
     "start": Kubelet._start,
     "count": Kubelet._count,

@@ -1,7 +1,8 @@
-"""What fills the memory of every node, and the kernel, which kills when a container or the node has none left.
+"""Memory usage of every node, and the kernel's OOM killer.
 
-A pod uses what the model says of its workload, what was measured, or else what it requests; its containers are counted
-as one, under the sum of their limits. The kernel needs neither a kubelet nor an API server.
+A pod uses what the Model configures, else what was measured, else what it requests. Its containers count as one process
+under the sum of their limits, which is exact for single-container pods. The OOM killer needs neither a kubelet nor an
+API server.
 """
 
 import math
@@ -24,24 +25,24 @@ from gxsim.util.kernels.levels import Ramps, amounts, reaches_s
 from gxsim.util.kernels.memory import BEST_EFFORT, BURSTABLE, GUARANTEED, badness, oom_score_adj
 
 DAY_S = 86_400.0
-# PriorityClass whose pods get the oom_score_adj of Guaranteed ones, whatever they request
-# (GetContainerOOMScoreAdjust in pkg/kubelet/qos/policy.go)
+# Pods of this PriorityClass get the oom_score_adj of Guaranteed pods regardless of their requests
+# (GetContainerOOMScoreAdjust in pkg/kubelet/qos/policy.go).
 NODE_CRITICAL = "system-node-critical"
 CLASSES = {"BestEffort": BEST_EFFORT, "Burstable": BURSTABLE, "Guaranteed": GUARANTEED}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stress:
-    """Memory that a fault takes: *size_bytes* within *over_s* from *begins_s* on; 0 s: all at once."""
+    """Memory that a fault allocates: ``size_bytes`` from ``begins_s`` on, over ``over_s`` seconds (0 is at once)."""
 
     begins_s: float
     size_bytes: float
     over_s: float = 0.0
-    ends_s: float = math.inf  # known once it is over
-    oom_score_adj: int = 0  # of the process that takes it, where it is one of the host's
+    ends_s: float = math.inf  # Set once the fault ends.
+    oom_score_adj: int = 0  # Applies only to a host process.
 
     def ramp(self, from_s: float) -> tuple[float, float, float, float]:
-        """A row of Ramps that begins no earlier than *from_s*."""
+        """Return the allocation as (start, end, initial bytes, bytes per second), starting no earlier than *from_s*."""
         begins_s = max(self.begins_s, from_s)
         if self.over_s == 0:
             return begins_s, begins_s, self.size_bytes, 0.0
@@ -50,47 +51,47 @@ class Stress:
 
 @dataclass(slots=True)
 class Stresses:
-    """Memory that open faults take, and that faults which are over took; a record of the state."""
+    """State record of the active and finished memory stress faults."""
 
-    pods: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # by pod and fault
-    hosts: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # by node and fault
+    pods: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # pod -> fault -> stress
+    hosts: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # node -> fault -> stress
     over_in_pods: list[tuple[int, Stress]] = field(default_factory=list)
     over_in_hosts: list[tuple[int, Stress]] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Share:
-    """What the pods of one template and usage use, request and may use."""
+    """The memory usage, request and limit of the pods with one template and usage."""
 
     used_bytes: float
     rate_bytes_per_s: float
     requested_bytes: int
-    limit_bytes: float  # inf without one
+    limit_bytes: float  # inf if there is no limit.
     template: PodTemplate
 
     @property
     def service(self) -> int:
-        """The quality of service class by which the kernel spares these pods."""
+        """The QoS class that determines the pods' oom_score_adj."""
         return GUARANTEED if self.template.priority_class_name == NODE_CRITICAL else service_of(self.template)
 
 
 @dataclass(slots=True, kw_only=True)
 class MemoryUse:
-    """Which pods take the memory of each node, and when that runs out; a record of the state. Arrays are (nodes,)."""
+    """State record of each node's memory consumers and its next OOM kill. Arrays have shape (nodes,)."""
 
     capacity_bytes: NDArray[np.float64]
-    still_bytes: NDArray[np.float64]  # what does not grow
-    kills_s: NDArray[np.float64]  # when the kernel next kills
-    running: list[dict[int, Share]]  # by node, its running pods
-    growing: list[dict[int, Share]]  # by node, those whose use changes with time
-    node_of: dict[int, int] = field(default_factory=dict)  # of running pods
-    revised: list[int] = field(default_factory=list)  # nodes whose use took another course
+    still_bytes: NDArray[np.float64]  # Constant usage.
+    kills_s: NDArray[np.float64]  # Time of the next OOM kill.
+    running: list[dict[int, Share]]  # Running pods by node.
+    growing: list[dict[int, Share]]  # Pods whose usage changes over time, by node.
+    node_of: dict[int, int] = field(default_factory=dict)  # Running pod -> node
+    revised: list[int] = field(default_factory=list)  # Change log of the nodes whose usage trend changed.
     pods: Log = field(default_factory=Log)
-    nodes: Log = field(default_factory=Log)  # of ``revised``
+    nodes: Log = field(default_factory=Log)  # Position in ``revised``.
 
     @classmethod
     def of_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> "MemoryUse":
-        """The memory of the nodes before any pod is counted."""
+        """Create the record with only the hosts' own usage, before any pod is counted."""
         amounts = (node.capacity.get("memory", node.allocatable.get("memory", 0)) for node in state.nodes)
         return cls(
             capacity_bytes=np.array([amount or math.inf for amount in amounts], float),
@@ -115,7 +116,7 @@ class MemoryUse:
 
 
 class NodeMemory:
-    """The memory of all nodes; ``revised`` lists nodes whose use took another course."""
+    """Tracks the memory of all nodes and performs OOM kills. ``revised`` logs nodes whose usage trend changed."""
 
     def __init__(self, state: ClusterState, use: MemoryUse, usage: Sequence[Usage] = ()):
         self.usage = PodUsage(usage)
@@ -126,47 +127,47 @@ class NodeMemory:
         stresses = state.records.take(Stresses)
         self._stress, self._hogs = stresses.pods, stresses.hosts
         self._over_in_pods, self._over_in_hosts = stresses.over_in_pods, stresses.over_in_hosts
-        self._shares: dict[tuple[int, Usage | None], Share] = {}  # by template and usage
+        self._shares: dict[tuple[int, Usage | None], Share] = {}  # Keyed by (template, usage).
 
-    # ---- what faults do -----------------------------------------------------------------------------------------
+    # ---- faults -------------------------------------------------------------------------------------------------
 
     def stress(self, state: ClusterState, pod: int, fault: str, stress: Stress) -> None:
-        """Let *pod* use more, again from each start of its containers."""
+        """Make *pod* allocate extra memory, starting over at each container restart."""
         self._stress[pod][fault] = stress
         self._count(state, pod)
 
     def relieve(self, state: ClusterState, pod: int, fault: str, now: float) -> None:
-        """End what ``stress`` began."""
+        """End the memory stress that *fault* put on *pod*."""
         if stress := self._stress[pod].pop(fault, None):
             self._over_in_pods.append((pod, replace(stress, ends_s=now)))
         self._count(state, pod)
 
     def hog(self, node: int, fault: str, stress: Stress) -> None:
-        """Let a process of the host take memory of *node*."""
+        """Start a host process that allocates memory on *node*."""
         self._hogs[node][fault] = stress
         self.revised.append(node)
 
     def release(self, node: int, fault: str, now: float) -> None:
-        """End the process that ``hog`` began, if the kernel has not."""
+        """End the host process of *fault* on *node*, unless the kernel has already killed it."""
         if stress := self._hogs[node].pop(fault, None):
             self._over_in_hosts.append((node, replace(stress, ends_s=now)))
         self.revised.append(node)
 
-    # ---- what is used -------------------------------------------------------------------------------------------
+    # ---- usage --------------------------------------------------------------------------------------------------
 
     def available_bytes(self, state: ClusterState, node: int, now: float) -> float:
-        """The kubelet's memory.available: the node's memory without what is in use; never negative."""
+        """Return the kubelet's ``memory.available`` for *node*: capacity minus usage, but at least 0."""
         in_use = self._still_bytes[node] + float(amounts(self._ramps(state, node), now).sum())
         return max(0.0, float(self.capacity_bytes[node] - in_use))
 
     def falls_to_s(self, state: ClusterState, node: int, available_bytes: float, now: float) -> float:
-        """When no more than so much is left on *node*: now if that is so already, inf if never."""
+        """Return when the free memory on *node* falls to *available_bytes*: *now* if it already has, inf if never."""
         bound = float(self.capacity_bytes[node] - self._still_bytes[node] - available_bytes)
-        has_room = bound > 0 and not self._growing[node] and not self._hogs.get(node)
-        return reaches_s(self._ramps(state, node), bound, now) if math.isfinite(bound) and not has_room else math.inf
+        stays_above = bound > 0 and not self._growing[node] and not self._hogs.get(node)
+        return reaches_s(self._ramps(state, node), bound, now) if math.isfinite(bound) and not stays_above else math.inf
 
     def pods_bytes(self, state: ClusterState, node: int, now: float) -> dict[int, float]:
-        """What each running pod of *node* uses."""
+        """Return the memory usage of each running pod on *node*."""
         return {pod: self._pod_bytes(state, node, pod, now) for pod in self.running[node]}
 
     def _pod_bytes(self, state: ClusterState, node: int, pod: int, now: float) -> float:
@@ -175,7 +176,7 @@ class NodeMemory:
         return float(amounts(self._pod_ramps(state, pod, self._growing[node][pod]), now).sum())
 
     def _ramps(self, state: ClusterState, node: int) -> Ramps:
-        """What grows on *node*."""
+        """Return the linear ramps of all time-varying memory usage on *node*."""
         rows = [row for pod, share in sorted(self._growing[node].items()) for row in self._pod_rows(state, pod, share)]
         return _ramps(rows + [hog.ramp(0.0) for hog in self._hogs[node].values()])
 
@@ -183,21 +184,21 @@ class NodeMemory:
         return _ramps(self._pod_rows(state, pod, share))
 
     def _pod_rows(self, state: ClusterState, pod: int, share: Share) -> list[tuple[float, float, float, float]]:
-        """A pod that ran before the clock began uses at 0 what the model says, and grows from there."""
+        """Return the ramps of the pod's usage and stresses. A pod that predates the run starts growing at t = 0."""
         started_s = max(0.0, float(state.pod_started_s[pod]))
         grown = (started_s, math.inf, share.used_bytes, share.rate_bytes_per_s)
         return [grown, *(stress.ramp(started_s) for stress in self._stress.get(pod, {}).values())]
 
-    # ---- which pods run -----------------------------------------------------------------------------------------
+    # ---- running pods -------------------------------------------------------------------------------------------
 
     def follow(self, state: ClusterState) -> None:
-        """Catch up with *state*: which pods run where."""
+        """Update the usage for the pods that started or stopped since the last call."""
         for pod in self._pods.news(state.touched):
             if bool(state.pod_running[pod]) != (pod in self._node_of):
                 self._count(state, pod)
 
     def _count(self, state: ClusterState, pod: int) -> None:
-        """Take *pod* out of the sums, and in again if it runs."""
+        """Remove *pod* from its node's usage, and add it back if it is running."""
         if pod in self._node_of:
             node = self._node_of.pop(pod)
             share = self.running[node].pop(pod)
@@ -217,15 +218,16 @@ class NodeMemory:
         key = int(state.pod_template[pod]), self.usage.of_pod(state, pod)
         if key not in self._shares:
             share = share_of(state.templates[key[0]], key[1])
-            if self.usage.exceeds_limit(state, pod):  # killed as soon as it starts: nothing tells how long that takes
+            # Assume an OOM kill right at the start, since the real delay is unknown.
+            if self.usage.exceeds_limit(state, pod):
                 share = replace(share, used_bytes=share.used_bytes + 1.0, limit_bytes=share.used_bytes)
             self._shares[key] = share
         return self._shares[key]
 
-    # ---- the kernel ---------------------------------------------------------------------------------------------
+    # ---- the OOM killer -----------------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        """Kill what is over a limit now, and on nodes without memory the process with the most points."""
+        """Kill the pods that exceed their limit, and the process with the highest OOM score on exhausted nodes."""
         self.follow(state)
         revised = self._nodes.news(self.revised)
         if not revised and self._due_s > now + TOLERANCE_S:
@@ -243,7 +245,7 @@ class NodeMemory:
         return self._due_s
 
     def _next_s(self, state: ClusterState, node: int, now: float) -> float:
-        """When the first container passes its limit, or the node its memory."""
+        """Return when a pod on *node* next exceeds its limit or the node runs out of memory."""
         limits = [
             reaches_s(self._pod_ramps(state, pod, share), share.limit_bytes + 1.0, now)
             for pod, share in sorted(self._growing[node].items())
@@ -253,22 +255,23 @@ class NodeMemory:
         return min([math.inf if is_idle else self.falls_to_s(state, node, -1.0, now), *limits])
 
     def _kill(self, state: ClusterState, node: int, now: float) -> bool:
+        """Perform the OOM kills that are due on *node*, and return True if there were any."""
         late_s = now + TOLERANCE_S
-        over = [
+        over_limit = [
             pod
             for pod, share in sorted(self._growing[node].items())
             if reaches_s(self._pod_ramps(state, pod, share), share.limit_bytes + 1.0, now) <= late_s
         ]
-        for pod in over:
+        for pod in over_limit:
             self._end(state, pod, now, "Memory cgroup out of memory")
-        killed = bool(over)
+        killed = bool(over_limit)
         while self.falls_to_s(state, node, -1.0, now) <= late_s and self._kill_worst(state, node, now):
             killed = True
         return killed
 
     def _kill_worst(self, state: ClusterState, node: int, now: float) -> bool:
-        """Kill the process with the most points; False if there is none."""
-        # Of equal ones Linux ends the oldest; those of the start go by name.
+        """Kill the process with the highest OOM score on *node*. Return False if there is none."""
+        # Linux breaks ties by killing the oldest process. Initial pods are ordered by name.
         ages = {pod: (float(state.pod_started_s[pod]), state.pod_key(pod)) for pod in self.running[node]}
         pods = sorted(ages, key=ages.__getitem__)
         hogs, capacity = self._hogs[node], float(self.capacity_bytes[node])
@@ -281,7 +284,7 @@ class NodeMemory:
             capacity,
         )
         points = badness(np.array(usage), np.array([*adj, *(hog.oom_score_adj for hog in hogs.values())]), capacity)
-        points[np.array(usage) <= 0] = -np.inf  # nothing to gain
+        points[np.array(usage) <= 0] = -np.inf  # Killing these would free nothing.
         if not np.isfinite(points).any():
             return False
         worst, name = int(np.argmax(points)), state.nodes[node].name
@@ -305,7 +308,7 @@ def _ramps(rows: Sequence[tuple[float, float, float, float]]) -> Ramps:
 
 
 def share_of(template: PodTemplate, usage: Usage | None) -> Share:
-    """What a pod uses; it never begins above its limit: what is stated beyond it is not there."""
+    """Return the memory profile of a pod. Its initial usage is capped at its limit."""
     requested = int(template.requests.get("memory", 0))
     limits = [container.limits.get("memory", math.inf) for container in template.containers]
     limit = float(sum(limits)) if limits else math.inf
@@ -318,7 +321,7 @@ def share_of(template: PodTemplate, usage: Usage | None) -> Share:
     )
 
 
-@lru_cache(maxsize=1 << 12)  # templates are compared by identity
+@lru_cache(maxsize=1 << 12)  # Templates are compared by identity.
 def service_of(template: PodTemplate) -> int:
-    """The quality of service class of its pods."""
+    """Return the QoS class of the template's pods as an integer code."""
     return CLASSES[qos_class(template.manifest.get("spec", {}))]

@@ -1,8 +1,10 @@
-"""Kubelets whose node runs short of memory: MemoryPressure, and evictions one by one.
+"""Node-pressure eviction for memory: the MemoryPressure condition and evictions (pkg/kubelet/eviction).
 
-The eviction manager of the kubelet (``pkg/kubelet/eviction``): it looks every ten seconds and evicts at most one pod
-at a look; evicted pods are waited for, so that the next look comes a second later. The condition stands in the node's
-next status. What fills faster than that is the kernel's (``node_memory``).
+The eviction manager checks every ten seconds and evicts at most one pod per check. After an eviction it checks again a
+second later. The condition is posted with the next node status. Memory that fills faster is left to the OOM killer in
+``memory``.
+
+K3s sets eviction thresholds for disks only, so by default its kubelets never evict for memory.
 """
 
 import math
@@ -28,14 +30,14 @@ from gxsim.util.kernels.pressure import eviction_order
 
 @dataclass(slots=True)
 class MemoryLooks:
-    """When each kubelet next finds something in its node's memory, (nodes,); a record of the state."""
+    """State record of each node's next eviction check that will find memory pressure."""
 
     next_s: NDArray[np.float64]
-    nodes: Log = field(default_factory=Log)  # of those whose use took another course
+    nodes: Log = field(default_factory=Log)  # Position in the log of nodes whose usage trend changed.
 
 
 class MemoryPressure:
-    """The eviction managers of all kubelets; *leases* says which of them live and reach the API server."""
+    """The memory eviction managers of all kubelets. They act only on the nodes that are online in *leases*."""
 
     def __init__(
         self,
@@ -48,14 +50,13 @@ class MemoryPressure:
         pressures: Pressures,
         looks: MemoryLooks,
     ):
-        """*pressures* is what the state knows of earlier pressure."""
         self.memory, self.parameters, self.leases, self.informer = memory, parameters, leases, informer
         self.pressure = NodePressure(MEMORY_PRESSURE, parameters, phases.status_s, pressures)
         self.eviction_s = np.broadcast_to(phases.eviction_s, phases.status_s.shape)
         self._earliest_s = pressures.next_s
         self._next_s, self._nodes = looks.next_s, looks.nodes
 
-    # ---- what it does -------------------------------------------------------------------------------------------
+    # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
@@ -69,26 +70,29 @@ class MemoryPressure:
         return self.pressure.tell(state, now, self.leases.online) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        looks_s = float(self._next_s[self.leases.online].min(initial=math.inf))
-        return min(looks_s, self.pressure.due_s(self.leases.online))
+        check_s = float(self._next_s[self.leases.online].min(initial=math.inf))
+        return min(check_s, self.pressure.due_s(self.leases.online))
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """When a kubelet has something else to do than an idle look (``engine.fast_forward``); memory only grows."""
+        """Return when a kubelet next has work, ignoring checks that freed nothing since the last change at *still_s*.
+
+        Such checks keep failing because memory usage only grows.
+        """
         busy = self.leases.online & ~self.pressure.starved_after(still_s)
         return min(float(self._next_s[busy].min(initial=math.inf)), self.pressure.due_s(self.leases.online))
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Count the idle looks before *until_s*."""
+        """Fast-forward to *until_s* over the checks that would free nothing."""
         period_s = self.parameters.eviction_period_s
         for node in np.flatnonzero(self.leases.online & self.pressure.starved_after(still_s)).tolist():
-            if (looks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
-                self.pressure.see(node, starved=True, now=looks.last_s)
-                for look in range(looks.times):  # the incident has an entry for each
-                    state.emit(_reclaiming(state, node, looks.first_s + look * period_s))
-                self._next_s[node] = self._earliest_s[node] = looks.last_s + period_s
+            if (checks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
+                self.pressure.see(node, starved=True, now=checks.last_s)
+                for number in range(checks.times):  # The incident report lists each one.
+                    state.emit(_reclaiming(state, node, checks.first_s + number * period_s))
+                self._next_s[node] = self._earliest_s[node] = checks.last_s + period_s
 
     def _expect(self, state: ClusterState, node: int, now: float) -> None:
-        """Set the next look: soon while there is pressure, else the first that will find too little."""
+        """Schedule the next check on *node*: the next one under pressure, else the first that will find pressure."""
         time_s = float(self._earliest_s[node])
         if not self.pressure.says[node]:
             falls_s = self.memory.falls_to_s(state, node, self.parameters.memory_available_bytes - 1.0, now)
@@ -96,6 +100,7 @@ class MemoryPressure:
         self._next_s[node] = time_s
 
     def _look(self, state: ClusterState, node: int, now: float) -> bool:
+        """Check the memory threshold on *node*, and return True if a pod was evicted."""
         parameters = self.parameters
         available = self.memory.available_bytes(state, node, now)
         starved = available < parameters.memory_available_bytes
@@ -105,10 +110,10 @@ class MemoryPressure:
         self._expect(state, node, now)
         return evicted
 
-    # ---- what follows -------------------------------------------------------------------------------------------
+    # ---- eviction -----------------------------------------------------------------------------------------------
 
     def _evict(self, state: ClusterState, node: int, now: float, available_bytes: float) -> bool:
-        """Put out the first pod in the kubelet's order (rankMemoryPressure); whether there was one."""
+        """Evict the highest-ranked pod on *node* (rankMemoryPressure), and return True if there was one."""
         pods = [pod for pod in self.informer.live_on(state, node) if pod not in self.pressure.arrived]
         templates = [state.templates[state.pod_template[pod]] for pod in pods]
         used = self.memory.pods_bytes(state, node, now)
@@ -138,7 +143,7 @@ def _reclaiming(state: ClusterState, node: int, now: float) -> Event:
 
 
 def _turned_away(template: PodTemplate) -> bool:
-    """Admit takes pods that are not BestEffort, and those that tolerate the taint."""
+    """Return True if the kubelet rejects such pods under memory pressure: BestEffort without a toleration."""
     tolerated = is_tolerated(MEMORY_PRESSURE.taint, template.tolerations)
     return not tolerated and service_of(template) == BEST_EFFORT
 

@@ -1,4 +1,4 @@
-"""Volumes that are on no node's disk: each is as large as its claim, and gets full by itself wherever its pod runs."""
+"""Usage of network volumes. Each has the size of its PVC and fills up independently of any node's disk."""
 
 import math
 
@@ -12,32 +12,32 @@ from gxsim.kube.state.node_resources import DiskUse, FullDisks
 from gxsim.kube.state.records import Log
 from gxsim.kube.state.timeline import LevelKey
 
-RECORD = "network volumes"  # name of their records in the state
-DATA = "data"  # what pods write by the growth of the Model
+RECORD = "network volumes"  # Name of their records in the state.
+DATA = "data"  # Name of the writer for the growth configured in the Model.
 
 
 class NetworkVolumes:
-    """The network volumes that something grows on, as ``disks`` with one row for each claim (``rows``)."""
+    """The network volumes that grow, modeled as ``disks`` with one row per PVC. ``rows`` maps PVC keys to rows."""
 
     def __init__(self, state: ClusterState, contents: Contents):
         self.volumes = volumes = contents.network_volumes
         self.rows = {volume.claim: row for row, volume in enumerate(volumes)}
         none = np.zeros(len(volumes))
-        own = Contents(
+        volume_contents = Contents(
             disk_bytes=np.array([volume.size_bytes for volume in volumes], float),
             used_bytes=np.array([volume.used_bytes for volume in volumes], float),
             host_rate_bytes=none,
             unused_image_bytes=none,
         )
-        self.disks = Disks(own, state.records.take(DiskUse, lambda: used(own), name=RECORD))
+        self.disks = Disks(volume_contents, state.records.take(DiskUse, lambda: used(volume_contents), name=RECORD))
         self.full = state.records.take(
             FullDisks, lambda: FullDisks(watched=True, writable=none == 0, since_s=none - math.inf), name=RECORD
         )
         self._rate_bytes = np.array([volume.rate_bytes for volume in volumes], float)
-        self._last_rates_bytes = np.full(len(volumes), np.nan)  # at which each has filled since the last step
+        self._last_rates_bytes = np.full(len(volumes), np.nan)  # Each volume's rate since the last step.
         self._touched = Log()
-        self._templates = 0  # that have been looked at
-        self._uses = np.zeros((0, 2), np.int64)  # pairs of a template and a volume
+        self._templates = 0  # Number of templates examined.
+        self._uses = np.zeros((0, 2), np.int64)  # (template, volume) pairs
 
     def _follow_templates(self, state: ClusterState) -> None:
         new = enumerate(state.templates[self._templates :], self._templates)
@@ -47,27 +47,26 @@ class NetworkVolumes:
         self._templates = len(state.templates)
 
     def users(self, state: ClusterState, row: int) -> NDArray[np.bool_]:
-        """(pods,) True for those that use the volume in *row*."""
+        """Return a (pods,) mask of the pods that use the volume in *row*."""
         self._follow_templates(state)
         return np.isin(state.pod_template, self._uses[self._uses[:, 1] == row, 0])
 
     def _in_use(self, state: ClusterState, pods: NDArray[np.bool_]) -> NDArray[np.bool_]:
-        """(volumes,) True for those that one of *pods* uses."""
+        """Return a (volumes,) mask of the volumes used by any pod in the mask *pods*."""
         self._follow_templates(state)
         has_pods = np.bincount(state.pod_template[pods], minlength=self._templates) > 0
         return np.bincount(self._uses[has_pods[self._uses[:, 0]], 1], minlength=len(self.volumes)) > 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        """Let running pods write, and end what cannot write or was started since on a full volume."""
+        """Update the write rates of running pods, and crash the programs that cannot run on a full volume."""
         if not self._touched.news(state.touched) and self.disks.have_room:
             return False
         self.disks.advance(now)
         for row in () if self.disks.have_room else turn(self.disks, self.full, now):
-            reason, message = (
-                ("SpaceLeft", "volume space is available again")
-                if self.full.writable[row]
-                else ("NoSpaceLeft", NO_SPACE)
-            )
+            if self.full.writable[row]:
+                reason, message = "SpaceLeft", "volume space is available again"
+            else:
+                reason, message = "NoSpaceLeft", NO_SPACE
             state.emit(Event(now, "PersistentVolumeClaim", self.volumes[row].claim, reason, message))
         running, changed = state.pod_running & (state.pod_phase == PHASE_RUNNING), False
         in_use = self._in_use(state, running)
@@ -77,18 +76,19 @@ class NetworkVolumes:
         self._last_rates_bytes = rates_bytes
         for row in np.flatnonzero(in_use & ~self.full.writable).tolist():
             for pod in np.flatnonzero(self.users(state, row) & running).tolist():
-                if state.pod_running[pod]:  # it may have ended on another of its volumes
+                if state.pod_running[pod]:  # It may have just crashed on another volume.
                     changed |= meet_full_disk(state, pod, float(self.full.since_s[row]), now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        """When the next volume is full."""
+        """Return when the next volume fills up."""
         return next_full_s(self.disks, self.full, now)
 
     def levels(self, now: float) -> dict[LevelKey, float]:
-        """``("writable_claim", "namespace/claim")`` of every volume that was full at some time: 0 while it is.
+        """Return the Timeline levels of the volumes, keyed by level name and PVC key.
 
-        ``disk_used`` and ``disk_rate`` of a claim are as those of a node.
+        ``writable_claim`` is 0 while a volume is full and is recorded only once it has been. ``disk_used`` and
+        ``disk_rate`` mean the same as for a node.
         """
         levels: dict[LevelKey, float] = {}
         for row in np.flatnonzero(self.full.since_s >= 0).tolist():

@@ -1,4 +1,4 @@
-"""How long the containers of a pod take to start, answer, get ready and end, and by which probes that is seen."""
+"""How long a pod takes to pull images, start, respond, become Ready and stop."""
 
 import math
 from collections import defaultdict
@@ -11,8 +11,8 @@ from gxsim.model.k8s.control_plane import Duration, PodTiming
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.pod import PodTemplate, Probe
 
-# Chosen: so little changes no time that an answer shows, and lets replicas get ready one after another, as real ones
-# do. A Deployment then replaces them one by one, which can break a spread constraint.
+# Assumed spread of start times. It is too small to affect reported times, but makes replicas become Ready one after
+# another as real ones do. A Deployment then replaces them one by one, which can violate a spread constraint.
 START_SPREAD_S = 0.04
 
 _UNTIMED = PodTiming()
@@ -20,17 +20,17 @@ _UNTIMED = PodTiming()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartUp:
-    """How long pods of a workload took in a snapshot; None: it is not known."""
+    """Startup durations observed for a workload's pods in a snapshot. None means unknown."""
 
-    pull_s: float | None = 0.0  # to pull images that their node lacked
-    init_s: float | None = 0.0  # to run their init containers
-    ready_s: float | None = 0.0  # from running to Ready, where probes alone do not explain it
-    shown_s: float | None = None  # the same with the short times, which say more of probes than of the application
+    pull_s: float | None = 0.0  # To pull the images that the node lacked.
+    init_s: float | None = 0.0  # To run the init containers.
+    ready_s: float | None = 0.0  # From Running to Ready, if probes alone do not explain it.
+    shown_s: float | None = None  # From Running to Ready, including short times that mostly reflect probes.
 
 
 @dataclass(slots=True)
 class StartUps:
-    """Those of the snapshot by their topmost owner; a record of the state. Pods that take their place need as long."""
+    """State record of the observed startup durations by top-level owner. Replacement pods take the same time."""
 
     of_owner: dict[int, StartUp] = field(default_factory=dict)
 
@@ -38,65 +38,66 @@ class StartUps:
         return StartUps(self.of_owner.copy())
 
     def usual_s(self, owner: int) -> float:
-        """What is known of the time from a binding to Ready."""
+        """Return the observed time from binding to Ready for the pods of *owner*, counting unknown parts as 0."""
         start_up = self.of_owner.get(owner, StartUp())
         return (start_up.pull_s or 0.0) + (start_up.init_s or 0.0) + (start_up.ready_s or 0.0)
 
 
 @dataclass(slots=True)
 class RunTimes:
-    """How long the pods of Jobs run in a snapshot, by the topmost owner of the Jobs; a record of the state."""
+    """State record of the Job pod durations observed in a snapshot, by top-level owner."""
 
     run_s: dict[int, float] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class StopSignals:
-    """When the kubelet tells the containers of deleted pods to stop, after preStop; a record of the state."""
+    """State record of when each terminating pod receives SIGTERM, which is after its preStop hook."""
 
     signal_s: dict[int, float] = field(default_factory=dict)
 
     def send(self, pod: int, at_s: float) -> None:
-        """Take note of a signal; the first one counts."""
+        """Record a SIGTERM for *pod* at *at_s*, keeping the earliest."""
         self.signal_s[pod] = min(at_s, self.signal_s.get(pod, math.inf))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Durations of the pods of one template, and its probes."""
+    """The lifecycle durations and probes of a pod."""
 
-    pull_s: float  # in addition where the node lacks an image
-    start_s: float  # with the init containers
-    ready_s: float  # until the application answers
-    least_ready_s: float  # until Ready, whatever the probes say
+    pull_s: float  # Added if the node lacks an image.
+    start_s: float  # Includes the init containers.
+    ready_s: float  # From container start until the application responds.
+    least_ready_s: float  # Minimum time until Ready, regardless of probes.
     never_restarts: bool
-    run_s: float  # inf for containers that are always restarted
-    deadline_s: float  # from the kubelet's first look to the end, whatever the restart policy; inf: none
+    run_s: float  # inf if the containers are always restarted.
+    deadline_s: float  # activeDeadlineSeconds, or inf.
     stop_s: float
     pre_stop_s: float
     minimum_grace_s: float
     startup: tuple[Probe, ...]
     readiness: tuple[Probe, ...]
     liveness: tuple[Probe, ...]
-    ranges_s: Mapping[str, tuple[float, float]]  # of the durations that vary, which are their means until drawn
-    stated: PodTiming  # what the Model says of such pods
+    # Ranges of the random durations, whose fields hold the mean until drawn.
+    ranges_s: Mapping[str, tuple[float, float]]
+    stated: PodTiming  # The Model's entry for these pods.
 
     def signalled_after_s(self, grace_s: float) -> float:
-        """From a deletion with *grace_s* to SIGTERM: preStop hooks run until the grace is over at most."""
+        """Return the time from deletion to SIGTERM, which is the preStop duration capped at *grace_s*."""
         return min(self.pre_stop_s, grace_s)
 
     def stops_after_s(self, grace_s: float) -> float:
-        """From a deletion with *grace_s* to the end: preStop hooks, then the signal, then what is left of the grace."""
+        """Return the time from deletion to exit: the preStop hook, then shutdown within the remaining grace period."""
         left_s = max(grace_s - self.pre_stop_s, self.minimum_grace_s)
         return self.signalled_after_s(grace_s) + min(self.stop_s, left_s)
 
     def hangs_for_s(self, grace_s: float) -> float:
-        """The same for an application that hangs: it heeds no signal and is killed when the grace is over."""
+        """Return the time from deletion to exit for a hung application, which is killed after the grace period."""
         return max(grace_s, self.minimum_grace_s)
 
 
 class Timings:
-    """The Timing of every pod."""
+    """Determines the lifecycle durations of each pod from the Model, the snapshot and the kubelet's defaults."""
 
     def __init__(
         self,
@@ -107,22 +108,24 @@ class Timings:
         draw: Callable[[str, int, int], float] | None = None,
         start_spread_s: float = 0.0,
     ):
-        """*recoveries_s* is how long the pods of a workload, by namespace and name, take to answer after a crash.
+        """Index the Model's *pod_timings*.
 
-        *draw* gives a uniform number by purpose, key of a pod and count; without it, ranges stand for their means.
-        The kubelet's own start time varies by *start_spread_s*.
+        *recoveries_s* gives each workload's crash recovery time by (namespace, name). *draw* returns a uniform random
+        number for (stream name, pod key, counter); without it, ranges use their means. The kubelet's default start time
+        varies by *start_spread_s*.
         """
         self.parameters, self.pod_timings, self.recoveries_s = parameters, tuple(pod_timings), recoveries_s or {}
-        self._in_namespace = defaultdict[str, list[int]](list)  # places of the PodTimings; under "" those of all
-        for place, timing in enumerate(self.pod_timings):
+        # Indices of the entries by namespace; "" applies to all.
+        self._in_namespace = defaultdict[str, list[int]](list)
+        for index, timing in enumerate(self.pod_timings):
             for namespace in timing.namespaces or ("",):
-                self._in_namespace[namespace].append(place)
+                self._in_namespace[namespace].append(index)
         self._known: dict[int, Timing] = {}
         self.draw, self.start_spread_s = draw, min(start_spread_s, parameters.start_s)
-        self._drawn = dict[tuple[int, int], Timing]()  # by pod and its restarts
+        self._drawn = dict[tuple[int, int], Timing]()  # Keyed by (pod, restart count).
 
     def of(self, state: ClusterState, pod: int) -> Timing:
-        """The Timing of *pod*; a store answers later where it has to recover from a crash."""
+        """Return the durations for *pod*. After a crash, a datastore needs at least its recovery time to respond."""
         timing = self._usual(state, pod)
         timing = self._varied(state, pod, timing) if timing.ranges_s else timing
         if not self.recoveries_s:
@@ -133,99 +136,104 @@ class Timings:
         return replace(timing, ready_s=recovery_s) if is_later else timing
 
     def _varied(self, state: ClusterState, pod: int, timing: Timing) -> Timing:
-        """*timing* with the durations that *pod* draws for its present containers."""
+        """Return *timing* with random durations drawn for the pod's current containers."""
         key, restarts = int(state.pod_draw_key[pod]), int(state.pod_restarts[pod])
         if self.draw and (pod, restarts) not in self._drawn:
             drawn_s: dict[str, Any] = {
-                name: getattr(timing, name) + (self.draw(f"kubelet/{name}", key, restarts) - 0.5) * (most_s - least_s)
-                for name, (least_s, most_s) in timing.ranges_s.items()
+                name: getattr(timing, name) + (self.draw(f"kubelet/{name}", key, restarts) - 0.5) * (max_s - min_s)
+                for name, (min_s, max_s) in timing.ranges_s.items()
             }
             self._drawn[pod, restarts] = replace(timing, **drawn_s)
         return self._drawn.get((pod, restarts), timing)
 
     def _usual(self, state: ClusterState, pod: int) -> Timing:
+        """Return the mean durations for the pod's template. The Model takes precedence over the snapshot."""
         index = int(state.pod_template[pod])
         if index not in self._known:
             template = state.templates[index]
-            shown = state.records.take(StartUps).of_owner.get(root_of(state, pod), StartUp())
+            observed = state.records.take(StartUps).of_owner.get(root_of(state, pod), StartUp())
             if self.gives_ready(template):
-                shown = replace(shown, ready_s=None)
+                observed = replace(observed, ready_s=None)
             if self.gives_start(template):
-                shown = replace(shown, pull_s=None, init_s=None)
+                observed = replace(observed, pull_s=None, init_s=None)
             run_s = self._run_s(state, pod)
             pod_timing = self._pod_timing(template)
             if pod_timing.start_s is None and self.start_spread_s:
                 usual_s, half_s = self.parameters.start_s, self.start_spread_s / 2
                 pod_timing = replace(pod_timing, start_s=(usual_s - half_s, usual_s + half_s))
-            self._known[index] = _timing(template, self.parameters, pod_timing, shown, run_s=run_s)
+            self._known[index] = _timing(template, self.parameters, pod_timing, observed, run_s=run_s)
         return self._known[index]
 
     def _run_s(self, state: ClusterState, pod: int) -> float:
-        """How long *pod* runs. Only those of Jobs end by themselves, others run on, whatever their restart policy."""
+        """Return how long *pod* runs before it finishes. Only Job pods finish, whatever the restart policy."""
         owner = int(state.pod_owner[pod])
         if owner == NO_OWNER or state.owners[owner].kind != "Job":
             return math.inf
         return state.records.take(RunTimes).run_s.get(root_of(state, pod), self.parameters.run_s)
 
     def _pod_timing(self, template: PodTemplate) -> PodTiming:
-        """The first PodTiming that is about pods of *template*."""
+        """Return the first entry of the Model that selects pods of *template*, or an empty one."""
         namespace, labels, annotations = template.namespace, template.labels, template.annotations
-        near = (self.pod_timings[place] for place in sorted(self._in_namespace[namespace] + self._in_namespace[""]))
-        return next((timing for timing in near if timing.selects(namespace, labels, annotations)), _UNTIMED)
+        candidates = (
+            self.pod_timings[index] for index in sorted(self._in_namespace[namespace] + self._in_namespace[""])
+        )
+        return next((timing for timing in candidates if timing.selects(namespace, labels, annotations)), _UNTIMED)
 
     def gives_start(self, template: PodTemplate) -> bool:
-        """Whether the Model says how long the containers of *template* take to start."""
+        """Return True if the Model configures the container start time of *template*."""
         return self._pod_timing(template).start_s is not None
 
     def gives_pull(self, template: PodTemplate) -> bool:
-        """Whether the Model says how long the images of *template* take to pull."""
+        """Return True if the Model configures the image pull time of *template*."""
         return self._pod_timing(template).pull_s is not None or bool(self.parameters.image_pull_s)
 
     def gives_ready(self, template: PodTemplate) -> bool:
-        """Whether the Model says how long pods of *template* take until they answer."""
+        """Return True if the Model configures how long pods of *template* take to respond."""
         return self.given_ready_s(template) is not None
 
     def given_ready_s(self, template: PodTemplate) -> float | None:
-        """That time, at its longest; None where the Model does not say it."""
+        """Return the longest configured time that pods of *template* take to respond, or None if unset."""
         ready_s = self._pod_timing(template).ready_s
         if isinstance(ready_s, tuple):
             return ready_s[1]
-        return (self.parameters.ready_s or None) if ready_s is None else ready_s
+        if ready_s is None:
+            return self.parameters.ready_s or None
+        return ready_s
 
     def source_of(self, template: PodTemplate) -> str:
-        """Where the Model has the times of *template* from."""
+        """Return the source that the Model cites for the timings of *template*."""
         return self._pod_timing(template).source
 
     def gives_run(self, template: PodTemplate) -> bool:
-        """Whether the Model says how long pods of *template* run until they end."""
+        """Return True if the Model configures how long pods of *template* run before they finish."""
         return self._pod_timing(template).run_s is not None or self.parameters.run_s != Parameters().run_s
 
 
 def _has_crashed(state: ClusterState, pod: int) -> bool:
-    """Whether the containers of *pod* were restarted, or those of the pod that it replaces ended with their node."""
+    """Return True if the pod's containers have restarted, or if the pod it replaces died with its node."""
     if state.pod_restarts[pod]:
         return True
-    alike = (state.pod_owner[:pod] == state.pod_owner[pod]) & (state.pod_ordinal[:pod] == state.pod_ordinal[pod])
-    before = alike.nonzero()[0]
-    return len(before) > 0 and bool(state.details.pod_rebooted[before[-1]])
+    same_replica = (state.pod_owner[:pod] == state.pod_owner[pod]) & (state.pod_ordinal[:pod] == state.pod_ordinal[pod])
+    predecessors = same_replica.nonzero()[0]
+    return len(predecessors) > 0 and bool(state.details.pod_rebooted[predecessors[-1]])
 
 
 def _timing(
-    template: PodTemplate, parameters: Parameters, pod_timing: PodTiming, shown: StartUp, *, run_s: float
+    template: PodTemplate, parameters: Parameters, pod_timing: PodTiming, observed: StartUp, *, run_s: float
 ) -> Timing:
-    """What *pod_timing* says, and the kubelet's own durations where it is silent; *shown* is what the snapshot shows.
+    """Combine the Model's *pod_timing*, the *observed* startup and the kubelet's defaults into a pod's durations.
 
-    *run_s* is how long such pods run where *pod_timing* does not say it.
+    *run_s* is the run time to use if *pod_timing* sets none.
     """
 
     def probes(name: str) -> tuple[Probe, ...]:
         return tuple(probe for c in template.containers if (probe := getattr(c, name)) is not None)
 
-    shown_s = shown.ready_s or 0.0
+    shown_s = observed.ready_s or 0.0
     run_s = run_s if pod_timing.run_s is None else pod_timing.run_s
     return Timing(
-        pull_s=_mean_s(pod_timing.pull_s, parameters.image_pull_s or shown.pull_s or 0.0),
-        start_s=_mean_s(pod_timing.start_s, parameters.start_s) + (shown.init_s or 0.0),
+        pull_s=_mean_s(pod_timing.pull_s, parameters.image_pull_s or observed.pull_s or 0.0),
+        start_s=_mean_s(pod_timing.start_s, parameters.start_s) + (observed.init_s or 0.0),
         ready_s=_mean_s(pod_timing.ready_s, parameters.ready_s),
         least_ready_s=shown_s if probes("readiness_probe") else max(shown_s, pod_timing.unprobed_ready_s),
         never_restarts=template.restart_policy == "Never",
@@ -242,7 +250,8 @@ def _timing(
     )
 
 
-def _mean_s(stated: Duration | None, otherwise_s: float) -> float:
-    if stated is None:
+def _mean_s(configured: Duration | None, otherwise_s: float) -> float:
+    """Return a configured duration, the midpoint of a configured range, or *otherwise_s* if it is unset."""
+    if configured is None:
         return otherwise_s
-    return sum(stated) / 2 if isinstance(stated, tuple) else stated
+    return sum(configured) / 2 if isinstance(configured, tuple) else configured

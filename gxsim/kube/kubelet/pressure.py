@@ -1,4 +1,4 @@
-"""A pressure condition of the nodes: what their kubelets find, and when it is ``reported`` and tainted."""
+"""Node pressure conditions: when the kubelet sets them, reports them and rejects pods because of them."""
 
 import math
 from collections.abc import Callable
@@ -19,10 +19,7 @@ from gxsim.util.kernels.pressure import CRITICAL_PRIORITY, condition
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pressure:
-    """One kind of pressure: its condition, and the taint that the node lifecycle controller puts for it.
-
-    *reasons* are those of the Events that it ended and that it began.
-    """
+    """A kind of node pressure: its condition, its taint, and the Event reasons for its (end, start)."""
 
     condition: str
     taint: Taint
@@ -42,38 +39,35 @@ MEMORY_PRESSURE = Pressure(
 
 
 class NodePressure:
-    """One kind of pressure on every node.
+    """One kind of pressure on all nodes.
 
-    A kubelet ``says`` that there is pressure from the look that finds a threshold met until the first look a transition
-    period after the last that did; it refuses pods from then on. It is ``reported`` with the next node status,
-    at most a status period later, and the taint follows at once.
+    The kubelet sets the condition at the first check that finds a threshold met, and clears it one transition period
+    after the last such check. It rejects new pods in between. The condition is ``reported`` with the next node status,
+    and the taint follows immediately.
     """
 
     def __init__(self, pressure: Pressure, parameters: Parameters, status_s: NDArray[np.float64], pressures: Pressures):
-        """*status_s* (nodes,) are times at which kubelets compare their node's status with the API's.
-
-        *pressures* is what the state knows of earlier pressure.
-        """
+        """Resume from the state record *pressures*. *status_s* is the offset of each node's status sync."""
         self.pressure, self.parameters, self.status_s = pressure, parameters, status_s
         self.starved, self.says = pressures.starved, pressures.says
         self.reported, self.arrived = pressures.reported, pressures.arrived
         self._starved_s, self._said_s, self._pods = pressures.starved_s, pressures.said_s, pressures.pods
 
     def see(self, node: int, *, starved: bool, now: float) -> None:
-        """Take note of what a look at *node* found."""
+        """Record the result of an eviction check on *node*. *starved* means that a threshold was met."""
         self.starved[node] = starved
         if starved:
             self._starved_s[node] = now
-        says = condition(starved, float(self._starved_s[node]), now, self.parameters.pressure_transition_s)
-        if says != self.says[node]:
-            self.says[node], self._said_s[node] = says, now
+        has_pressure = condition(starved, float(self._starved_s[node]), now, self.parameters.pressure_transition_s)
+        if has_pressure != self.says[node]:
+            self.says[node], self._said_s[node] = has_pressure, now
 
     def starved_after(self, time_s: float | NDArray[np.float64]) -> NDArray[np.bool_]:
-        """(nodes,) True where the last look came after *time_s* and found too little."""
+        """Return a mask of the nodes whose last check was after *time_s* and found a threshold met."""
         return self.starved & (self._starved_s > time_s)
 
     def tell(self, state: ClusterState, now: float, online: NDArray[np.bool_]) -> bool:
-        """Post the statuses that are due, and put or remove the taints; whether anything changed."""
+        """Post the due conditions of the *online* nodes and update their taints. Return True if any changed."""
         changed = False
         for node in self._unreported(online):
             if self._post_s(node) <= now + TOLERANCE_S:
@@ -82,27 +76,30 @@ class NodePressure:
                 changed = True
         return changed
 
-    def refuse(self, state: ClusterState, now: float, turns_away: Callable[[PodTemplate], bool]) -> bool:
-        """Turn away pods that come under pressure, unless they are critical; whether any was."""
+    def refuse(self, state: ClusterState, now: float, should_reject: Callable[[PodTemplate], bool]) -> bool:
+        """Fail new, non-critical pods on nodes under pressure if *should_reject* accepts their template.
+
+        Return True if any rejection was due.
+        """
         for pod in self._pods.news(state.touched):
             node = int(state.pod_node[pod])
             if node == PENDING or pod in self.arrived or not self.says[node]:
                 continue
             template = state.templates[state.pod_template[pod]]
-            arrives = state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING
-            if arrives and template.priority < CRITICAL_PRIORITY and turns_away(template):
+            is_new = state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING
+            if is_new and template.priority < CRITICAL_PRIORITY and should_reject(template):
                 self.arrived[pod] = now + self.parameters.admission_s
-        refused = [pod for pod, time_s in self.arrived.items() if time_s <= now + TOLERANCE_S]
-        for pod in refused:
+        rejected = [pod for pod, time_s in self.arrived.items() if time_s <= now + TOLERANCE_S]
+        for pod in rejected:
             del self.arrived[pod]
             if state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING:
                 message = f"Pod was rejected: The node had condition: [{self.pressure.condition}]."
                 state.emit(Event(now, "Pod", state.pod_key(pod), "Evicted", message))
                 state.finish(pod, PHASE_FAILED)
-        return bool(refused)
+        return bool(rejected)
 
     def due_s(self, online: NDArray[np.bool_]) -> float:
-        """When the next status is posted or the next pod turned away; inf if none is."""
+        """Return when the next condition is posted or the next pod is rejected, or inf."""
         posts_s = (self._post_s(node) for node in self._unreported(online))
         return min([*posts_s, *self.arrived.values()], default=math.inf)
 

@@ -1,9 +1,8 @@
-"""When probes notice: the first to run after an application answers, or the last of enough failures in a row.
+"""Compute when startup, readiness and liveness probes pass or fail (pkg/kubelet/prober/worker.go).
 
-From the kubelet's probe workers (``pkg/kubelet/prober/worker.go``). A worker ticks with its period and leaves ticks out
-until the initial delay is over. That of a startup or liveness probe began with the pod, so where its ticks lie after
-a start of the container is chance. Readiness is probed as soon as the kubelet sees that the container has started, and
-with the period from then on.
+A probe worker ticks once per period and skips ticks until the initial delay has passed. Startup and liveness workers
+start with the pod, so their offset from a container start is random. Readiness is probed as soon as the kubelet sees
+the container start, and once per period after that.
 """
 
 import math
@@ -15,9 +14,9 @@ from gxsim.model.k8s.pod import Probe
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run:
-    """One run of a container: its start, when the kubelet saw it, and from when on the application answers.
+    """One run of a container: when it started, when the kubelet saw that, and when the application began responding.
 
-    *share* of a period passes between the start and the first tick of a worker that began with the pod.
+    ``share`` is the fraction of a period between the start and the first tick of a worker that started with the pod.
     """
 
     started_s: float
@@ -28,28 +27,28 @@ class Run:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """When a probe has failed often enough, and its own grace period; None: the pod's."""
+    """When a probe reaches its failure threshold (inf if never), and its grace period (None for the pod's)."""
 
     time_s: float = math.inf
     grace_s: float | None = None
 
 
 def begun_s(startup: Sequence[Probe], run: Run) -> float:
-    """When the startup probes have passed; the start of the container where there are none."""
+    """Return when all *startup* probes have passed, or the container's start time if there are none."""
     return max((_tick_s(probe, run, _base_s(probe, run), run.answers_s) for probe in startup), default=run.started_s)
 
 
 def passing_s(readiness: Sequence[Probe], startup: Sequence[Probe], run: Run) -> float:
-    """When a container is Ready by its probes; without any that is its start, whether it answers or not."""
-    begun = begun_s(startup, run)
-    first_s = begun if startup else run.seen_s
-    return max((_passes_s(probe, run, first_s, begun) for probe in readiness), default=begun)
+    """Return when the probes make the container Ready. Without probes, that is its start, even if it cannot respond."""
+    started_up_s = begun_s(startup, run)
+    first_s = started_up_s if startup else run.seen_s
+    return max((_passes_s(probe, run, first_s, started_up_s) for probe in readiness), default=started_up_s)
 
 
 def starting(startup: Sequence[Probe], liveness: Sequence[Probe], run: Run) -> Failure:
-    """The first failure of a container that takes longer to answer than its startup, or else liveness probes wait.
+    """Return the first failure of the startup probes, or else the liveness probes, while the application starts.
 
-    A port without a listener refuses at once, so a time-out adds nothing.
+    A port without a listener refuses connections at once, so the probe's timeout adds nothing.
     """
     failures = []
     for probe in startup or liveness:
@@ -62,7 +61,7 @@ def starting(startup: Sequence[Probe], liveness: Sequence[Probe], run: Run) -> F
 
 
 def hanging(liveness: Sequence[Probe], run: Run, silent_s: float) -> Failure:
-    """The first failure of *liveness* probes of an application that is silent since *silent_s*."""
+    """Return the first failure of the *liveness* probes for an application that hangs from *silent_s* on."""
     return _first(
         Failure(time_s=_fails_s(probe, run, _base_s(probe, run), silent_s), grace_s=probe.termination_grace_period_s)
         for probe in liveness
@@ -70,7 +69,7 @@ def hanging(liveness: Sequence[Probe], run: Run, silent_s: float) -> Failure:
 
 
 def unready_s(readiness: Sequence[Probe], startup: Sequence[Probe], run: Run, silent_s: float) -> float:
-    """When *readiness* probes have failed for an application that is silent since *silent_s*; inf without any."""
+    """Return when the *readiness* probes fail for an application that hangs from *silent_s* on, or inf."""
     first_s = begun_s(startup, run) if startup else run.seen_s
     return min(
         (_fails_s(probe, run, _readiness_base_s(probe, run, first_s), silent_s) for probe in readiness),
@@ -82,28 +81,30 @@ def _first(failures: Iterable[Failure]) -> Failure:
     return min(failures, key=lambda failure: failure.time_s, default=Failure())
 
 
-def _passes_s(probe: Probe, run: Run, first_s: float, begun: float) -> float:
-    passes_s = _tick_s(probe, run, _readiness_base_s(probe, run, first_s), max(run.answers_s, begun))
+def _passes_s(probe: Probe, run: Run, first_s: float, started_up_s: float) -> float:
+    """Return when a readiness *probe* reaches its success threshold."""
+    passes_s = _tick_s(probe, run, _readiness_base_s(probe, run, first_s), max(run.answers_s, started_up_s))
     return passes_s + (probe.success_threshold - 1) * probe.period_s
 
 
 def _fails_s(probe: Probe, run: Run, base_s: float, silent_s: float) -> float:
+    """Return when *probe* reaches its failure threshold if it times out from *silent_s* on."""
     first_s = _tick_s(probe, run, base_s, silent_s)
     return first_s + (probe.failure_threshold - 1) * probe.period_s + probe.timeout_s
 
 
 def _base_s(probe: Probe, run: Run) -> float:
-    """A tick of a worker that began with the pod."""
+    """Return the time of the first tick of a worker that started with the pod."""
     return run.started_s + run.share * probe.period_s
 
 
 def _readiness_base_s(probe: Probe, run: Run, first_s: float) -> float:
-    """A tick of a readiness worker; those of containers that ran before the clock began are not known."""
+    """Return the first tick of a readiness worker: *first_s*, or a random offset if the container predates t = 0."""
     return first_s if run.started_s >= 0 else _base_s(probe, run)
 
 
 def _tick_s(probe: Probe, run: Run, base_s: float, time_s: float) -> float:
-    """The first run of *probe* at or after *time_s*, its initial delay and *base_s*; inf where that is."""
+    """Return the first run of *probe* at or after *time_s* and its initial delay, for ticks starting at *base_s*."""
     time_s = max(time_s, run.started_s + probe.initial_delay_s, base_s)
     if not math.isfinite(time_s):
         return time_s

@@ -1,6 +1,7 @@
-"""The WAL that a primary keeps for a standby that is away: it fills the primary's disk, and goes when both are back.
+"""PostgreSQL replication slots: while a standby is down, the primary retains WAL, which can fill its disk.
 
-PostgreSQL manual, 'Replication Slots' and max_slot_wal_keep_size: by default a slot retains an unlimited amount.
+By default a slot retains an unlimited amount ('Replication Slots' and max_slot_wal_keep_size in the PostgreSQL manual).
+The WAL is released as soon as the standby is back; its catch-up time is not simulated.
 """
 
 import math
@@ -16,11 +17,11 @@ from gxsim.kube.kubelet.network_volumes import NetworkVolumes
 from gxsim.kube.state import ClusterState, Event
 from gxsim.model.k8s.names import split_key
 
-MOST_OF_IT = 0.5  # of what a disk has gained since a standby went: with so much, kept WAL is what fills it
+MOST_OF_IT = 0.5  # Retained WAL is blamed for a disk's growth if it makes up at least this fraction.
 
 
 class Filling(NamedTuple):
-    """From *time_s* on, WAL kept for the *standbys*, which are claims, is what fills the disk of *primary*; or none."""
+    """From ``time_s`` on, WAL for the ``standbys`` (PVC keys) dominates the primary's disk growth. Empty if not."""
 
     time_s: float
     primary: Member
@@ -29,30 +30,30 @@ class Filling(NamedTuple):
 
 @dataclass(slots=True)
 class Slot:
-    """The slots of one store: which member is the primary, and what it keeps."""
+    """The replication state of one datastore."""
 
     primary: int = 0
-    primary_away_s: float = math.inf  # since when it does not serve
-    keeps_s: float = math.inf  # since when it keeps WAL
-    dropped: bool = False  # the slot was given up: nothing is kept until all standbys are back
-    used_bytes: float = 0.0  # of the primary's disk when it began to keep WAL
+    primary_away_s: float = math.inf  # When the primary stopped serving.
+    keeps_s: float = math.inf  # When the primary started retaining WAL.
+    dropped: bool = False  # The slot was dropped, so no WAL is retained until all standbys are back.
+    used_bytes: float = 0.0  # The primary's disk usage when it started retaining WAL.
     fillings: tuple[Filling, ...] = ()
 
 
 @dataclass(slots=True)
 class Slots:
-    """Those of all stores by their number; a record of the state."""
+    """State record of the replication state of each datastore, by its index."""
 
     of_store: dict[int, Slot] = field(default_factory=dict)
 
     def fillings(self, time_s: float) -> list[Filling]:
-        """The primaries whose disk kept WAL fills at *time_s*."""
-        until = ([one for one in slot.fillings if one.time_s <= time_s] for slot in self.of_store.values())
-        return [own[-1] for own in until if own and own[-1].standbys]
+        """Return an entry for each primary whose disk growth at *time_s* is mostly retained WAL."""
+        histories = ([entry for entry in slot.fillings if entry.time_s <= time_s] for slot in self.of_store.values())
+        return [history[-1] for history in histories if history and history[-1].standbys]
 
 
 class ReplicationSlots:
-    """Lets primaries keep their WAL while fewer standbys serve than at the start."""
+    """Makes each primary retain WAL while any of its standbys is not serving."""
 
     def __init__(
         self,
@@ -75,9 +76,9 @@ class ReplicationSlots:
             promote(replication, slot, serves, now)
             self._keep(state, replication, slot, serves, now)
             for number, member in enumerate(replication.members):
-                keeps = number == slot.primary and math.isfinite(slot.keeps_s)
+                is_retaining = number == slot.primary and math.isfinite(slot.keeps_s)
                 disks, row = self._disk(member)
-                if serves[number] and not keeps and disks.filled_bytes(_name(member), row, now):
+                if serves[number] and not is_retaining and disks.filled_bytes(_name(member), row, now):
                     disks.empty(_name(member), row, now)
                     state.emit(_event(member, now, "WalReleased", "WAL retained for a standby was removed"))
                     released = True
@@ -85,7 +86,7 @@ class ReplicationSlots:
         return released
 
     def due(self, state: ClusterState, now: float) -> float:
-        """When the next slot is given up, or the next standby is promoted."""
+        """Return when the next slot is dropped or the next standby is promoted."""
         times_s = (
             time_s
             for replication, slot in zip(self.replications, self.slots, strict=True)
@@ -94,14 +95,19 @@ class ReplicationSlots:
         return min((time_s for time_s in times_s if time_s > now + TOLERANCE_S), default=math.inf)
 
     def _note_filling(self, replication: Replication, slot: Slot, serves: Sequence[bool], now: float) -> None:
+        """Record whether retained WAL currently dominates the growth of the primary's disk, and for which standbys."""
         primary = replication.members[slot.primary]
         disks, row = self._disk(primary)
-        kept_bytes, used_bytes = disks.filled_bytes(_name(primary), row, now), disks.used_bytes(row, now)
+        retained_bytes, used_bytes = disks.filled_bytes(_name(primary), row, now), disks.used_bytes(row, now)
         if slot.keeps_s == now:
-            slot.used_bytes = used_bytes - kept_bytes
-        fills = kept_bytes > 0 and kept_bytes >= MOST_OF_IT * (used_bytes - slot.used_bytes)
-        away = (m.claim for m, up in zip(replication.members, serves, strict=True) if not up and m is not primary)
-        filling = Filling(now, primary, tuple(away) if fills else ())
+            slot.used_bytes = used_bytes - retained_bytes
+        fills = retained_bytes > 0 and retained_bytes >= MOST_OF_IT * (used_bytes - slot.used_bytes)
+        down_claims = (
+            member.claim
+            for member, up in zip(replication.members, serves, strict=True)
+            if not up and member is not primary
+        )
+        filling = Filling(now, primary, tuple(down_claims) if fills else ())
         if not slot.fillings or slot.fillings[-1]._replace(time_s=now) != filling:
             slot.fillings += (filling,)
 
@@ -113,6 +119,7 @@ class ReplicationSlots:
         return bool(disks.is_full(now)[row])
 
     def _serves(self, state: ClusterState, member: Member, serving: np.ndarray) -> bool:
+        """Return True if a pod in the mask *serving* uses the member's PVC."""
         if member.node == NETWORK:
             return bool(serving[self.volumes.users(state, self.volumes.rows[member.claim])].any())
         namespace, claim = split_key(member.claim)
@@ -123,7 +130,7 @@ class ReplicationSlots:
     def _keep(
         self, state: ClusterState, replication: Replication, slot: Slot, serves: Sequence[bool], now: float
     ) -> None:
-        """Let the primary keep what it writes while a standby is away; one that does not serve writes nothing."""
+        """Start or stop retaining WAL, and set each member's WAL growth rate. A primary that is down writes nothing."""
         primary = replication.members[slot.primary]
         if all(serves):
             slot.keeps_s, slot.dropped = math.inf, False
@@ -147,12 +154,12 @@ class ReplicationSlots:
 
 
 def disk_of(member: Member, disks: Disks, volumes: NetworkVolumes) -> tuple[Disks, int]:
-    """Where the data of *member* is, among the *disks* of nodes or those of network *volumes*, and its row there."""
+    """Return the disks object and row that hold the data of *member*: a node's disk or a network volume."""
     return (volumes.disks, volumes.rows[member.claim]) if member.node == NETWORK else (disks, member.node)
 
 
 def drops_s(replication: Replication, slot: Slot, disks: Disks, *, row: int, now: float) -> float:
-    """When *slot* has kept WAL on *row* of *disks* for too long, or too much of it; inf while it keeps none."""
+    """Return when *slot* reaches its time or size limit on *row* of *disks*, or inf if it retains no WAL."""
     if math.isinf(slot.keeps_s):
         return math.inf
     missing_bytes = replication.most_bytes - disks.filled_bytes(_name(replication.members[slot.primary]), row, now)
@@ -162,7 +169,7 @@ def drops_s(replication: Replication, slot: Slot, disks: Disks, *, row: int, now
 
 
 def promote(replication: Replication, slot: Slot, serves: Sequence[bool], now: float) -> None:
-    """Make the first standby that serves the primary, once that was away for as long as a failover takes."""
+    """Promote the first serving standby once the primary has been down for the failover time."""
     slot.primary_away_s = math.inf if serves[slot.primary] else min(slot.primary_away_s, now)
     if any(serves) and now >= slot.primary_away_s + replication.failover_s - TOLERANCE_S:
         slot.primary, slot.primary_away_s, slot.keeps_s = serves.index(True), math.inf, math.inf

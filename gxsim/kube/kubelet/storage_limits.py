@@ -1,4 +1,4 @@
-"""Kubelets that evict a pod for what it has written itself, whatever its node's disk has left.
+"""Evict pods that exceed their own ephemeral storage limit, regardless of the free space on the node.
 
 Source: localStorageEviction in pkg/kubelet/eviction/eviction_manager.go.
 """
@@ -21,7 +21,7 @@ STORAGE = "ephemeral-storage"
 
 
 class Limit(NamedTuple):
-    """The most that a pod may write outside volumes, and what the kubelet says of one that has written more."""
+    """A pod's effective ephemeral storage limit, with the kubelet's message and signal for exceeding it."""
 
     most_bytes: float
     message: str
@@ -29,9 +29,9 @@ class Limit(NamedTuple):
 
 
 def limit_of(template: PodTemplate) -> Limit:
-    """The limit that a pod of *template* meets first.
+    """Return the ephemeral storage limit that a pod of *template* reaches first.
 
-    What a pod writes is taken to be in its emptyDir if it has one, of several in the one that may hold most.
+    A pod is assumed to write to its emptyDir, or to the largest one if it has several.
     """
     total = template.limits.get(STORAGE) or math.inf
     message = f"Pod ephemeral local storage usage exceeds the total limit of containers {total}. "
@@ -43,30 +43,30 @@ def limit_of(template: PodTemplate) -> Limit:
 
 
 def _size_bytes(volume: Mapping[str, Any]) -> float:
-    """The sizeLimit of an emptyDir; 0 is none."""
+    """Return the sizeLimit of an emptyDir, or inf if it is unset or 0."""
     return float(whole((volume["emptyDir"] or {}).get("sizeLimit") or 0)) or math.inf
 
 
 class StorageLimits:
-    """The eviction managers of all kubelets, as far as single pods have limits; faults let pods write."""
+    """Enforces per-pod ephemeral storage limits on the pods that a fault makes write."""
 
     def __init__(self, disks: Disks, parameters: Parameters, *, leases: Leases, phases: Phases):
         self.disks, self.parameters, self.leases, self.eviction_s = disks, parameters, leases, phases.eviction_s
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.disks.follow(state, now)
-        over = [pod for pod in self._limited(state) if self._look_s(state, pod, now) <= now + TOLERANCE_S]
-        over = [pod for pod in over if self._exceeds_s(state, pod, now) <= now]
-        for pod in over:
+        over_limit = [pod for pod in self._limited(state) if self._look_s(state, pod, now) <= now + TOLERANCE_S]
+        over_limit = [pod for pod in over_limit if self._exceeds_s(state, pod, now) <= now]
+        for pod in over_limit:
             message = limit_of(state.templates[state.pod_template[pod]]).message
             state.emit(Event(now, "Pod", state.pod_key(pod), "Evicted", message, resource=STORAGE))
             state.finish(pod, PHASE_FAILED)
-        if over:
+        if over_limit:
             self.disks.follow(state, now)
-        return bool(over)
+        return bool(over_limit)
 
     def due(self, state: ClusterState, now: float) -> float:
-        """The first look after *now* that finds a pod over its limit."""
+        """Return the first eviction check after *now* that finds a pod over its limit."""
         after_s = now + 2 * TOLERANCE_S
         exceeds = ((pod, self._exceeds_s(state, pod, now)) for pod in self._limited(state))
         return min(
@@ -75,7 +75,7 @@ class StorageLimits:
         )
 
     def _limited(self, state: ClusterState) -> list[int]:
-        """Pods that write, have a limit, and may be evicted (IsCriticalPod in pkg/kubelet/types/pod_update.go)."""
+        """Return the writing pods that may be evicted (IsCriticalPod in pkg/kubelet/types/pod_update.go)."""
         return [
             pod
             for pod in self.disks.writers()
@@ -90,6 +90,6 @@ class StorageLimits:
         return self.disks.exceeds_s(pod, limit.most_bytes, now)
 
     def _look_s(self, state: ClusterState, pod: int, time_s: float) -> float:
-        """When the kubelet of *pod* looks next."""
+        """Return the first eviction check on the pod's node at or after *time_s*."""
         phase = self.eviction_s if isinstance(self.eviction_s, float) else self.eviction_s[state.pod_node[pod]]
         return float(tick_s(phase, self.parameters.eviction_period_s, time_s))

@@ -1,4 +1,4 @@
-"""When a node's disk took writes, read from a Timeline."""
+"""Read from a Timeline when a node's disk was writable."""
 
 import numpy as np
 
@@ -7,7 +7,7 @@ from gxsim.util.kernels.uptime import ALWAYS, Windows, windows_of
 
 
 def writable(timeline: Timeline, node: str) -> Windows:
-    """When something could be written on the disk of *node*, its local volumes included; always without a record."""
+    """Return the time windows in which the disk and local volumes of *node* were writable."""
     times_s, values = timeline.levels("writable", node)
     if len(times_s) == 0:
         return ALWAYS
