@@ -1,4 +1,4 @@
-"""One create request from document to stored object or refusal, in the order of a default API server."""
+"""Process a create request in the same order as a default API server, from decoding to quota."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -27,7 +27,7 @@ BAD_REQUEST, FORBIDDEN, INVALID = 400, 403, 422
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Refusal:
-    """Why an object was not stored: the HTTP status, the message, and for 422 the single violations."""
+    """An error response: its HTTP status, its message and, for status 422, the individual violations."""
 
     status: int
     message: str
@@ -36,7 +36,7 @@ class Refusal:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Admission:
-    """The object as it would be stored, and the refusal that kept it out, if any."""
+    """The object as it would be stored, and the error if the request was rejected."""
 
     stored: dict[str, Any]
     refusal: Refusal | None = None
@@ -45,35 +45,39 @@ class Admission:
 def admit(
     obj: dict[str, Any], context: AdmissionContext, *, quotas: Sequence[Quota] = (), used: Used | None = None
 ) -> Admission:
-    """Return what becomes of a create request; *quotas* and *used* are those of its namespace.
+    """Simulate a create request for *obj*, given the *quotas* of its namespace and their *used* amounts.
 
-    Decoding comes first, then defaults and the mutating plugins, then validation, then the plugins that only
-    judge: LimitRanger, PodSecurity, ResourceQuota.
+    The order is decoding, defaulting, mutating plugins, validation, and then the validating plugins LimitRanger,
+    PodSecurity and ResourceQuota.
     """
-    unread = undecodable(obj)
-    if unread:
-        return Admission(stored=obj, refusal=_bad_request(unread))
-    item = default(obj, context)
-    forbidden = _unknown_class(item, context)
-    if not forbidden and item.get("kind") == "Pod":
-        stated = obj.get("spec") or {}
-        forbidden = refused_priority(stated, context) or refused_overhead(stated, context)
+    decode_errors = undecodable(obj)
+    if decode_errors:
+        return Admission(stored=obj, refusal=_bad_request(decode_errors))
+    defaulted = default(obj, context)
+    forbidden = _unknown_class(defaulted, context)
+    if not forbidden and defaulted.get("kind") == "Pod":
+        submitted_spec = obj.get("spec") or {}
+        forbidden = refused_priority(submitted_spec, context) or refused_overhead(submitted_spec, context)
     if forbidden:
-        return Admission(stored=item, refusal=_forbidden(item, forbidden))
-    problems = violations(item, context)
+        return Admission(stored=defaulted, refusal=_forbidden(defaulted, forbidden))
+    problems = violations(defaulted, context)
     if problems:
-        return Admission(stored=item, refusal=invalid_refusal(item, problems))
-    ranges = context.limit_ranges_in(namespace_of(item))
-    denied = limit_range.refusal(item, ranges) or _insecure(item, context) or quota.refusal(quotas, used or {}, item)
-    return Admission(stored=item, refusal=_forbidden(item, denied.problem) if denied else None)
+        return Admission(stored=defaulted, refusal=invalid_refusal(defaulted, problems))
+    ranges = context.limit_ranges_in(namespace_of(defaulted))
+    denied = (
+        limit_range.refusal(defaulted, ranges)
+        or _insecure(defaulted, context)
+        or quota.refusal(quotas, used or {}, defaulted)
+    )
+    return Admission(stored=defaulted, refusal=_forbidden(defaulted, denied.problem) if denied else None)
 
 
-def invalid_refusal(item: Mapping[str, Any], problems: Sequence[Violation]) -> Refusal:
-    """Return the 422 that lists these violations."""
-    kind = kind_of(item)
+def invalid_refusal(obj: Mapping[str, Any], problems: Sequence[Violation]) -> Refusal:
+    """Build the HTTP 422 error that lists the violations in *problems*."""
+    kind = kind_of(obj)
     texts = list(dict.fromkeys(f"{violation.path}: {violation.message}" for violation in problems))
     listed = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
-    subject = f'{kind.qualified_name if kind else item.get("kind")} "{name_of(item)}"'
+    subject = f'{kind.qualified_name if kind else obj.get("kind")} "{name_of(obj)}"'
     return Refusal(status=INVALID, message=f"{subject} is invalid: {listed}", violations=tuple(problems))
 
 
@@ -81,29 +85,29 @@ def _bad_request(problems: Sequence[Violation]) -> Refusal:
     return Refusal(status=BAD_REQUEST, message=problems[0].message, violations=tuple(problems))
 
 
-def _forbidden(item: Mapping[str, Any], why: str) -> Refusal:
-    kind = kind_of(item)
-    plural = kind.qualified_plural if kind else str(item.get("kind"))
-    return Refusal(status=FORBIDDEN, message=f'{plural} "{name_of(item)}" is forbidden: {why}')
+def _forbidden(obj: Mapping[str, Any], reason: str) -> Refusal:
+    kind = kind_of(obj)
+    plural = kind.qualified_plural if kind else str(obj.get("kind"))
+    return Refusal(status=FORBIDDEN, message=f'{plural} "{name_of(obj)}" is forbidden: {reason}')
 
 
-def _insecure(item: Mapping[str, Any], context: AdmissionContext) -> Denial | None:
-    """Return why the level that its namespace enforces keeps a Pod out."""
-    standard = standard_of(context.namespaces.get(namespace_of(item), {}))
-    found = standard.violations(item, context.server_minor) if item.get("kind") == "Pod" else ()
-    return standard.denial(found) if found else None
+def _insecure(obj: Mapping[str, Any], context: AdmissionContext) -> Denial | None:
+    """Return a denial if *obj* is a Pod that violates the Pod Security level of its namespace."""
+    standard = standard_of(context.namespaces.get(namespace_of(obj), {}))
+    failed_checks = standard.violations(obj, context.server_minor) if obj.get("kind") == "Pod" else ()
+    return standard.denial(failed_checks) if failed_checks else None
 
 
-def _unknown_class(item: Mapping[str, Any], context: AdmissionContext) -> str | None:
-    """Return what the mutating plugins say of a name that does not exist."""
-    spec = item.get("spec") or {}
-    if item.get("kind") == "PriorityClass":
-        return _second_default(item, context)
-    if item.get("kind") != "Pod":
+def _unknown_class(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
+    """Return the error for a missing ServiceAccount, PriorityClass or RuntimeClass, or for a second default class."""
+    spec = obj.get("spec") or {}
+    if obj.get("kind") == "PriorityClass":
+        return _second_default(obj, context)
+    if obj.get("kind") != "Pod":
         return None
     account = spec.get("serviceAccountName")
     if context.service_accounts is not None and account != "default":
-        key = (namespace_of(item), account)
+        key = (namespace_of(obj), account)
         if key not in context.service_accounts:
             return f'error looking up service account {key[0]}/{account}: serviceaccount "{account}" not found'
     classes = {name_of(priority_class) for priority_class in context.priority_classes} | SYSTEM_PRIORITIES.keys()
@@ -116,10 +120,11 @@ def _unknown_class(item: Mapping[str, Any], context: AdmissionContext) -> str | 
     return None
 
 
-def _second_default(item: Mapping[str, Any], context: AdmissionContext) -> str | None:
+def _second_default(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
+    """Return the error for a PriorityClass that would be a second global default, or None."""
     others = [
-        other for other in context.priority_classes if other.get("globalDefault") and name_of(other) != name_of(item)
+        other for other in context.priority_classes if other.get("globalDefault") and name_of(other) != name_of(obj)
     ]
-    if item.get("globalDefault") and others:
+    if obj.get("globalDefault") and others:
         return f"PriorityClass {name_of(others[0])} is already marked as default. Only one default can exist"
     return None

@@ -1,4 +1,4 @@
-"""What an API server knows of the rest of the cluster when it admits one object."""
+"""The cluster objects and API server flags that admission depends on."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -8,17 +8,17 @@ from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 
 Object = dict[str, Any]
 
-# Created by every API server before anything else; a user cannot define them.
+# Every API server creates these, and users cannot define them.
 SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdmissionContext:
-    """The classes and policies that default or refuse an object.
+    """The classes, policies and flags that default or reject an object.
 
-    The toleration seconds are the API server's ``--default-not-ready-toleration-seconds`` and
-    ``--default-unreachable-toleration-seconds``; ``ip_families`` follow from its ``--service-cluster-ip-range``,
-    ``node_ports`` are its ``--service-node-port-range``. None of these two: any, as gxsim does not know the server.
+    The toleration seconds are the flags ``--default-not-ready-toleration-seconds`` and
+    ``--default-unreachable-toleration-seconds``. ``ip_families`` derives from ``--service-cluster-ip-range``, and
+    ``node_ports`` is ``--service-node-port-range``. If either is None, any value is accepted.
     """
 
     storage_classes: tuple[Object, ...] = ()
@@ -26,37 +26,37 @@ class AdmissionContext:
     runtime_classes: tuple[Object, ...] = ()
     ingress_classes: tuple[Object, ...] = ()
     limit_ranges: tuple[Object, ...] = ()
-    namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # their labels
-    server_minor: int | None = None  # of its version; None: the newest
-    # (namespace, name); None: not known, so none is missed.
+    namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # Labels by namespace.
+    server_minor: int | None = None  # Minor Kubernetes version; None means the newest.
+    # (namespace, name) pairs, or None if unknown, in which case all are assumed to exist.
     service_accounts: frozenset[tuple[str, str]] | None = None
     not_ready_toleration_s: int = 300
     unreachable_toleration_s: int = 300
-    tolerates_extended_resources: bool = False  # the plugin ExtendedResourceToleration is enabled
+    tolerates_extended_resources: bool = False  # True if the ExtendedResourceToleration plugin is enabled.
     ip_families: tuple[str, ...] | None = None
     node_ports: tuple[int, int] | None = None
-    taken_node_ports: frozenset[int] = frozenset()  # of the Services that exist
+    taken_node_ports: frozenset[int] = frozenset()  # Allocated to existing Services.
 
     def limit_ranges_in(self, namespace: str) -> list[Object]:
-        """Return the LimitRanges of a namespace, in the order of their names."""
-        ranges = [item for item in self.limit_ranges if namespace_of(item) == namespace]
+        """Return the LimitRanges in *namespace*, sorted by name."""
+        ranges = [obj for obj in self.limit_ranges if namespace_of(obj) == namespace]
         return sorted(ranges, key=name_of)
 
     def priority_class(self, name: str) -> Object | None:
-        """Return the PriorityClass with this name; without a name the global default, of several the lowest."""
+        """Return the PriorityClass *name*, or the lowest global default if *name* is empty. Return None if missing."""
         if name:
             if name in SYSTEM_PRIORITIES:
                 return {"metadata": {"name": name}, "value": SYSTEM_PRIORITIES[name]}
             return _named(self.priority_classes, name)
-        defaults = [item for item in self.priority_classes if item.get("globalDefault")]
-        return min(defaults, key=lambda item: int(item.get("value", 0)), default=None)
+        defaults = [obj for obj in self.priority_classes if obj.get("globalDefault")]
+        return min(defaults, key=lambda obj: int(obj.get("value", 0)), default=None)
 
     def runtime_class(self, name: str) -> Object | None:
-        """Return the RuntimeClass with this name."""
+        """Return the RuntimeClass *name*, or None."""
         return _named(self.runtime_classes, name)
 
     def default_storage_class(self) -> str | None:
-        """Return the name of the default StorageClass; of several the newest, then the first by name."""
+        """Return the name of the default StorageClass, or None. The newest wins, then the first by name."""
         return _default_class(self.storage_classes, "storageclass.kubernetes.io/is-default-class")
 
     def default_ingress_class(self) -> str | None:
@@ -65,10 +65,10 @@ class AdmissionContext:
 
 
 def context_of(objects: Iterable[Object]) -> AdmissionContext:
-    """Return the context a set of objects makes, with the API server's default settings."""
+    """Build a context from the cluster's *objects*, with default API server flags."""
     by_kind: dict[str, list[Object]] = {}
-    for item in objects:
-        by_kind.setdefault(str(item.get("kind")), []).append(item)
+    for obj in objects:
+        by_kind.setdefault(str(obj.get("kind")), []).append(obj)
     return AdmissionContext(
         storage_classes=tuple(by_kind.get("StorageClass", ())),
         priority_classes=tuple(by_kind.get("PriorityClass", ())),
@@ -79,34 +79,36 @@ def context_of(objects: Iterable[Object]) -> AdmissionContext:
 
 
 def missing_priority_class(name: str, known: Collection[str]) -> str | None:
-    """Why a server refuses pods of the PriorityClass *name*; None where it exists, or may exist.
+    """Return the admission error if the PriorityClass *name* certainly does not exist, otherwise None.
 
-    *known* are the names of an input. Every server has the system classes, so an input with them has all classes.
+    *known* holds the class names in the input. Every cluster has the system classes, so the list is considered complete
+    only if it includes them.
     """
     if not name or name in known or not SYSTEM_PRIORITIES.keys() <= set(known):
         return None
     return f"no PriorityClass with name {name} was found"  # plugin/pkg/admission/priority/admission.go, admitPod
 
 
-def name_of(item: Mapping[str, Any]) -> str:
-    """Return the object's name; empty where it has none yet."""
-    return str((item.get("metadata") or {}).get("name") or "")
+def name_of(obj: Mapping[str, Any]) -> str:
+    """Return the object's name, or an empty string if it has none."""
+    return str((obj.get("metadata") or {}).get("name") or "")
 
 
-def namespace_of(item: Mapping[str, Any]) -> str:
-    """Return the object's namespace, ``default`` where it names none."""
-    return str((item.get("metadata") or {}).get("namespace") or DEFAULT_NAMESPACE)
+def namespace_of(obj: Mapping[str, Any]) -> str:
+    """Return the object's namespace, or ``default`` if it has none."""
+    return str((obj.get("metadata") or {}).get("namespace") or DEFAULT_NAMESPACE)
 
 
-def _named(items: Iterable[Object], name: str) -> Object | None:
-    return next((item for item in items if name_of(item) == name), None)
+def _named(objects: Iterable[Object], name: str) -> Object | None:
+    return next((obj for obj in objects if name_of(obj) == name), None)
 
 
-def _default_class(items: Iterable[Object], annotation: str) -> str | None:
+def _default_class(objects: Iterable[Object], annotation: str) -> str | None:
+    """Return the name of the class that *annotation* marks as the default, or None."""
     marked = [
-        item for item in items if ((item.get("metadata") or {}).get("annotations") or {}).get(annotation) == "true"
+        obj for obj in objects if ((obj.get("metadata") or {}).get("annotations") or {}).get(annotation) == "true"
     ]
-    # Two stable sorts: the newest first, equals by name.
+    # Two stable sorts: newest first, with ties by name.
     marked.sort(key=name_of)
-    marked.sort(key=lambda item: str(item["metadata"].get("creationTimestamp") or ""), reverse=True)
+    marked.sort(key=lambda obj: str(obj["metadata"].get("creationTimestamp") or ""), reverse=True)
     return name_of(marked[0]) if marked else None

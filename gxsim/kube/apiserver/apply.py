@@ -1,4 +1,4 @@
-"""What becomes of an object that exists when a manifest is applied to it, and what a server refuses of the change."""
+"""Apply a manifest to a live object, and validate the resulting update."""
 
 from dataclasses import replace
 from typing import Any
@@ -14,17 +14,16 @@ from gxsim.kube.apiserver.validation.updates import update_violations
 
 Object = dict[str, Any]
 
-# Their controllers compare revisions byte by byte, so that 128Mi and 134217728 differ (EqualRevision in kubernetes
-# pkg/controller/history/controller_history.go, Match in pkg/controller/daemon/update.go); Deployments compare amounts.
+# These controllers compare revisions byte by byte, so 128Mi differs from 134217728 (EqualRevision in kubernetes
+# pkg/controller/history/controller_history.go, Match in pkg/controller/daemon/update.go). Deployments compare amounts.
 BY_SPELLING = ("DaemonSet", "StatefulSet")
 
 
 def applied(live: Object, manifest: Object) -> Object:
-    """The object *live*, of a kind that the schema has, once *manifest* is applied to it.
+    """Return the object that results from applying *manifest* to *live*, whose kind must be in the schema.
 
-    Fields that say the same in other words stay as they are: they are no change, and start no rollout. No manifest
-    changes a status, but that of a Node: its amounts are what a user may want to try. A credential that is redacted
-    in *live* counts as unchanged.
+    Semantically equal fields keep their live form, so they start no rollout. The status never changes except on a Node,
+    where users may want to try other capacities. A credential that is redacted in *live* counts as unchanged.
     """
     kind, before = live["kind"], default_fields(live)
     changed = merged(before, manifest)
@@ -40,19 +39,20 @@ def applied(live: Object, manifest: Object) -> Object:
 
 
 def refused_changes(live: Object, changed: Object) -> list[Violation]:
-    """What a server refuses of *changed*, made of *live* by ``applied``, without dumps of whole objects."""
+    """Return the violations of updating *live* to *changed*, with messages that omit object dumps."""
     violations = update_violations(default_fields(live), default_fields(changed))
     return [replace(violation, message=violation.detail or violation.message) for violation in violations]
 
 
 def _restated(before: Object, after: Object, struct: str, *, spelled: bool) -> Object:
-    """*after* in the words of *before* where both say the same."""
+    """Return *after*, keeping the form from *before* for every field that is semantically unchanged."""
     old, new = (significant(value, struct, spelled=spelled) for value in (before, after))
     result: Object = {}
     for name in {**before, **after}:
         part = structs()[struct].get(name, "")
         if old.get(name) == new.get(name):
-            result |= {name: before[name]} if name in before else {}
+            if name in before:
+                result[name] = before[name]
         elif name == "spec" and name in before and name in after and part in structs():
             result[name] = _restated(before[name], after[name], part, spelled=spelled)
         elif name in after:

@@ -1,4 +1,4 @@
-"""The syntax of a CronJob's schedule and time zone, judged and read as ``robfig/cron`` does."""
+"""Parse and validate a CronJob's schedule and time zone, as ``robfig/cron`` does."""
 
 import re
 import zoneinfo
@@ -8,7 +8,7 @@ from gxsim.util.units import duration_s
 
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _DAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
-# (lowest, highest, names, number of the first name)
+# (minimum, maximum, value names, number of the first name)
 _FIELDS: tuple[tuple[int, int, tuple[str, ...], int], ...] = (
     (0, 59, (), 0),
     (0, 23, (), 0),
@@ -29,20 +29,20 @@ _DESCRIPTORS = {
 
 
 class Field(NamedTuple):
-    """The numbers a field of a cron line allows; *star* if it was left open (``*``, ``?`` or ``*/1``)."""
+    """The values that a cron field allows. ``star`` is True for ``*``, ``?`` and ``*/1``."""
 
     numbers: frozenset[int]
     star: bool
 
 
 def schedule_fields(schedule: str) -> tuple[Field, ...]:
-    """Minute, hour, day of month, month and day of week (0 is Sunday) of a schedule without a problem."""
+    """Parse a valid *schedule* into minute, hour, day of month, month and day of week (0 is Sunday)."""
     line = _DESCRIPTORS.get(schedule, schedule)
     return tuple(_field(text, bounds) for text, bounds in zip(line.split(), _FIELDS, strict=True))
 
 
 def starts_per_day(schedule: str) -> float:
-    """How often a schedule comes round, on the average of many years; never, if it has a problem."""
+    """Return the long-run average number of starts per day, or 0 for an invalid schedule."""
     if schedule_problem(schedule):
         return 0.0
     if schedule.startswith(EVERY):
@@ -70,14 +70,14 @@ def _field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> Field:
 
 
 def _ends(span: str, bounds: tuple[int, int, tuple[str, ...], int]) -> tuple[int, int]:
-    """The numbers of ``5``, ``1-5`` or ``mon-fri``."""
+    """Return the first and last value of a range such as ``5``, ``1-5`` or ``mon-fri``."""
     _, _, names, first = bounds
     ends = [names.index(e.lower()) + first if e.lower() in names else int(e) for e in span.split("-")]
     return ends[0], ends[-1]
 
 
 def schedule_problem(schedule: str) -> str | None:
-    """Return why *schedule* is no five-field cron line or descriptor; ``None`` if it is one."""
+    """Return the parser's error for *schedule*, or None if it is a valid cron expression or descriptor."""
     if schedule.startswith(EVERY):
         return _duration_problem(schedule)
     if schedule.startswith("@"):
@@ -103,7 +103,7 @@ def _duration_problem(schedule: str) -> str | None:
 
 
 def time_zone_problem(name: str) -> str | None:
-    """Return why *name* is no time zone; ``None`` if it is one, or if this computer knows none at all."""
+    """Return the error for the time zone *name*, or None if it is valid or no zone database is installed."""
     if not name:
         return "timeZone must be nil or non-empty string"
     if name.casefold() == "local":
@@ -113,6 +113,7 @@ def time_zone_problem(name: str) -> str | None:
 
 
 def _range_problem(part: str, bounds: tuple[int, int, tuple[str, ...], int]) -> str | None:
+    """Return the parser's error for one comma-separated *part* of a cron field, or None."""
     lowest, highest, names, first = bounds
     span, *steps = part.split("/")
     ends = span.split("-")

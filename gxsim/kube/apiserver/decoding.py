@@ -1,4 +1,4 @@
-"""Reading a document into its kind: unknown fields, wrong types, unreadable quantities (HTTP 400)."""
+"""Check a document against its kind's schema for unknown fields, wrong types and bad quantities (HTTP 400)."""
 
 import base64
 import binascii
@@ -15,19 +15,20 @@ from gxsim.kube.apiserver.schema import structs
 from gxsim.util.units import read_quantity
 
 _QUANTITY_TEXT = r"quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
-# What the API server takes for a number with some suffix, before it looks the suffix up.
+# What the API server parses as a number and a suffix before it looks up the suffix.
 _QUANTITY_SHAPE = r"[+-]?(\d+\.?\d*|\.\d+)[eEinumkKMGTP]*[-+]?\d*"
 _GO_TYPES = {"intOrString": "intstr.IntOrString", "time": "v1.Time", "base64": "[]uint8"}
-_PLAIN_TYPES = {"string": str, "time": str, "intOrString": str, "bool": bool}  # of which every value is right
+# Types for which every value of the Python type is valid.
+_PLAIN_TYPES = {"string": str, "time": str, "intOrString": str, "bool": bool}
 _BOUNDS = {"int32": 2**31, "int64": 2**63}
 
 
 def undecodable(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[Violation]:
-    """Return why an API server cannot read this document into the kind it claims; empty if it can.
+    """Return the errors that keep an API server from strictly decoding *obj*, or an empty list.
 
-    *repeated* are the fields the text gives twice (``read_json``), as a dict no longer shows them. Kinds gxsim does
-    not know are not judged. As in the real decoder, the first wrong type hides everything after it, and unknown and
-    repeated fields are reported together, only if all else could be read.
+    *repeated* lists the duplicate fields found by ``read_json``, which a dict cannot show. Unknown kinds are not
+    checked. As in the real decoder, the first type error hides all others, and unknown and duplicate fields are
+    reported together only if there is no type error.
     """
     kind = kind_of(obj)
     if kind is None:
@@ -51,10 +52,10 @@ def undecodable(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[Vi
 
 
 def readable(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[Violation]]:
-    """Return *obj* as an API server reads it with ``fieldValidation: Warn``, and the unknown fields that it drops.
+    """Decode *obj* as with ``fieldValidation: Warn``, and return it with the unknown fields that were dropped.
 
-    Whole numbers that are written as ``2.0`` become integers, as in the JSON that kubectl sends. The result may share
-    parts with *obj*.
+    Whole numbers written as ``2.0`` become integers, as in the JSON that kubectl sends. The result may share parts with
+    *obj*.
     """
     kind = kind_of(obj)
     if kind is None or _is_plainly_right(obj, kind.name):
@@ -64,7 +65,7 @@ def readable(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[Violation]]:
 
 
 def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
-    """*value* without the fields that its *kind* does not have; *dropped* receives those."""
+    """Return *value* without the fields that the schema type *kind* lacks, appending each to *dropped*."""
     if isinstance(value, list) and kind.startswith("["):
         return [_known(inner, kind[1:-1], f"{path}[{index}]", dropped) for index, inner in enumerate(value)]
     if isinstance(value, dict) and kind.startswith("{"):
@@ -73,8 +74,8 @@ def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
         result = {}
         for key, inner in value.items():
             if key not in fields:
-                near = difflib.get_close_matches(str(key), fields, n=1)
-                hint = f"did you mean '{near[0]}'?" if near else ""
+                suggestions = difflib.get_close_matches(str(key), fields, n=1)
+                hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
                 dropped.append(Violation(_join(path, str(key)), "unknown field", "", hint))
             elif isinstance(inner, (dict, list, float)):
                 result[key] = _known(inner, fields[key], _join(path, key), dropped)
@@ -87,12 +88,14 @@ def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
 
 
 def with_zero_values(value: Any, kind: str) -> Any:
-    """Return *value* of the type *kind* with the zero of their type for null in lists and maps, and no null fields.
+    """Replace nulls in lists and maps with their type's zero value, and drop null fields. *kind* is the schema type.
 
-    That is how Go's encoding/json reads them: ``ingress: [null]`` is ``ingress: [{}]``.
+    Go's encoding/json does the same, so ``ingress: [null]`` means ``ingress: [{}]``.
     """
     if value is None:
-        return {} if kind in structs() else "" if kind == "string" else None
+        if kind in structs():
+            return {}
+        return "" if kind == "string" else None
     if isinstance(value, list) and kind.startswith("["):
         return [with_zero_values(inner, kind[1:-1]) for inner in value]
     if isinstance(value, dict) and kind.startswith("{"):
@@ -103,22 +106,22 @@ def with_zero_values(value: Any, kind: str) -> Any:
     return value
 
 
-def _refused(message: str, path: str, instead: tuple[str, ...]) -> Violation:
-    return Violation(path, message, UNDECODABLE, f"expected {' or '.join(instead)}")
+def _refused(message: str, path: str, expected: tuple[str, ...]) -> Violation:
+    return Violation(path, message, UNDECODABLE, f"expected {' or '.join(expected)}")
 
 
 def _is_plainly_right(value: Any, kind: str) -> bool:
-    """Whether *value* surely has no problem as one of *kind*, as most have not: no path is written to find that out."""
+    """Return True if *value* is certainly valid for the type *kind*. This fast path builds no field paths."""
     if kind == "any":
         return True
     if isinstance(value, dict):
         fields = structs().get(kind, {})
-        of_any_key = kind[1:-1] if kind.startswith("{") else ""
+        map_value_type = kind[1:-1] if kind.startswith("{") else ""
         for key, inner in value.items():
-            part = fields.get(key, of_any_key)
+            part = fields.get(key, map_value_type)
             if _PLAIN_TYPES.get(part) is not type(inner) and not _is_plainly_right(inner, part):
                 return False
-        return bool(fields or of_any_key)
+        return bool(fields or map_value_type)
     if isinstance(value, list):
         return kind.startswith("[") and all(_is_plainly_right(inner, kind[1:-1]) for inner in value)
     if kind == "quantity":
@@ -129,46 +132,46 @@ def _is_plainly_right(value: Any, kind: str) -> bool:
 
 
 def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: str) -> Iterator[Violation]:
-    """Yield the problems of one struct; *path* has indexes, *plain* has none (Go's two ways to name a field)."""
+    """Yield the decoding errors in one struct. *path* includes list indices and *plain* does not, as in Go."""
     fields = structs()[struct]
     for key, inner in value.items():
-        here, bare = _join(path, str(key)), _join(plain, str(key))
+        field_path, bare = _join(path, str(key)), _join(plain, str(key))
         if key not in fields:
-            near = difflib.get_close_matches(str(key), fields, n=1)
-            hint = f"did you mean '{near[0]}'?" if near else ""
-            yield Violation(here, f'unknown field "{here}"', "", hint)
+            suggestions = difflib.get_close_matches(str(key), fields, n=1)
+            hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
+            yield Violation(field_path, f'unknown field "{field_path}"', "", hint)
         elif inner is not None:
-            yield from _value_problems(inner, fields[key], here, f"{struct}.{bare}")
+            yield from _value_problems(inner, fields[key], field_path, f"{struct}.{bare}")
 
 
-def _value_problems(value: Any, kind: str, path: str, place: str) -> Iterator[Violation]:
-    """Yield the problems of one value; *place* is ``Struct.path`` for the message."""
+def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[Violation]:
+    """Yield the decoding errors in *value*. *go_field* is the ``Struct.path`` used in messages."""
     if kind == "any":
         return
     if kind.startswith("["):
         if not isinstance(value, list):
-            yield _mismatch(value, kind, path, place)
+            yield _mismatch(value, kind, path, go_field)
             return
         for index, inner in enumerate(value):
             if inner is not None:
-                yield from _value_problems(inner, kind[1:-1], f"{path}[{index}]", place)
+                yield from _value_problems(inner, kind[1:-1], f"{path}[{index}]", go_field)
     elif kind.startswith("{"):
         if not isinstance(value, dict):
-            yield _mismatch(value, kind, path, place)
+            yield _mismatch(value, kind, path, go_field)
             return
         for key, inner in value.items():
             if inner is not None:
-                yield from _value_problems(inner, kind[1:-1], f"{path}[{key}]", place)
+                yield from _value_problems(inner, kind[1:-1], f"{path}[{key}]", go_field)
     elif kind in structs():
         if not isinstance(value, dict):
-            yield _mismatch(value, kind, path, place)
+            yield _mismatch(value, kind, path, go_field)
             return
-        yield from _struct_problems(value, kind, path, place.partition(".")[2])
+        yield from _struct_problems(value, kind, path, go_field.partition(".")[2])
     else:
-        yield from _scalar_problems(value, kind, path, place)
+        yield from _scalar_problems(value, kind, path, go_field)
 
 
-def _scalar_problems(value: Any, kind: str, path: str, place: str) -> Iterator[Violation]:
+def _scalar_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[Violation]:
     number = isinstance(value, int) and not isinstance(value, bool)
     if kind == "quantity":
         problem = quantity_problem(value)
@@ -176,24 +179,24 @@ def _scalar_problems(value: Any, kind: str, path: str, place: str) -> Iterator[V
             yield Violation(path, problem, UNDECODABLE)
     elif kind == "base64":
         if not isinstance(value, str):
-            yield _mismatch(value, kind, path, place)
+            yield _mismatch(value, kind, path, go_field)
         elif not _is_base64(value):
             yield Violation(path, f"illegal base64 data at input byte {_first_illegal(value)}", UNDECODABLE)
     elif kind in _BOUNDS:
         if not number or not -_BOUNDS[kind] <= value < _BOUNDS[kind]:
-            yield _mismatch(value, kind, path, place)
+            yield _mismatch(value, kind, path, go_field)
     elif (
         (kind == "bool" and not isinstance(value, bool))
         or (kind == "intOrString" and not (number or isinstance(value, str)))
         or (kind == "string" and not isinstance(value, str))
-        # A YAML reader may have made a date of it already.
+        # A YAML parser may already have converted it to a date.
         or (kind == "time" and not isinstance(value, str | date))
     ):
-        yield _mismatch(value, kind, path, place)
+        yield _mismatch(value, kind, path, go_field)
 
 
 def quantity_problem(value: Any) -> str | None:
-    """Return why a value is no quantity, in the API server's words; ``None`` if it is one."""
+    """Return the API server's error for an invalid quantity, or None if *value* is valid."""
     try:
         read_quantity(value.strip() if isinstance(value, str) else value)
     except ValueError:
@@ -211,40 +214,41 @@ def _is_base64(text: str) -> bool:
 
 
 def _first_illegal(text: str) -> int:
-    """Return where Go's decoder stops: at the first foreign character, else where the last full group ends."""
+    """Return the offset of Go's base64 error: the first illegal character, else the end of the last full group."""
     foreign = re.search(r"[^A-Za-z0-9+/=\r\n]", text)
     return foreign.start() if foreign else len(text) - len(text) % 4
 
 
 def read_json(text: str) -> tuple[Any, list[str]]:
-    """Return the value of a JSON text, and the paths of fields it gives more than once.
+    """Parse JSON *text*, and return its value and the paths of its duplicate fields.
 
-    Raises ``ValueError`` where it is not JSON.
+    Raise ValueError if the text is not JSON.
     """
     repeated: list[str] = []
     return _plain(json.loads(text, object_pairs_hook=_Pairs), "", repeated), repeated
 
 
 class _Pairs(list[tuple[str, Any]]):
-    """The fields of one JSON object as they stand in the text."""
+    """The (key, value) pairs of a JSON object, including duplicates."""
 
 
 def _plain(value: Any, path: str, repeated: list[str]) -> Any:
+    """Convert parsed pairs to dicts, appending the paths of duplicate keys to *repeated*."""
     if isinstance(value, _Pairs):
         fields: dict[str, Any] = {}
         for key, inner in value:
-            place = _join(path, key)
+            field_path = _join(path, key)
             if key in fields:
-                repeated.append(place)
-            fields[key] = _plain(inner, place, repeated)
+                repeated.append(field_path)
+            fields[key] = _plain(inner, field_path, repeated)
         return fields
     if isinstance(value, list):
         return [_plain(inner, f"{path}[{index}]", repeated) for index, inner in enumerate(value)]
     return value
 
 
-def _mismatch(value: Any, kind: str, path: str, place: str) -> Violation:
-    message = f"json: cannot unmarshal {_json_kind(value)} into Go struct field {place} of type {_go_type(kind)}"
+def _mismatch(value: Any, kind: str, path: str, go_field: str) -> Violation:
+    message = f"json: cannot unmarshal {_json_kind(value)} into Go struct field {go_field} of type {_go_type(kind)}"
     return Violation(path, message, UNDECODABLE)
 
 

@@ -1,14 +1,14 @@
-"""The values that an API server fills in for missing fields, by struct, as in ``pkg/apis/*/v1/defaults.go``.
+"""Constant field defaults by API struct, as in ``pkg/apis/*/v1/defaults.go``.
 
-Each stands here only. What depends on other fields is in ``pod_defaults`` and ``kind_defaults``.
+Defaults that depend on other fields are in ``pod_defaults`` and ``kind_defaults``.
 """
 
 from typing import Any
 
 from gxsim.kube.apiserver.schema import pointers
 
-DEFAULT_NAMESPACE = "default"  # of a request that names none
-DEFAULT_PROTOCOL = "TCP"  # of a port that names none
+DEFAULT_NAMESPACE = "default"
+DEFAULT_PROTOCOL = "TCP"
 _FILE_MODE = 0o644
 
 DEFAULTS: dict[str, dict[str, Any]] = {
@@ -83,9 +83,9 @@ DEFAULTS: dict[str, dict[str, Any]] = {
 
 
 def fill_defaults(target: dict[str, Any], struct: str) -> None:
-    """Set the fields that *target*, a *struct* of the API, lacks to their defaults.
+    """Set the missing fields of *target*, an instance of the API *struct*, to their defaults.
 
-    The zero value of a field, "" or 0, is the same as its absence, unless its Go type is a pointer.
+    A zero value such as "" or 0 counts as missing unless the field's Go type is a pointer.
     """
     for field, value in DEFAULTS[struct].items():
         present = target.get(field)

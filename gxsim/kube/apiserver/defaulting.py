@@ -1,4 +1,4 @@
-"""The object an API server would store: defaults filled in, admission plugins applied, quantities canonical."""
+"""Complete an object as the API server would store it, with defaults, mutations and canonical quantities."""
 
 from typing import Any
 
@@ -9,11 +9,10 @@ from gxsim.kube.apiserver.kind_defaults import KIND_DEFAULTS
 from gxsim.kube.apiserver.kinds import kind_of
 from gxsim.kube.apiserver.mutation import mutate
 
-# Maps whose values are strings: a null there is the empty string, elsewhere it means "not given".
-# Maps in which null is a value: the zero of its type, as encoding/json leaves it.
+# Maps in which null means the zero value, as in encoding/json. Elsewhere it means that the field is absent.
 _NULLS = dict.fromkeys(("annotations", "data", "labels", "matchLabels", "nodeSelector", "parameters"), "")
 _NULLS |= dict.fromkeys(("requests", "limits", "hard"), "0")
-# Kinds in which an empty item of a list has a meaning, or is judged.
+# Kinds in which an empty list item is meaningful or is validated.
 _WITH_ZERO_ITEMS = frozenset({"ClusterRole", "ClusterRoleBinding", "NetworkPolicy", "Role", "RoleBinding"})
 _WITHOUT_SPEC = frozenset(
     {
@@ -32,37 +31,37 @@ _WITHOUT_SPEC = frozenset(
 
 
 def default(obj: dict[str, Any], context: AdmissionContext) -> dict[str, Any]:
-    """Return *obj* as the API server completes it on creation; kinds gxsim does not know come back as they are.
+    """Return a copy of *obj* with its defaults and admission mutations. Unknown kinds get neither.
 
-    Nothing is judged here. A class that does not exist stays unresolved, an invalid value stays as it is;
-    ``ValueError`` only where a quantity cannot be read at all.
+    Nothing is validated: missing classes stay unresolved and invalid values are kept. Raise ValueError only if a
+    quantity cannot be parsed.
     """
-    item = default_fields(obj)
-    if kind_of(item) is not None:
-        mutate(item, context)
-    return item
+    defaulted = default_fields(obj)
+    if kind_of(defaulted) is not None:
+        mutate(defaulted, context)
+    return defaulted
 
 
 def default_fields(obj: dict[str, Any]) -> dict[str, Any]:
-    """Return *obj* with the defaults of its kind, without what admission plugins add when it is created."""
-    item: dict[str, Any] = without_nulls(obj)
-    kind = kind_of(item)
+    """Return a copy of *obj* with the defaults of its kind but without admission mutations."""
+    defaulted: dict[str, Any] = without_nulls(obj)
+    kind = kind_of(defaulted)
     if kind is None:
-        return item
+        return defaulted
     if kind.name in _WITH_ZERO_ITEMS:
-        item = with_zero_values(item, kind.name)
-    metadata = item.setdefault("metadata", {})
+        defaulted = with_zero_values(defaulted, kind.name)
+    metadata = defaulted.setdefault("metadata", {})
     if kind.namespaced and not metadata.get("namespace"):
         metadata["namespace"] = DEFAULT_NAMESPACE
     if kind.name not in _WITHOUT_SPEC:
-        item.setdefault("spec", {})
+        defaulted.setdefault("spec", {})
     if kind.name in KIND_DEFAULTS:
-        KIND_DEFAULTS[kind.name](item)
-    return item
+        KIND_DEFAULTS[kind.name](defaulted)
+    return defaulted
 
 
 def without_nulls(value: Any, *, null: str | None = None) -> Any:
-    """Return a deep copy of plain data without the fields that are null."""
+    """Return a deep copy of *value* without null fields. If *null* is given, it replaces top-level nulls."""
     if isinstance(value, dict):
         result = {}
         for key, inner in value.items():

@@ -1,4 +1,4 @@
-"""When two objects are the same to an API server, however they are written."""
+"""Semantic equality of API objects, regardless of how they are written."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -8,11 +8,11 @@ from gxsim.util.units import read_quantity
 
 
 def significant(value: Any, kind: str, *, spelled: bool = False) -> Any:
-    """*value*, of a *kind* of the schema, without the fields that a server does not keep.
+    """Normalize *value*, of the schema type *kind*, so that semantically equal objects compare equal.
 
-    Those are empty lists and maps, and zero values where Go has no pointer (``omitempty``). Quantities are their
-    amounts, as for apiequality.Semantic in k8s.io/apimachinery/pkg/api/equality; with *spelled* they are the texts that
-    a server writes, as where controllers compare revisions byte by byte.
+    Empty lists and maps are dropped, as are zero values of non-pointer fields (``omitempty``). Quantities become
+    numbers, as with apiequality.Semantic in k8s.io/apimachinery/pkg/api/equality. With *spelled* they become canonical
+    strings instead, for controllers that compare revisions byte by byte.
     """
     if value is None or kind == "any":
         return value

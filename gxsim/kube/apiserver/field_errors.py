@@ -1,4 +1,4 @@
-"""One thing an API server finds wrong with an object, worded as it words it (``field.Error``)."""
+"""Validation errors in the API server's wording (``field.Error``)."""
 
 import json
 from collections.abc import Iterable, Iterator
@@ -12,15 +12,16 @@ FORBIDDEN = "FieldValueForbidden"
 NOT_FOUND = "FieldValueNotFound"
 NOT_SUPPORTED = "FieldValueNotSupported"
 TOO_LONG = "FieldValueTooLong"
-# A document that cannot be read into its kind at all: HTTP 400, not 422.
+# The document cannot be decoded at all, which is HTTP 400 rather than 422.
 UNDECODABLE = "BadRequest"
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """Where, what and of which sort; *hint* is gxsim's own addition, such as the nearest field name.
+    """A validation error at the field ``path``.
 
-    *detail* is the *message* without the whole object or list that it shows; empty where it shows none.
+    ``hint`` is gxsim's own addition, such as the closest field name. If ``message`` includes a dump of an object or
+    list, ``detail`` is the message without it.
     """
 
     path: str
@@ -38,57 +39,57 @@ Violations = Iterator[Violation]
 
 
 def invalid(path: str, value: Any, detail: str) -> Violation:
-    """Return that a value breaks a rule."""
+    """Build an "Invalid value" error."""
     message = _worded(f"Invalid value: {shown(value)}", detail)
     return Violation(path, message, INVALID, detail=detail if isinstance(value, dict | list) else "")
 
 
 def required(path: str, detail: str = "") -> Violation:
-    """Return that a value is missing."""
+    """Build a "Required value" error."""
     return Violation(path, _worded("Required value", detail), REQUIRED)
 
 
 def forbidden(path: str, detail: str) -> Violation:
-    """Return that a field may not be set here."""
+    """Build a "Forbidden" error."""
     return Violation(path, _worded("Forbidden", detail), FORBIDDEN)
 
 
 def duplicate(path: str, value: Any) -> Violation:
-    """Return that a value occurs twice."""
+    """Build a "Duplicate value" error."""
     return Violation(path, f"Duplicate value: {shown(value)}", DUPLICATE)
 
 
 def not_found(path: str, value: Any, detail: str = "") -> Violation:
-    """Return that a name refers to nothing."""
+    """Build a "Not found" error."""
     return Violation(path, _worded(f"Not found: {shown(value)}", detail), NOT_FOUND)
 
 
 def not_supported(path: str, value: Any, supported: Iterable[str]) -> Violation:
-    """Return that a value is none of those known."""
+    """Build an "Unsupported value" error that lists the *supported* values."""
     known = ", ".join(shown(name) for name in supported)
     return Violation(path, f"Unsupported value: {shown(value)}: supported values: {known}", NOT_SUPPORTED)
 
 
 def too_long(path: str, limit: int) -> Violation:
-    """Return that a value has more bytes than allowed."""
+    """Build a "Too long" error for a limit in bytes."""
     return Violation(path, f"Too long: may not be more than {limit} bytes", TOO_LONG)
 
 
 def each_invalid(path: str, value: Any, details: Iterable[str]) -> Violations:
-    """Yield one violation per broken rule of syntax."""
+    """Yield an "Invalid value" error for each message in *details*."""
     for detail in details:
         yield invalid(path, value, detail)
 
 
 def one_of(path: str, value: Any, supported: Iterable[str]) -> Violations:
-    """Yield a violation if a value that is given is none of those known."""
+    """Yield an error if *value* is set but is not one of *supported*."""
     names = tuple(supported)
     if value is not None and value not in names:
         yield not_supported(path, value, names)
 
 
 def named(path: str, value: Any, supported: Iterable[str]) -> Violations:
-    """Yield a violation if a value is missing or none of those known."""
+    """Yield an error if *value* is missing or is not one of *supported*."""
     if not value:
         yield required(path)
     else:
@@ -96,13 +97,13 @@ def named(path: str, value: Any, supported: Iterable[str]) -> Violations:
 
 
 def not_negative(path: str, value: int | None) -> Violations:
-    """Yield a violation if a number is below zero."""
+    """Yield an error if *value* is negative."""
     if value is not None and value < 0:
         yield invalid(path, value, "must be greater than or equal to 0")
 
 
 def shown(value: Any) -> str:
-    """Return a value as the API server prints it: strings quoted, objects as compact JSON."""
+    """Format *value* as the API server prints it, with strings quoted and objects as compact JSON."""
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=False)
 
 

@@ -1,4 +1,4 @@
-"""What tells an object of the API from all others."""
+"""The unique identity of an API object."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -6,11 +6,11 @@ from typing import Any
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.apiserver.kinds import kind_of
 
-Identity = tuple[str, str, str, str]  # group, kind, namespace, name
+Identity = tuple[str, str, str, str]  # (group, kind, namespace, name)
 
 
 def identity(obj: Mapping[str, Any]) -> Identity:
-    """What tells *obj* from all others."""
+    """Return the (group, kind, namespace, name) of *obj*, with the namespace defaulted for known kinds."""
     metadata, kind = obj.get("metadata"), kind_of(obj)
     metadata = metadata if isinstance(metadata, dict) else {}
     namespace = str(metadata.get("namespace") or "")

@@ -1,6 +1,6 @@
-"""The defaults of every kind but Pod, one function per kind, as in ``pkg/apis/*/v1/defaults.go``.
+"""Defaulting functions for every kind except Pod, as in ``pkg/apis/*/v1/defaults.go``.
 
-These functions fill in the dict they are given: it is the private copy ``defaulting.default`` has made.
+They modify their argument, which is the private copy made by ``defaulting``.
 """
 
 import uuid
@@ -20,8 +20,8 @@ _GENERATION = {"deprecated.daemonset.template.generation": "1"}
 JOB_LABELS = ("batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name", "controller-uid", "job-name")
 
 
-def _deployment(item: Object) -> None:
-    spec = item["spec"]
+def _deployment(obj: Object) -> None:
+    spec = obj["spec"]
     _template(spec)
     fill_defaults(spec, "DeploymentSpec")
     strategy = spec.setdefault("strategy", {})
@@ -30,12 +30,12 @@ def _deployment(item: Object) -> None:
         fill_defaults(strategy.setdefault("rollingUpdate", {}), "RollingUpdateDeployment")
 
 
-def _stateful_set(item: Object) -> None:
-    spec = item["spec"]
+def _stateful_set(obj: Object) -> None:
+    spec = obj["spec"]
     _template(spec)
     fill_defaults(spec, "StatefulSetSpec")
     strategy = spec.setdefault("updateStrategy", {})
-    if not strategy.get("type"):  # a type that is written without rollingUpdate stays without (SetDefaults_StatefulSet)
+    if not strategy.get("type"):  # An explicit type gets no rollingUpdate (SetDefaults_StatefulSet).
         fill(strategy, "rollingUpdate", {})
     fill_defaults(strategy, "StatefulSetUpdateStrategy")
     if strategy["type"] == "RollingUpdate" and strategy.get("rollingUpdate") is not None:
@@ -47,46 +47,46 @@ def _stateful_set(item: Object) -> None:
         default_claim_spec(claim["spec"])
 
 
-def _daemon_set(item: Object) -> None:
-    spec = item["spec"]
+def _daemon_set(obj: Object) -> None:
+    spec = obj["spec"]
     _template(spec)
     strategy = spec.setdefault("updateStrategy", {})
     fill_defaults(strategy, "DaemonSetUpdateStrategy")
     if strategy["type"] == "RollingUpdate":
         fill_defaults(strategy.setdefault("rollingUpdate", {}), "RollingUpdateDaemonSet")
     fill_defaults(spec, "DaemonSetSpec")
-    item["metadata"]["annotations"] = _GENERATION | (item["metadata"].get("annotations") or {})
+    obj["metadata"]["annotations"] = _GENERATION | (obj["metadata"].get("annotations") or {})
 
 
-def _replica_set(item: Object) -> None:
-    _template(item["spec"])
-    fill_defaults(item["spec"], "ReplicaSetSpec")
+def _replica_set(obj: Object) -> None:
+    _template(obj["spec"])
+    fill_defaults(obj["spec"], "ReplicaSetSpec")
 
 
-def _replication_controller(item: Object) -> None:
-    spec = item["spec"]
+def _replication_controller(obj: Object) -> None:
+    spec = obj["spec"]
     _template(spec)
     fill_defaults(spec, "ReplicationControllerSpec")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     if labels:
         fill(spec, "selector", dict(labels))
-        fill(item["metadata"], "labels", dict(labels))
+        fill(obj["metadata"], "labels", dict(labels))
 
 
-def _job(item: Object) -> None:
-    spec = item["spec"]
+def _job(obj: Object) -> None:
+    spec = obj["spec"]
     _template(spec)
     spec |= with_job_defaults(spec)
     for rule in (spec.get("podFailurePolicy") or {}).get("rules") or ():
         for pattern in rule.get("onPodConditions") or ():
             fill_defaults(pattern, "PodFailurePolicyOnPodConditionsPattern")
     if not spec["manualSelector"]:
-        _job_selector(item)
+        _job_selector(obj)
 
 
-def with_job_defaults(stated: Mapping[str, Any]) -> Object:
-    """The JobSpec *stated* with the defaults of its own fields, without its selector and what lies deeper."""
-    spec = {field: value for field, value in stated.items() if value is not None}
+def with_job_defaults(job_spec: Mapping[str, Any]) -> Object:
+    """Return a copy of *job_spec* with its top-level defaults, excluding the selector and nested fields."""
+    spec = {field: value for field, value in job_spec.items() if value is not None}
     if spec.get("completions") is None and spec.get("parallelism") is None:
         spec["completions"] = 1
     if spec.get("backoffLimitPerIndex") is not None:
@@ -97,35 +97,35 @@ def with_job_defaults(stated: Mapping[str, Any]) -> Object:
     return spec
 
 
-def _job_selector(item: Object) -> None:
-    """Label the pods of a Job with its name and uid, and select them by the uid.
+def _job_selector(obj: Object) -> None:
+    """Add the Job's name and UID to its pod labels, and select the pods by that UID.
 
-    An object from a file has no uid yet: it gets one derived from its name, the same in every run.
+    An object from a manifest has no UID yet, so a deterministic one is derived from its name.
     """
-    name, metadata, template = name_of(item), item["metadata"], item["spec"]["template"]
-    stated = (template.get("metadata") or {}).get("labels") or {}
-    derived = uuid.uuid5(uuid.NAMESPACE_URL, f"{namespace_of(item)}/jobs/{name}")
-    uid = metadata.get("uid") or stated.get(JOB_LABELS[0]) or str(derived)
-    own = dict(zip(JOB_LABELS, (uid, name, uid, name), strict=True))
-    template["metadata"] = (template.get("metadata") or {}) | {"labels": stated | own}
-    # In Go the Job without labels shares the map of its template, and so gets these labels too.
-    if stated:
-        fill(metadata, "labels", stated | own)
-    selector = item["spec"].setdefault("selector", {})
+    name, metadata, template = name_of(obj), obj["metadata"], obj["spec"]["template"]
+    labels = (template.get("metadata") or {}).get("labels") or {}
+    derived = uuid.uuid5(uuid.NAMESPACE_URL, f"{namespace_of(obj)}/jobs/{name}")
+    uid = metadata.get("uid") or labels.get(JOB_LABELS[0]) or str(derived)
+    generated = dict(zip(JOB_LABELS, (uid, name, uid, name), strict=True))
+    template["metadata"] = (template.get("metadata") or {}) | {"labels": labels | generated}
+    # In Go, a Job without labels shares its template's map and therefore gets these labels too.
+    if labels:
+        fill(metadata, "labels", labels | generated)
+    selector = obj["spec"].setdefault("selector", {})
     selector["matchLabels"] = (selector.get("matchLabels") or {}) | {JOB_LABELS[0]: uid}
 
 
-def _cron_job(item: Object) -> None:
-    spec = item["spec"]
+def _cron_job(obj: Object) -> None:
+    spec = obj["spec"]
     fill_defaults(spec, "CronJobSpec")
-    # The Job inside is defaulted when it is created, its pod template already now.
+    # The Job spec is defaulted when a Job is created, but its pod template is defaulted now.
     _template(spec.setdefault("jobTemplate", {}).setdefault("spec", {}))
 
 
-def _autoscaler(item: Object) -> None:
-    spec = item["spec"]
+def _autoscaler(obj: Object) -> None:
+    spec = obj["spec"]
     fill_defaults(spec, "HorizontalPodAutoscalerSpec")
-    if str(item.get("apiVersion")).endswith("/v1"):
+    if str(obj.get("apiVersion")).endswith("/v1"):
         if spec.get("targetCPUUtilizationPercentage") is None:
             spec["targetCPUUtilizationPercentage"] = 80
         return
@@ -142,8 +142,8 @@ def _autoscaler(item: Object) -> None:
         down.setdefault("policies", [dict(percent)])
 
 
-def _service(item: Object) -> None:
-    spec = item["spec"]
+def _service(obj: Object) -> None:
+    spec = obj["spec"]
     fill_defaults(spec, "ServiceSpec")
     if spec["sessionAffinity"] == "ClientIP":
         fill_defaults(spec.setdefault("sessionAffinityConfig", {}).setdefault("clientIP", {}), "ClientIPConfig")
@@ -158,34 +158,34 @@ def _service(item: Object) -> None:
         spec.setdefault("allocateLoadBalancerNodePorts", True)
 
 
-def _claim(item: Object) -> None:
-    default_claim_spec(item["spec"])
+def _claim(obj: Object) -> None:
+    default_claim_spec(obj["spec"])
 
 
-def _volume(item: Object) -> None:
-    spec = item["spec"]
+def _volume(obj: Object) -> None:
+    spec = obj["spec"]
     fill_defaults(spec, "PersistentVolumeSpec")
     canonical(spec, "capacity")
     if spec.get("hostPath"):
         fill_defaults(spec["hostPath"], "HostPathVolumeSource")
 
 
-def _namespace(item: Object) -> None:
-    item["metadata"]["labels"] = (item["metadata"].get("labels") or {}) | {"kubernetes.io/metadata.name": name_of(item)}
+def _namespace(obj: Object) -> None:
+    obj["metadata"]["labels"] = (obj["metadata"].get("labels") or {}) | {"kubernetes.io/metadata.name": name_of(obj)}
 
 
-def _network_policy(item: Object) -> None:
-    spec = item["spec"]
+def _network_policy(obj: Object) -> None:
+    spec = obj["spec"]
     spec.setdefault("podSelector", {})
     if not spec.get("policyTypes"):
-        spec["policyTypes"] = ["Ingress", *(["Egress"] if spec.get("egress") else [])]
+        spec["policyTypes"] = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
     for rule in (*(spec.get("ingress") or ()), *(spec.get("egress") or ())):
         for port in rule.get("ports") or ():
             fill_defaults(port, "NetworkPolicyPort")
 
 
-def _limit_range(item: Object) -> None:
-    for limit in item["spec"].get("limits") or ():
+def _limit_range(obj: Object) -> None:
+    for limit in obj["spec"].get("limits") or ():
         for field in ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio"):
             canonical(limit, field)
         if limit.get("type") != "Container":
@@ -197,22 +197,22 @@ def _limit_range(item: Object) -> None:
             limit["defaultRequest"] = offered["requests"]
 
 
-def _resource_quota(item: Object) -> None:
-    canonical(item["spec"], "hard")
+def _resource_quota(obj: Object) -> None:
+    canonical(obj["spec"], "hard")
 
 
-def _node(item: Object) -> None:
-    status = item.setdefault("status", {})
+def _node(obj: Object) -> None:
+    status = obj.setdefault("status", {})
     if status.get("capacity") and not status.get("allocatable"):
         status["allocatable"] = dict(status["capacity"])
     canonical(status, "capacity")
     canonical(status, "allocatable")
 
 
-def _binding(item: Object) -> None:
-    if item.get("roleRef"):
-        fill_defaults(item["roleRef"], "RoleRef")
-    for subject in item.get("subjects") or ():
+def _binding(obj: Object) -> None:
+    if obj.get("roleRef"):
+        fill_defaults(obj["roleRef"], "RoleRef")
+    for subject in obj.get("subjects") or ():
         if subject.get("kind") in ("User", "Group"):
             fill(subject, "apiGroup", DEFAULTS["RoleRef"]["apiGroup"])
 

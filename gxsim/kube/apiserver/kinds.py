@@ -1,4 +1,4 @@
-"""The kinds an API server of Kubernetes 1.33/1.34 serves and gxsim reads: group, versions, plural, scope."""
+"""The built-in kinds that gxsim reads, with their group, versions, plural and scope in Kubernetes 1.33/1.34."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from gxsim.model.k8s.export_command import EXPORTED_KINDS
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """How one kind is addressed."""
+    """The API group, resource name, versions and scope of a kind."""
 
     name: str
     group: str
@@ -21,17 +21,17 @@ class Kind:
 
     @property
     def api_versions(self) -> tuple[str, ...]:
-        """Return what ``apiVersion`` may say."""
+        """The valid values of ``apiVersion``."""
         return tuple(f"{self.group}/{version}" if self.group else version for version in self.versions)
 
     @property
     def qualified_name(self) -> str:
-        """Return the kind as in ``Deployment.apps "x" is invalid``."""
+        """The kind with its group, as in ``Deployment.apps "x" is invalid``."""
         return f"{self.name}.{self.group}" if self.group else self.name
 
     @property
     def qualified_plural(self) -> str:
-        """Return the resource as in ``deployments.apps "x" is forbidden`` and ``count/deployments.apps``."""
+        """The resource with its group, as in ``deployments.apps "x" is forbidden`` and ``count/deployments.apps``."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
 
@@ -75,25 +75,24 @@ KINDS = {
     )
 }
 
-# Groups that have handed their kinds on; what still names them is refused, not taken for a stranger.
+# Groups whose kinds have moved. Objects that still use them are rejected rather than treated as custom resources.
 _FORMER_GROUPS = frozenset({"extensions"})
 
 
-def kind_of(item: Mapping[str, Any]) -> Kind | None:
-    """Return the kind of an object, whatever version it names.
+def kind_of(obj: Mapping[str, Any]) -> Kind | None:
+    """Return the built-in kind of *obj* in any version, or None if it is unknown or belongs to another group.
 
-    ``None`` for kinds gxsim does not know, another group's kind of the same name included. An object that names no
-    ``apiVersion`` is taken at its word.
+    An object without an ``apiVersion`` is matched by its kind alone.
     """
-    kind = KINDS.get(str(item.get("kind")))
-    version = item.get("apiVersion")
+    kind = KINDS.get(str(obj.get("kind")))
+    version = obj.get("apiVersion")
     if kind is None or version is None:
         return kind
     group = str(version).rpartition("/")[0]
     return kind if group == kind.group or group in _FORMER_GROUPS else None
 
 
-# Kinds that Kubernetes serves or served in its own groups beside those above; OpenShift 3 had some of its own in `v1`.
+# Other kinds that Kubernetes serves or once served in its own groups. OpenShift 3 added some to `v1`.
 _OTHER_KINDS = {
     "": """Binding ComponentStatus Endpoints Event PodTemplate Build BuildConfig Config DeploymentConfig Group Identity
         Image ImageStream ImageStreamTag Project Route Status Template User""",
@@ -108,10 +107,10 @@ _OTHER_KINDS = {
 
 @lru_cache
 def mistaken_kind(api_version: str, kind: str) -> str | None:
-    """What was meant by a *kind* that no API has, such as ``apps/v1 Deployment``; None if some API may have it.
+    """Suggest a correction such as ``apps/v1 Deployment`` for a kind that cannot exist, or return None.
 
-    Every API has *kind* if its group has a dot and is not one of Kubernetes' own: custom resources need one. Groups
-    below k8s.io need the project's approval, which ``apps.k8s.io`` does not have.
+    Any kind can exist in a third-party group that contains a dot, as custom resources require. Groups under k8s.io need
+    the project's approval, which ``apps.k8s.io`` does not have.
     """
     group = api_version.rpartition("/")[0]
     groups = {known.group for known in KINDS.values()} | _OTHER_KINDS.keys()
@@ -121,11 +120,15 @@ def mistaken_kind(api_version: str, kind: str) -> str | None:
     if kind in _OTHER_KINDS.get(group, "").split() or (kind in KINDS and KINDS[kind].group == group):
         return None
     names = {name.lower(): name for name in KINDS}
-    names |= {one.short: one.name for one in EXPORTED_KINDS if one.name in KINDS and one.short == kind.lower()}
-    # A group without a dot that Kubernetes does not have is a file of some tool, or a slip as in `app/v1 Deployment`.
+    names |= {
+        exported.short: exported.name
+        for exported in EXPORTED_KINDS
+        if exported.name in KINDS and exported.short == kind.lower()
+    }
+    # An unknown group without a dot is either a tool's config file or a typo, as in `app/v1 Deployment`.
     close = get_close_matches(kind.lower(), names, n=1, cutoff=0.8 if group in groups else 1.0)
     if not close:
         return None
-    meant = KINDS[names[close[0]]]
-    former = group in _FORMER_GROUPS and meant.name == kind
-    return None if former else f"{meant.api_versions[0]} {meant.name}"
+    suggestion = KINDS[names[close[0]]]
+    former = group in _FORMER_GROUPS and suggestion.name == kind
+    return None if former else f"{suggestion.api_versions[0]} {suggestion.name}"

@@ -1,4 +1,4 @@
-"""LimitRange: the defaults it gives containers, and what it refuses with which message (plugin LimitRanger)."""
+"""The LimitRanger admission plugin: apply LimitRange defaults to containers, and enforce its bounds."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
@@ -22,9 +22,10 @@ ANNOTATION = "kubernetes.io/limit-ranger"
 
 
 def container_defaults(limit: Mapping[str, Any]) -> dict[Part, Object]:
-    """Return the requests and limits an item of type Container gives, with what the API server derives.
+    """Return the default requests and limits from a LimitRange item of type Container.
 
-    A max alone becomes the default limit, any default limit the default request, and then a min alone.
+    As in the API server, the default limit falls back to max, and the default request to the default limit and then to
+    min.
     """
     limits = (limit.get("max") or {}) | (limit.get("default") or {})
     requests = (limit.get("min") or {}) | limits | (limit.get("defaultRequest") or {})
@@ -32,10 +33,10 @@ def container_defaults(limit: Mapping[str, Any]) -> dict[Part, Object]:
 
 
 def apply_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
-    """Give each container of *pod* the requests and limits it does not state (fills in the dict it is given).
+    """Add the default requests and limits that the containers of *pod* lack, modifying it in place.
 
-    Of several LimitRanges the first that says something wins. What was set stands in the same annotation as the
-    real plugin writes; a later LimitRange overwrites it.
+    The first LimitRange with a default wins. Changes are recorded in the same annotation as the real plugin uses, and a
+    later LimitRange overwrites it.
     """
     for limit_range in limit_ranges:
         notes = list(_merge(pod["spec"], limit_range))
@@ -45,9 +46,9 @@ def apply_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
 
 
 def with_low_default(pod: Object, limit_ranges: Iterable[Object]) -> str:
-    """Return the name of the first LimitRange whose default limit *pod* has, below its request; empty without one."""
-    stated = (container.get("resources") or {} for container in containers(pod["spec"]))
-    amounts = [[read_resources(resources.get(part)) for part in _PARTS] for resources in stated]
+    """Return the name of the first LimitRange whose default limit is below the pod's request, or an empty string."""
+    all_resources = (container.get("resources") or {} for container in containers(pod["spec"]))
+    amounts = [[read_resources(resources.get(part)) for part in _PARTS] for resources in all_resources]
     low = {
         (name, limit.value)
         for requests, limits in amounts
@@ -55,59 +56,65 @@ def with_low_default(pod: Object, limit_ranges: Iterable[Object]) -> str:
         if name in requests and requests[name].value > limit.value
     }
     for limit_range in limit_ranges:
-        offers = (container_defaults(item) for item in _items(limit_range) if item.get("type") == "Container")
-        if any((name, one.value) in low for offer in offers for name, one in read_resources(offer["limits"]).items()):
+        offers = (container_defaults(entry) for entry in _items(limit_range) if entry.get("type") == "Container")
+        if any(
+            (name, quantity.value) in low
+            for offer in offers
+            for name, quantity in read_resources(offer["limits"]).items()
+        ):
             return name_of(limit_range)
     return ""
 
 
-def refusal(item: Object, limit_ranges: Iterable[Object]) -> Denial | None:
-    """Return why the first LimitRange that refuses a Pod or a claim does so; ``None`` if none does."""
+def refusal(obj: Object, limit_ranges: Iterable[Object]) -> Denial | None:
+    """Return the denial from the first LimitRange that rejects a Pod or PVC, or None."""
     for limit_range in limit_ranges:
-        complaints = dict.fromkeys(_complaints(item, limit_range))
-        if complaints:
-            problem = next(iter(complaints)) if len(complaints) == 1 else f"[{', '.join(complaints)}]"
+        errors = dict.fromkeys(_complaints(obj, limit_range))
+        if errors:
+            problem = next(iter(errors)) if len(errors) == 1 else f"[{', '.join(errors)}]"
             return Denial(problem=problem, rule=LIMIT_RANGE, rule_name=name_of(limit_range))
     return None
 
 
 def _merge(spec: Object, limit_range: Object) -> Iterator[str]:
-    """Merge one LimitRange into a pod spec and yield a note for each thing set."""
-    offers = [container_defaults(item) for item in _items(limit_range) if item.get("type") == "Container"]
+    """Add one LimitRange's defaults to a pod spec, yielding a description of each change."""
+    offers = [container_defaults(entry) for entry in _items(limit_range) if entry.get("type") == "Container"]
     for group, word in (("containers", "container"), ("initContainers", "init container")):
         for container in spec.get(group) or ():
             resources = container.setdefault("resources", {})
             for part in _PARTS:
-                stated = resources.get(part) or {}
+                existing = resources.get(part) or {}
                 offered = {name: text for offer in offers for name, text in offer[part].items()}
-                added = {name: str(read_quantity(text)) for name, text in offered.items() if name not in stated}
+                added = {name: str(read_quantity(text)) for name, text in offered.items() if name not in existing}
                 if added:
-                    resources[part] = stated | added
+                    resources[part] = existing | added
                     yield f"{', '.join(sorted(added))} {part.removesuffix('s')} for {word} {container.get('name')}"
 
 
-def _complaints(item: Object, limit_range: Object) -> Iterator[str]:
-    spec = item.get("spec") or {}
+def _complaints(obj: Object, limit_range: Object) -> Iterator[str]:
+    """Yield the ways in which a Pod or PVC violates one LimitRange."""
+    spec = obj.get("spec") or {}
     for limit in _items(limit_range):
         kind = limit.get("type")
-        if item.get("kind") == "PersistentVolumeClaim" and kind == "PersistentVolumeClaim":
+        if obj.get("kind") == "PersistentVolumeClaim" and kind == "PersistentVolumeClaim":
             yield from _claim_complaints(limit, read_resources((spec.get("resources") or {}).get("requests")))
-        elif item.get("kind") == "Pod" and kind == "Container":
+        elif obj.get("kind") == "Pod" and kind == "Container":
             for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
                 resources = container.get("resources") or {}
-                stated = (read_resources(resources.get(part)) for part in _PARTS)
-                yield from _bounds(limit, *stated)
-        elif item.get("kind") == "Pod" and kind == "Pod":
+                amounts = (read_resources(resources.get(part)) for part in _PARTS)
+                yield from _bounds(limit, *amounts)
+        elif obj.get("kind") == "Pod" and kind == "Pod":
             yield from _bounds(limit, _pod_total(spec, "requests"), _pod_total(spec, "limits"))
 
 
 def _pod_total(spec: Object, part: Part) -> Quantities:
-    """Return the sums of a pod; unlike quota, LimitRanger leaves the overhead out."""
-    stated = read_resources((spec.get("resources") or {}).get(part))
-    return container_quantities(spec, part) | {name: stated[name] for name in stated if is_pod_level(name)}
+    """Return the pod's total requests or limits. Unlike quota, LimitRanger ignores pod overhead."""
+    pod_level = read_resources((spec.get("resources") or {}).get(part))
+    return container_quantities(spec, part) | {name: pod_level[name] for name in pod_level if is_pod_level(name)}
 
 
 def _bounds(limit: Mapping[str, Any], requests: Quantities, limits: Quantities) -> Iterator[str]:
+    """Yield the violations of a LimitRange item's min, max and maxLimitRequestRatio."""
     kind = limit["type"]
     for name, bound in read_resources(limit.get("min")).items():
         yield from _minimum(f"minimum {name} usage per {kind} is {bound}", bound, requests.get(name), limits.get(name))

@@ -1,6 +1,6 @@
-"""The types of what an API server returns, to tell an object that was damaged or changed by hand.
+"""Type-check objects exported from a cluster, to detect ones that were corrupted or edited by hand.
 
-A server of another version may know more fields, so that unknown ones are right.
+Unknown fields are allowed, because another Kubernetes version may define them.
 """
 
 import re
@@ -14,7 +14,7 @@ from gxsim.kube.apiserver.field_errors import UNDECODABLE, Violation
 from gxsim.kube.apiserver.kinds import kind_of
 from gxsim.kube.apiserver.schema import structs
 
-_WHOLE = int | Annotated[float, msgspec.Meta(multiple_of=1)]  # some tools write 2 as 2.0
+_WHOLE = int | Annotated[float, msgspec.Meta(multiple_of=1)]  # Some tools write 2 as 2.0.
 _QUANTITY = (
     Annotated[str, msgspec.Meta(pattern=r"^\s*[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[eE][+-]?\d{1,3}|[numkMGTPE]?)\s*$")]
     | int
@@ -63,7 +63,7 @@ class _Image(msgspec.Struct, gc=False):
 
 
 class _Status(msgspec.Struct, gc=False):
-    """What gxsim reads of the status of any kind."""
+    """The status fields that gxsim reads, for all kinds."""
 
     phase: str | None = None
     conditions: list[_Condition] | None = None
@@ -86,7 +86,7 @@ class _Status(msgspec.Struct, gc=False):
 
 
 def wrong_type(obj: Mapping[str, Any]) -> Violation | None:
-    """The first value of *obj* that is not of its field's type; None for kinds that gxsim does not know."""
+    """Return an error for the first value in *obj* that has the wrong type, or None. Unknown kinds pass."""
     kind = kind_of(obj)
     if kind is None:
         return None
@@ -100,7 +100,7 @@ def wrong_type(obj: Mapping[str, Any]) -> Violation | None:
 
 @cache
 def _type_of(kind: str) -> Any:
-    """A type of ``gxsim.kube.apiserver.schema``; fields may be null, items and the values of a map may not."""
+    """Build the msgspec type for the schema type *kind*. Fields may be null, but list items and map values may not."""
     if kind.startswith("["):
         return list[_type_of(kind[1:-1])]  # type: ignore[misc]
     if kind.startswith("{"):
@@ -114,7 +114,7 @@ def _type_of(kind: str) -> Any:
 
 
 def _in_words(problem: str) -> str:
-    """What msgspec says, with the words of YAML for its types."""
+    """Reword a msgspec error, using YAML's names for types."""
     if "matching regex" in problem:
         return "expected a quantity such as 500m or 64Mi"
     problem = re.sub(r"`([^`]+)`", lambda name: _WORDS.get(name[1], name[1]), problem.replace(" | null", ""))

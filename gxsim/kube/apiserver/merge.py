@@ -1,6 +1,6 @@
-"""What ``kubectl apply`` makes of a live object and its manifest: a three-way strategic merge.
+"""The three-way strategic merge that ``kubectl apply`` performs on a live object and its manifest.
 
-The rules are those of CreateThreeWayMergePatch in k8s.io/apimachinery/pkg/util/strategicpatch/patch.go.
+The rules follow CreateThreeWayMergePatch in k8s.io/apimachinery/pkg/util/strategicpatch/patch.go.
 """
 
 import json
@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-# Fields of ``metadata`` that a server sets, whatever a manifest says (ObjectMeta in apimachinery/pkg/apis/meta/v1).
+# Metadata that the server sets regardless of the manifest (ObjectMeta in apimachinery/pkg/apis/meta/v1).
 OF_SERVERS = (
     *("uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"),
     *("managedFields", "selfLink"),
 )
-# The tags patchMergeKey in k8s.io/api/core/v1/types.go: lists whose items are merged; all others are replaced.
+# Lists that are merged by key (patchMergeKey in k8s.io/api/core/v1/types.go). All others are replaced.
 MERGE_KEYS = {
     "containers": "name",
     "env": "name",
@@ -28,15 +28,15 @@ MERGE_KEYS = {
     "volumeMounts": "mountPath",
     "volumes": "name",
 }
-# patchStrategy retainKeys: fields that the manifest does not give are cleared, as a volume has one source only.
+# patchStrategy retainKeys: fields absent from the manifest are cleared, since a volume has only one source.
 RETAINED_KEYS = ("resourceClaims", "strategy", "volumes")
 
 
 def merged(live: Mapping[str, Any], manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """The object *live* once *manifest* is applied, with its status and all else that only a server gives.
+    """Merge *manifest* into *live*, keeping the status and other server-set fields.
 
-    Removed is what was applied before and is no longer in the manifest, a field with all that it holds. Where the live
-    object does not tell what was applied, all that it has stays.
+    A field is removed if it was applied before and is no longer in the manifest. If *live* has no record of what was
+    applied, nothing is removed.
     """
     last = last_applied(live)
     before = without_identity(last) if isinstance(last, dict) else {}
@@ -45,13 +45,13 @@ def merged(live: Mapping[str, Any], manifest: Mapping[str, Any]) -> dict[str, An
 
 
 def without_identity(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """*obj* as a manifest for it is written: without its status and what else only a server gives."""
+    """Return *obj* without its status and server-set metadata, as it would be written in a manifest."""
     metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name not in OF_SERVERS}
     return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
 
 
 def last_applied(live: Mapping[str, Any]) -> Any:
-    """What was applied last: by the annotation of kubectl, else the fields that the applier owns."""
+    """Return the last applied configuration from kubectl's annotation or from ``managedFields``, or None."""
     metadata = live["metadata"]
     text = (metadata.get("annotations") or {}).get(LAST_APPLIED)
     if text:
@@ -67,18 +67,18 @@ def last_applied(live: Mapping[str, Any]) -> Any:
 
 
 def is_of_applier(entry: Mapping[str, Any]) -> bool:
-    """Whether an *entry* of ``managedFields`` is that of a tool that applies manifests."""
+    """Return True if a ``managedFields`` *entry* belongs to a tool that applies manifests."""
     return entry.get("operation") == "Apply" or entry.get("manager") == "helm"
 
 
 def _is_whole(live: Mapping[str, Any], fields: Mapping[str, Any]) -> bool:
-    """Whether *fields* are those of a whole manifest, not some that a controller applies."""
+    """Return True if the managed *fields* cover a whole manifest rather than a controller's partial update."""
     spec = live.get("spec") or {}
     return "selector" not in spec or "f:selector" in fields.get("f:spec", ())
 
 
 def _owned(value: Any, fields: Mapping[str, Any]) -> Any:
-    """The part of *value* that a set of fields names (FieldsV1 in k8s.io/apimachinery/pkg/apis/meta/v1/types.go)."""
+    """Return the part of *value* that the managed *fields* cover (FieldsV1 in apimachinery pkg/apis/meta/v1)."""
     if not fields:
         return value
     if isinstance(value, dict):
@@ -95,7 +95,7 @@ def _owned(value: Any, fields: Mapping[str, Any]) -> Any:
 
 
 def _merged(field: str, live: Any, last: Any, manifest: Any) -> Any:
-    """The value of *field* after the merge."""
+    """Merge the *live*, *last* applied and *manifest* values of one *field*."""
     if isinstance(live, dict) and isinstance(manifest, dict):
         last = last if isinstance(last, dict) else {}
         from_live = {} if field in RETAINED_KEYS else {name: value for name, value in live.items() if name not in last}
@@ -107,15 +107,15 @@ def _merged(field: str, live: Any, last: Any, manifest: Any) -> Any:
 
 
 def _merged_list(field: str, live: Sequence[Any], last: Sequence[Any], manifest: Sequence[Any]) -> Sequence[Any]:
-    """Items of *manifest* in its order, and those that others added where they stand (mergeSortedSlice)."""
+    """Merge a keyed list in manifest order, keeping items that others added in place (mergeSortedSlice)."""
     key = MERGE_KEYS[field]
     if field == "ports" and not any(isinstance(item, dict) and key in item for item in manifest):
-        key = "port"  # of a Service
+        key = "port"  # Service ports use this key.
     old, before, new = (
         {item.get(key): item for item in items if isinstance(item, dict)} for items in (live, last, manifest)
     )
     if None in new or len(new) < len(manifest) or len(old) < len(live):
-        return manifest  # not distinct by their key, such as one port for TCP and UDP
+        return manifest  # The keys are not unique, as with one port for both TCP and UDP.
     order = {name: index for index, name in enumerate(old)}
     others = [name for name in old if name not in new and name not in before]
     result = []

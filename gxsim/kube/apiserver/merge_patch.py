@@ -4,7 +4,7 @@ from typing import Any
 
 
 def merged(target: Any, patch: Any) -> Any:
-    """Return *target* with the merge *patch*; neither is changed."""
+    """Apply a JSON merge *patch* (RFC 7386) to *target* and return the result. Neither argument is modified."""
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}

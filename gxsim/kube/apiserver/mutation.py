@@ -1,8 +1,8 @@
-"""What the mutating admission plugins of a default API server write into an object, in their order.
+"""The mutating admission plugins of a default API server.
 
-LimitRanger, ServiceAccount, Priority, DefaultTolerationSeconds, ExtendedResourceToleration where it is enabled,
-DefaultStorageClass, RuntimeClass, DefaultIngressClass; then what the Pod registry does before storing (matchLabelKeys).
-These functions fill in the dict they are given: it is the private copy ``defaulting.default`` has made.
+They run in this order: LimitRanger, ServiceAccount, Priority, DefaultTolerationSeconds, ExtendedResourceToleration (if
+enabled), DefaultStorageClass, RuntimeClass and DefaultIngressClass. The Pod registry then resolves matchLabelKeys. The
+functions modify their argument, which is the private copy made by ``defaulting``.
 """
 
 from collections.abc import Iterator
@@ -20,31 +20,31 @@ _NOT_READY = "node.kubernetes.io/not-ready"
 _UNREACHABLE = "node.kubernetes.io/unreachable"
 
 
-def mutate(item: Object, context: AdmissionContext) -> None:
-    """Apply the plugins that concern this kind."""
-    spec = item.get("spec") or {}
-    if item.get("kind") == "Pod":
-        apply_defaults(item, context.limit_ranges_in(namespace_of(item)))
+def mutate(obj: Object, context: AdmissionContext) -> None:
+    """Run the mutating plugins that apply to the kind of *obj*, modifying it in place."""
+    spec = obj.get("spec") or {}
+    if obj.get("kind") == "Pod":
+        apply_defaults(obj, context.limit_ranges_in(namespace_of(obj)))
         _service_account(spec)
         _priority(spec, context)
         _toleration_seconds(spec, context)
         if context.tolerates_extended_resources:
             _extended_resource_tolerations(spec)
         _runtime_class(spec, context)
-        _match_label_keys(item)
-    elif item.get("kind") == "PersistentVolumeClaim":
+        _match_label_keys(obj)
+    elif obj.get("kind") == "PersistentVolumeClaim":
         name = context.default_storage_class()
-        if name and spec.get("storageClassName") is None and not _beta_class(item):
+        if name and spec.get("storageClassName") is None and not _beta_class(obj):
             spec["storageClassName"] = name
-    elif item.get("kind") == "Ingress":
+    elif obj.get("kind") == "Ingress":
         name = context.default_ingress_class()
-        annotated = (item["metadata"].get("annotations") or {}).get("kubernetes.io/ingress.class")
+        annotated = (obj["metadata"].get("annotations") or {}).get("kubernetes.io/ingress.class")
         if name and spec.get("ingressClassName") is None and annotated is None:
             spec["ingressClassName"] = name
 
 
-def _beta_class(item: Object) -> bool:
-    annotations = (item.get("metadata") or {}).get("annotations") or {}
+def _beta_class(claim: Object) -> bool:
+    annotations = (claim.get("metadata") or {}).get("annotations") or {}
     return "volume.beta.kubernetes.io/storage-class" in annotations
 
 
@@ -54,15 +54,15 @@ def _service_account(spec: Object) -> None:
 
 
 def _priority(spec: Object, context: AdmissionContext) -> None:
-    """Resolve the class; an unknown one resolves to nothing, and ``admission`` refuses the pod."""
+    """Set the pod's priority fields from its PriorityClass. An unknown class is left for ``admission`` to reject."""
     spec.update(_of_priority_class(spec, context))
 
 
 def _of_priority_class(spec: Object, context: AdmissionContext) -> Object:
-    """The fields of a pod's *spec* that its PriorityClass, or the lack of one, decides; none for an unknown class."""
-    named = spec.get("priorityClassName") or ""
-    priority_class = context.priority_class(named) or {}
-    if named and not priority_class:
+    """Return the pod spec fields that its PriorityClass or the default determines, or none for an unknown class."""
+    class_name = spec.get("priorityClassName") or ""
+    priority_class = context.priority_class(class_name) or {}
+    if class_name and not priority_class:
         return {}
     return {
         **({"priorityClassName": priority_class["metadata"]["name"]} if priority_class else {}),
@@ -72,25 +72,25 @@ def _of_priority_class(spec: Object, context: AdmissionContext) -> Object:
 
 
 def refused_priority(spec: Object, context: AdmissionContext) -> str | None:
-    """Return why the Priority plugin refuses a pod whose *spec* states something else than its class gives.
+    """Return the Priority plugin's error if *spec* contradicts its PriorityClass, otherwise None.
 
     See admitPod in kubernetes plugin/pkg/admission/priority/admission.go.
     """
     computed = _of_priority_class(spec, context)
-    for field, what in (
+    for field, description in (
         ("priority", "integer value of priority"),
         ("preemptionPolicy", "string value of PreemptionPolicy"),
     ):
         if field in computed and spec.get(field) not in (None, computed[field]):
             return (
-                f"the {what} ({spec[field]}) must not be provided in pod spec; priority admission controller "
+                f"the {description} ({spec[field]}) must not be provided in pod spec; priority admission controller "
                 f"computed {computed[field]} from the given PriorityClass name"
             )
     return None
 
 
 def refused_overhead(spec: Object, context: AdmissionContext) -> str | None:
-    """Return why a pod is refused whose *spec* states another overhead than its class; None if that is not known.
+    """Return the error if the overhead in *spec* differs from its RuntimeClass's. Return None if equal or unknown.
 
     See setOverhead and validateOverhead in kubernetes plugin/pkg/admission/runtimeclass/admission.go.
     """
@@ -100,22 +100,23 @@ def refused_overhead(spec: Object, context: AdmissionContext) -> str | None:
         return None
     if runtime_class.get("overhead") is None:
         return "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
-    stated, fixed = (
+    declared, fixed = (
         {resource: amount.value for resource, amount in read_resources(amounts).items()}
         for amounts in (spec["overhead"], runtime_class["overhead"].get("podFixed"))
     )
-    return None if stated == fixed else "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
+    return None if declared == fixed else "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
 
 
 def _toleration_seconds(spec: Object, context: AdmissionContext) -> None:
+    """Add the default not-ready and unreachable tolerations unless the pod already tolerates those taints."""
     tolerations = spec.get("tolerations") or []
     for key, seconds in (
         (_NOT_READY, context.not_ready_toleration_s),
         (_UNREACHABLE, context.unreachable_toleration_s),
     ):
         if not any(
-            (item.get("key") or key) == key and (item.get("effect") or "NoExecute") == "NoExecute"
-            for item in tolerations
+            (toleration.get("key") or key) == key and (toleration.get("effect") or "NoExecute") == "NoExecute"
+            for toleration in tolerations
         ):
             added = {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds}
             tolerations = [*tolerations, added]
@@ -123,14 +124,21 @@ def _toleration_seconds(spec: Object, context: AdmissionContext) -> None:
 
 
 def _extended_resource_tolerations(spec: Object) -> None:
-    """Source: Admit in kubernetes plugin/pkg/admission/extendedresourcetoleration/admission.go."""
+    """Add a toleration for each requested extended resource.
+
+    Source: Admit in kubernetes plugin/pkg/admission/extendedresourcetoleration/admission.go.
+    """
     containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
     names = {name for container in containers for name in (container.get("resources") or {}).get("requests") or ()}
     added = ({"key": name, "operator": "Exists", "effect": "NoSchedule"} for name in sorted(filter(is_extended, names)))
-    spec["tolerations"] = [*spec["tolerations"], *(item for item in added if item not in spec["tolerations"])]
+    spec["tolerations"] = [
+        *spec["tolerations"],
+        *(toleration for toleration in added if toleration not in spec["tolerations"]),
+    ]
 
 
 def _runtime_class(spec: Object, context: AdmissionContext) -> None:
+    """Add the overhead, node selector and tolerations of the pod's RuntimeClass."""
     runtime_class = context.runtime_class(spec.get("runtimeClassName") or "")
     if runtime_class is None:
         return
@@ -140,14 +148,14 @@ def _runtime_class(spec: Object, context: AdmissionContext) -> None:
     scheduling = runtime_class.get("scheduling") or {}
     if scheduling.get("nodeSelector"):
         spec["nodeSelector"] = (spec.get("nodeSelector") or {}) | scheduling["nodeSelector"]
-    new = [item for item in scheduling.get("tolerations") or () if item not in spec["tolerations"]]
+    new = [toleration for toleration in scheduling.get("tolerations") or () if toleration not in spec["tolerations"]]
     spec["tolerations"] = [*spec["tolerations"], *new]
 
 
 def _match_label_keys(pod: Object) -> None:
-    """Write matchLabelKeys and mismatchLabelKeys into the selectors they refine, from the pod's own labels.
+    """Merge matchLabelKeys and mismatchLabelKeys into their selectors, using the pod's labels.
 
-    What stands there already is not repeated: a pod read from a running cluster has been through this.
+    Existing expressions are not duplicated, because exported pods have already been through this step.
     """
     labels = (pod.get("metadata") or {}).get("labels") or {}
     for term in _selecting_terms(pod["spec"]):
@@ -159,10 +167,11 @@ def _match_label_keys(pod: Object) -> None:
                 expressions = selector.get("matchExpressions") or []
                 if key in labels:
                     added = {"key": key, "operator": operator, "values": [labels[key]]}
-                    selector["matchExpressions"] = expressions + [added] * (added not in expressions)
+                    selector["matchExpressions"] = list(expressions) if added in expressions else [*expressions, added]
 
 
 def _selecting_terms(spec: Object) -> Iterator[Object]:
+    """Yield the pod's affinity terms, anti-affinity terms and topology spread constraints."""
     for kind in ("podAffinity", "podAntiAffinity"):
         affinity = (spec.get("affinity") or {}).get(kind) or {}
         yield from affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()

@@ -1,6 +1,6 @@
-"""The defaults of a pod spec, as in ``pkg/apis/core/v1/defaults.go``.
+"""Defaulting functions for pod specs, as in ``pkg/apis/core/v1/defaults.go``.
 
-These functions fill in the dict they are given: it is the private copy ``defaulting.default`` has made.
+They modify their argument, which is the private copy made by ``defaulting``.
 """
 
 import math
@@ -24,7 +24,7 @@ _VOLUME_SOURCES = {
 
 
 def default_pod(pod: dict[str, Any]) -> None:
-    """Fill in a Pod: what a template has, and what only a Pod itself gets."""
+    """Set the defaults of a Pod, including those that a pod template does not get."""
     spec = pod["spec"]
     default_pod_spec(spec)
     spec.setdefault("enableServiceLinks", True)
@@ -37,10 +37,10 @@ def default_pod(pod: dict[str, Any]) -> None:
 
 
 def default_pod_spec(spec: dict[str, Any]) -> None:
-    """Fill in the spec of a Pod or of a pod template."""
+    """Set the defaults shared by Pods and pod templates."""
     fill_defaults(spec, "PodSpec")
     spec.setdefault("securityContext", {})
-    # The deprecated spelling follows the current one, or stands in for it.
+    # The deprecated field mirrors the current one, or substitutes for it.
     account = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if account:
         spec |= {"serviceAccountName": account, "serviceAccount": account}
@@ -54,16 +54,16 @@ def default_pod_spec(spec: dict[str, Any]) -> None:
 
 
 def fill(target: dict[str, Any], field: str, value: Any) -> None:
-    """Set a field whose Go type has no pointer: its zero value is the same as its absence.
+    """Set a non-pointer *field* to *value* if it is absent or zero.
 
-    Fields behind a pointer, where 0 and false are values, take ``setdefault``.
+    Use ``setdefault`` for pointer fields, where 0 and false are meaningful.
     """
     if not target.get(field):
         target[field] = value
 
 
 def canonical(target: dict[str, Any] | None, field: str) -> None:
-    """Rewrite the quantities of a resource list canonically; amounts finer than a thousandth round up."""
+    """Rewrite the quantities in ``target[field]`` in canonical form, rounding up to whole thousandths."""
     if target and target.get(field):
         target[field] = {name: _canonical(read_quantity(text)) for name, text in target[field].items()}
 
@@ -94,7 +94,7 @@ def _default_container(container: dict[str, Any]) -> None:
 
 
 def image_pull_policy(image: str) -> str:
-    """The policy of a container that states none: Always for ``:latest``, and without tag and digest."""
+    """Return the default pull policy: Always for ``:latest`` or no tag and digest, otherwise IfNotPresent."""
     name, _, digest = image.partition("@")
     _, colon, tag = name.rpartition("/")[2].partition(":")
     return "Always" if image and (tag == "latest" or not (colon or digest)) else "IfNotPresent"
@@ -122,8 +122,8 @@ def _default_volume(volume: dict[str, Any]) -> None:
         volume["emptyDir"]["sizeLimit"] = str(volume["emptyDir"]["sizeLimit"])
     sources = [volume, *((volume.get("projected") or {}).get("sources") or ())]
     for source in sources:
-        for item in (source.get("downwardAPI") or {}).get("items") or ():
-            _default_field_source(item)
+        for file in (source.get("downwardAPI") or {}).get("items") or ():
+            _default_field_source(file)
         if source.get("serviceAccountToken"):
             fill_defaults(source["serviceAccountToken"], "ServiceAccountTokenProjection")
     template = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
@@ -132,13 +132,14 @@ def _default_volume(volume: dict[str, Any]) -> None:
 
 
 def default_claim_spec(spec: dict[str, Any]) -> None:
-    """Fill in the spec of a PersistentVolumeClaim or of a claim template."""
+    """Set the defaults in the spec of a PVC or PVC template."""
     fill_defaults(spec, "PersistentVolumeClaimSpec")
     canonical(spec.get("resources"), "requests")
     canonical(spec.get("resources"), "limits")
 
 
 def _requests_from_limits(container: dict[str, Any]) -> None:
+    """Default each missing request of *container* to its limit."""
     resources = container.get("resources") or {}
     missing = {
         name: text
@@ -150,9 +151,9 @@ def _requests_from_limits(container: dict[str, Any]) -> None:
 
 
 def _pod_level_requests(spec: dict[str, Any]) -> None:
-    """Fill in pod-level requests from the containers' requests, else from the pod-level limits.
+    """Default pod-level requests to the containers' total, or else to the pod-level limits.
 
-    A pod that states pod-level requests only is left alone.
+    This applies only if the pod sets pod-level limits.
     """
     resources = spec.get("resources") or {}
     limits = resources.get("limits")

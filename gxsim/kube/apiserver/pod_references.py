@@ -18,7 +18,7 @@ _REFERENCES = {
 
 
 class Required(NamedTuple):
-    """An object that a pod cannot do without, or one *key* of it."""
+    """A ServiceAccount, ConfigMap or Secret that a pod requires, or one ``key`` in it."""
 
     kind: str
     namespace: str
@@ -27,11 +27,12 @@ class Required(NamedTuple):
 
     @property
     def subject(self) -> str:
-        return f"{f'key {self.key} of ' if self.key else ''}{self.kind} {self.namespace}/{self.name}"
+        name = f"{self.kind} {self.namespace}/{self.name}"
+        return f"key {self.key} of {name}" if self.key else name
 
     @property
     def message(self) -> str:
-        """What admission (plugin/pkg/admission/serviceaccount) or the kubelet (kubelet_pods.go) says without it."""
+        """The error from admission (plugin/pkg/admission/serviceaccount) or the kubelet (kubelet_pods.go)."""
         if self.key:
             return f"couldn't find key {self.key} in {self.kind} {self.namespace}/{self.name}"
         not_found = f'{self.kind.lower()} "{self.name}" not found'
@@ -41,19 +42,22 @@ class Required(NamedTuple):
 
 
 def lacks_for_certain(cluster: Cluster, template: PodTemplate) -> bool:
-    """Whether *template* needs an object that is known to be missing in *cluster*."""
-    return any(is_missing(cluster, one) for one in lacking_objects(cluster, template))
+    """Return True if *template* requires an object that is known not to exist in *cluster*."""
+    return any(is_missing(cluster, required) for required in lacking_objects(cluster, template))
 
 
 def without_account(cluster: Cluster, template: PodTemplate) -> str:
-    """Why new pods of *template* are refused where their ServiceAccount is known to be missing; else empty."""
+    """Return the admission error if the template's ServiceAccount is known not to exist, else an empty string."""
     is_listed = (ACCOUNT, template.namespace) in cluster.whole_lists
     first = next(lacking_objects(cluster, template), None) if is_listed else None
     return first.message if first and first.kind == ACCOUNT else ""
 
 
 def is_missing(cluster: Cluster, required: Required) -> bool:
-    """Whether what *cluster* lacks is known not to exist: by a whole list, or as a key of an export that has others."""
+    """Return True if *required*, which is absent from the input, is known not to exist in the cluster.
+
+    That is so if the input lists all objects of its kind or, for a key, if the exported object includes its data.
+    """
     if not required.key:
         return (required.kind, required.namespace) in cluster.whole_lists
     obj = cluster.configurations[required[:3]]
@@ -62,13 +66,13 @@ def is_missing(cluster: Cluster, required: Required) -> bool:
 
 
 def missing_configuration(cluster: Cluster, template: PodTemplate) -> Required | None:
-    """The first ConfigMap, Secret or key without which no kubelet starts a pod of *template*, and that is missing."""
-    lacking = lacking_objects(cluster, template) if cluster.configurations else ()
-    return next((one for one in lacking if one.kind != ACCOUNT and is_missing(cluster, one)), None)
+    """Return the first required ConfigMap, Secret or key that is known not to exist, or None."""
+    absent = lacking_objects(cluster, template) if cluster.configurations else ()
+    return next((required for required in absent if required.kind != ACCOUNT and is_missing(cluster, required)), None)
 
 
 def lacking_objects(cluster: Cluster, template: PodTemplate) -> Iterator[Required]:
-    """What the pods of *template* need and *cluster* does not have; the ServiceAccount first."""
+    """Yield the objects and keys that *template* requires and the input lacks, starting with the ServiceAccount."""
     spec, namespace = template.manifest.get("spec") or {}, template.namespace
     account = spec.get("serviceAccountName") or spec.get("serviceAccount") or IN_EACH_NAMESPACE[ACCOUNT]
     if account != IN_EACH_NAMESPACE[ACCOUNT] and (namespace, account) not in cluster.accounts:
@@ -82,8 +86,8 @@ def lacking_objects(cluster: Cluster, template: PodTemplate) -> Iterator[Require
             yield Required(kind, namespace, name)
             continue
         parts = [part for part in map(obj.get, ("data", "binaryData", "stringData")) if isinstance(part, dict)]
-        lacking = [key for key in _keys_in(reference) if not any(key in part for part in parts)]
-        yield from (Required(kind, namespace, name, key) for key in lacking)
+        absent_keys = [key for key in _keys_in(reference) if not any(key in part for part in parts)]
+        yield from (Required(kind, namespace, name, key) for key in absent_keys)
 
 
 def referenced_name(reference: Object) -> str:
@@ -95,7 +99,7 @@ def _keys_in(reference: Object) -> list[str]:
 
 
 def find_references(spec: Object) -> Iterator[tuple[str, Object, FieldPath]]:
-    """The references to ConfigMaps and Secrets in the variables of a pod *spec* and in the volumes that it mounts."""
+    """Yield (kind, reference, field path) for each ConfigMap and Secret in the pod's env and mounted volumes."""
     containers = [*_entries(spec, (), "initContainers"), *_entries(spec, (), "containers")]
     mounted = {mount.get("name") for container, _ in containers for mount in container.get("volumeMounts") or ()}
     volumes = [(volume, path) for volume, path in _entries(spec, (), "volumes") if volume.get("name") in mounted]
@@ -105,11 +109,15 @@ def find_references(spec: Object) -> Iterator[tuple[str, Object, FieldPath]]:
     for container, path in containers:
         sources += _entries(container, path, "envFrom")
         variables = _entries(container, path, "env")
-        sources += [(one["valueFrom"], (*at, "valueFrom")) for one, at in variables if one.get("valueFrom")]
+        sources += [
+            (variable["valueFrom"], (*variable_path, "valueFrom"))
+            for variable, variable_path in variables
+            if variable.get("valueFrom")
+        ]
     for source, path in sources:
         yield from ((kind, source[field], (*path, field)) for field, kind in _REFERENCES.items() if source.get(field))
 
 
 def _entries(parent: Object, path: FieldPath, field: str) -> list[tuple[Object, FieldPath]]:
-    """The entries of the list *field* of *parent*, which is at *path*, each with its own path."""
+    """Return (entry, field path) for each entry in the list *field* of *parent*, which is at *path*."""
     return [(entry, (*path, field, index)) for index, entry in enumerate(parent.get(field) or ())]

@@ -1,8 +1,7 @@
-"""What a pod asks of a node: one number per resource from containers, sidecars, init containers, overhead.
+"""Compute a pod's effective requests and limits from its containers, sidecars, init containers and overhead.
 
-The functions take a pod ``spec`` as it stands and default nothing. Sums are exact and rounded up once, at the end:
-cpu to millicores, every other resource to whole units (bytes, counts). The rules are those of Kubernetes' own
-``component-helpers/resource``.
+The functions take a pod ``spec`` as it is and apply no defaults. Sums are exact and are rounded up once at the end: CPU
+to millicores and other resources to whole units. The rules follow Kubernetes' ``component-helpers/resource``.
 """
 
 import math
@@ -16,27 +15,27 @@ Quantities = dict[str, Quantity]
 Part = Literal["requests", "limits"]
 MOST = 2**60
 
-# The scheduler's stand-ins for a container without a request (DefaultMilliCPURequest and DefaultMemoryRequest in
+# The scheduler's defaults for a container without a request (DefaultMilliCPURequest and DefaultMemoryRequest in
 # kubernetes pkg/scheduler/util/pod_resources.go).
 _UNSTATED = {"cpu": read_quantity("100m"), "memory": read_quantity("200Mi")}
 
 
 def effective_requests(pod_spec: Mapping[str, Any]) -> Amounts:
-    """Return what the scheduler's filter, a node's accounting and quota count for a pod."""
+    """Return the pod's total requests, as the scheduler's filter and ResourceQuota count them."""
     return in_units(pod_quantities(pod_spec, "requests"))
 
 
 def effective_limits(pod_spec: Mapping[str, Any]) -> Amounts:
-    """Return the limits of a pod as a whole, as quota counts them."""
+    """Return the pod's total limits, as ResourceQuota counts them."""
     return in_units(pod_quantities(pod_spec, "limits"))
 
 
 def scored_requests(pod_spec: Mapping[str, Any]) -> tuple[int, int]:
-    """Return (cpu_milli, memory_bytes) of a pod on a node, as NodeResourcesFit counts them when it scores that node.
+    """Return the (millicores, memory bytes) that a bound pod contributes to NodeResourcesFit's score.
 
-    Each container, init containers included, that lacks a request counts as 100m and 200Mi. In a pod with pod-level
-    requests it does so only for a resource that neither the pod, a container nor the overhead names (calculateResource
-    and getNonMissingContainerRequests in kubernetes pkg/scheduler/framework/types.go).
+    A container or init container without a request counts as 100m and 200Mi. In a pod with pod-level requests, these
+    defaults apply only to resources that are not set anywhere (calculateResource and getNonMissingContainerRequests in
+    kubernetes pkg/scheduler/framework/types.go).
     """
     pod_level = _pod_level(pod_spec, "requests")
     named = pod_quantities(pod_spec, "requests") if pod_level else {}
@@ -47,19 +46,19 @@ def scored_requests(pod_spec: Mapping[str, Any]) -> tuple[int, int]:
 
 
 def incoming_scored_requests(pod_spec: Mapping[str, Any]) -> tuple[int, int]:
-    """Return the same of the pod that is being scheduled, whose pod-level resources do not count.
+    """Return the scored (millicores, memory bytes) of a pod being scheduled, ignoring pod-level resources.
 
-    NewFit leaves ``enablePodLevelResources`` of its scorer unset (kubernetes pkg/scheduler/framework/plugins/
-    noderesources/fit.go; calculatePodResourceRequest in resource_allocation.go).
+    NewFit leaves its scorer's ``enablePodLevelResources`` unset (kubernetes
+    pkg/scheduler/framework/plugins/noderesources/fit.go, and calculatePodResourceRequest in resource_allocation.go).
     """
     return scored_requests({**pod_spec, "resources": None})
 
 
 def resized_spec(pod_spec: Mapping[str, Any], status: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return a pod spec whose containers request what the scheduler counts during a resize in place.
+    """Return *pod_spec* with the requests that the scheduler counts during an in-place resize.
 
-    That is the largest of what the spec asks for, what the kubelet allocated and what the container has; where the
-    resize is infeasible, what the spec asks for does not count (``PodRequests`` with ``UseStatusResources``).
+    Each request is the maximum of the desired, allocated and actual amounts. The desired amount is ignored if the
+    resize is infeasible (``PodRequests`` with ``UseStatusResources``).
     """
     by_name = {
         container.get("name"): container
@@ -85,7 +84,7 @@ def resized_spec(pod_spec: Mapping[str, Any], status: Mapping[str, Any]) -> Mapp
 
 
 def _resized(container: Mapping[str, Any], status: Mapping[str, Any] | None, infeasible: bool) -> Mapping[str, Any]:
-    """Return a container with the requests that count; the same object where they are those of its spec."""
+    """Return *container* with its effective requests during a resize, or the same object if they are unchanged."""
     if status is None:
         return container
     spec = (container.get("resources") or {}).get("requests") or {}
@@ -102,9 +101,9 @@ def _resized(container: Mapping[str, Any], status: Mapping[str, Any] | None, inf
 
 
 def qos_class(pod_spec: Mapping[str, Any]) -> str:
-    """Return Guaranteed, Burstable or BestEffort; cpu and memory decide, pod-level resources alone if stated."""
-    stated = [pod_spec] if pod_spec.get("resources") else list(containers(pod_spec))
-    parts = {part: [_positive(item, part) for item in stated] for part in ("requests", "limits")}
+    """Return Guaranteed, Burstable or BestEffort from CPU and memory. Pod-level resources take precedence."""
+    holders = [pod_spec] if pod_spec.get("resources") else list(containers(pod_spec))
+    parts = {part: [_positive(holder, part) for holder in holders] for part in ("requests", "limits")}
     if not any(parts["requests"]) and not any(parts["limits"]):
         return "BestEffort"
     limited = all(limits.keys() == {"cpu", "memory"} for limits in parts["limits"])
@@ -112,9 +111,9 @@ def qos_class(pod_spec: Mapping[str, Any]) -> str:
 
 
 def pod_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
-    """Return the requests or the limits of a pod as a whole.
+    """Return the pod's total requests or limits as exact quantities.
 
-    Pod-level resources replace the sums; overhead comes last, and onto limits only where one is set.
+    Pod-level resources replace the container sums. Overhead is added last, and only to limits that are set.
     """
     total = container_quantities(pod_spec, part) | _pod_level(pod_spec, part)
     overhead = _overhead(pod_spec)
@@ -124,19 +123,19 @@ def pod_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
 
 
 def container_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
-    """Return the requests or limits of the containers together, without pod-level resources and overhead."""
+    """Return the containers' combined requests or limits, excluding pod-level resources and overhead."""
     return _container_sum(pod_spec, lambda container: _stated(container, part))
 
 
 def read_resources(quantities: Mapping[str, Any] | None) -> Quantities:
-    """Return a resource list as exact quantities."""
+    """Parse a resource list into exact quantities."""
     return {name: read_quantity(text) for name, text in (quantities or {}).items()}
 
 
 def in_units(quantities: Mapping[str, Quantity]) -> Amounts:
-    """Return integers, rounded up: millicores for cpu (also ``requests.cpu``, ``limits.cpu``), else whole units.
+    """Round quantities up to integers: millicores for CPU (including ``requests.cpu``), otherwise whole units.
 
-    No amount is above ``MOST``, so that sums and differences of a few are exact in 64 bits.
+    Amounts are capped at 2**60, so that a few of them can be added in 64 bits.
     """
     return {
         name: min(math.ceil(quantity.value * (1000 if name.rpartition(".")[2] == "cpu" else 1)), MOST)
@@ -151,28 +150,28 @@ def containers(pod_spec: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 
 def is_pod_level(resource: str) -> bool:
-    """Whether a pod may state this resource as a whole."""
+    """Return True if *resource* can be set in pod-level resources."""
     return resource in ("cpu", "memory") or resource.startswith("hugepages-")
 
 
 def is_extended(resource: str) -> bool:
-    """Whether a resource is a device plug-in's: fully qualified and not Kubernetes' own."""
+    """Return True if *resource* is an extended resource, with a domain other than kubernetes.io."""
     return "/" in resource and "kubernetes.io/" not in resource and not resource.startswith("requests.")
 
 
-def _container_sum(pod_spec: Mapping[str, Any], ask: Callable[[Mapping[str, Any]], Quantities]) -> Quantities:
-    """Combine what *ask* says of each container, by the order in which they run.
+def _container_sum(pod_spec: Mapping[str, Any], get_amounts: Callable[[Mapping[str, Any]], Quantities]) -> Quantities:
+    """Combine the amounts that *get_amounts* returns for each container into the pod's peak usage.
 
-    Containers and sidecars run together. An ordinary init container runs beside the sidecars declared before
-    it, and the largest such moment counts if it exceeds the steady state.
+    Containers and sidecars run together. A regular init container runs beside the sidecars declared before it, and
+    counts if that total exceeds the steady state.
     """
     steady: Quantities = {}
     for container in pod_spec.get("containers") or ():
-        steady = add(steady, ask(container))
+        steady = add(steady, get_amounts(container))
     sidecars: Quantities = {}
     peak: Quantities = {}
     for container in pod_spec.get("initContainers") or ():
-        moment = add(sidecars, ask(container))
+        moment = add(sidecars, get_amounts(container))
         if container.get("restartPolicy") == "Always":
             sidecars = moment
         peak = _largest(peak, moment)
@@ -191,16 +190,17 @@ def _overhead(pod_spec: Mapping[str, Any]) -> Quantities:
     return read_resources(pod_spec.get("overhead"))
 
 
-def _positive(item: Mapping[str, Any], part: Part) -> dict[str, Any]:
+def _positive(holder: Mapping[str, Any], part: Part) -> dict[str, Any]:
+    """Return the positive CPU and memory requests or limits of a container or pod spec."""
     return {
         name: quantity.value
-        for name, quantity in _stated(item, part).items()
+        for name, quantity in _stated(holder, part).items()
         if name in ("cpu", "memory") and quantity.value > 0
     }
 
 
 def add(left: Quantities, right: Quantities) -> Quantities:
-    """Return the sum, resource by resource."""
+    """Add two resource lists."""
     return left | {name: left[name] + value if name in left else value for name, value in right.items()}
 
 

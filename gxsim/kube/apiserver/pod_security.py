@@ -1,4 +1,4 @@
-"""Pod Security admission: the level that the labels of a namespace ask for, and how a pod violates it."""
+"""Pod Security admission: read a namespace's level from its labels, and check pods against it."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -13,16 +13,16 @@ from gxsim.model.k8s.denial import POD_SECURITY, Denial
 PREFIX = "pod-security.kubernetes.io/"
 ENFORCE, WARN, AUDIT = MODES = ("enforce", "warn", "audit")
 PRIVILEGED, LATEST = "privileged", "latest"
-LEVELS = (PRIVILEGED, BASELINE, RESTRICTED)  # each allows less than the one before
+LEVELS = (PRIVILEGED, BASELINE, RESTRICTED)  # From least to most restrictive.
 VERSION = re.compile(r"v1\.(0|[1-9][0-9]*)")
-NEWEST_MINOR = 37  # the last version in which a check changed
+NEWEST_MINOR = 37  # The last version in which a check changed.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodViolation:
-    """A *check* that a pod fails, and the *level* to which the check belongs.
+    """A failed Pod Security ``check`` and the ``level`` that it belongs to.
 
-    ``reason`` and ``detail`` are the server's words; ``fixes`` the fields at fault, each with what to write.
+    ``reason`` and ``detail`` use the API server's wording. ``fixes`` lists the offending fields with advice.
     """
 
     check: str
@@ -33,7 +33,7 @@ class PodViolation:
 
     @property
     def path(self) -> str:
-        """The first field at fault, from the pod on: ``spec.containers[0].securityContext.privileged``."""
+        """The path of the first offending field, such as ``spec.containers[0].securityContext.privileged``."""
         return self.fixes[0].path
 
     def __str__(self) -> str:
@@ -42,7 +42,7 @@ class PodViolation:
 
 @dataclass(frozen=True, slots=True)
 class Standard:
-    """A *level* of the Pod Security Standards as it was in a *version*, such as ``v1.33``."""
+    """A Pod Security Standards ``level`` as defined in a ``version``, such as ``v1.33``."""
 
     level: str = PRIVILEGED
     version: str = LATEST
@@ -52,11 +52,11 @@ class Standard:
 
     @property
     def rank(self) -> int:
-        """0 for the level that allows all, and more for each that allows less."""
+        """The strictness of the level, from 0 for privileged to 2 for restricted."""
         return LEVELS.index(self.level)
 
     def violations(self, pod: Object, server_minor: int | None = None) -> list[PodViolation]:
-        """How *pod* violates it on a server of Kubernetes 1.*server_minor*, which knows no later version."""
+        """Return the checks that *pod* fails. The version is capped at the server's, 1.*server_minor*."""
         minor = min(_minor(self.version), server_minor or NEWEST_MINOR)
         subject = Subject(pod, minor)
         return [
@@ -72,20 +72,20 @@ class Standard:
         ]
 
     def words(self, violations: Iterable[PodViolation]) -> str:
-        """What the server says after ``violates`` or ``would violate``."""
+        """Format *violations* as the API server does after ``violates`` or ``would violate``."""
         return f'PodSecurity "{self}": {", ".join(map(str, violations))}'
 
     def denial(self, violations: Iterable[PodViolation], advice: str = "") -> Denial:
-        """The refusal of a pod for its *violations*."""
+        """Build the admission denial for a pod with these *violations*."""
         problem = f"violates {self.words(violations)}"
         return Denial(problem=problem, rule=POD_SECURITY, rule_name=str(self), advice=advice)
 
 
 def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
-    """What the *labels* of a namespace ask for in *mode*, on a server without defaults of its own.
+    """Return the standard that a namespace's *labels* set for *mode*, assuming no cluster-wide defaults.
 
-    A level that cannot be read is enforced as restricted, and an enforced level is also warned of unless a label says
-    otherwise (PolicyToEvaluate in k8s.io/pod-security-admission api/helpers.go).
+    An invalid level is enforced as restricted. The warn level defaults to the enforced one (PolicyToEvaluate in
+    k8s.io/pod-security-admission api/helpers.go).
     """
     level, version = labels.get(f"{PREFIX}{mode}"), labels.get(f"{PREFIX}{mode}-version")
     if mode == WARN and level is None and labels.get(f"{PREFIX}{ENFORCE}") in LEVELS:
@@ -97,7 +97,7 @@ def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
 
 
 def label_violations(namespace: Object) -> Violations:
-    """Yield the labels for Pod Security for which a server refuses a Namespace."""
+    """Yield an error for each invalid Pod Security label on a Namespace."""
     metadata = namespace.get("metadata")
     labels = metadata.get("labels") if isinstance(metadata, dict) else None
     if not isinstance(labels, dict):
@@ -117,7 +117,7 @@ def _minor(version: str) -> int:
 
 @cache
 def _checks(level: str, minor: int) -> tuple[Check, ...]:
-    """The checks of *level* and of those below it, in one version."""
+    """Return the checks that apply at *level* in Kubernetes 1.*minor*, including those of lower levels."""
     levels = LEVELS[: LEVELS.index(level) + 1]
     checks = [check for check in CHECKS if check.level in levels and check.since <= minor]
     overridden = {check.overrides for check in checks}

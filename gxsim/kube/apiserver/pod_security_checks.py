@@ -1,6 +1,7 @@
-"""The single checks of the Pod Security Standards, each with the words of the API server and the fields at fault.
+"""The individual Pod Security Standards checks, with the API server's messages and the offending fields.
 
-Source: the files check_*.go of k8s.io/pod-security-admission/policy. A version is the minor version of Kubernetes 1.
+Each check returns None if the pod passes. Versions are minor versions of Kubernetes 1. Source: check_*.go in
+k8s.io/pod-security-admission/policy.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -11,15 +12,15 @@ Object = Mapping[str, Any]
 Steps = tuple[str | int, ...]
 
 BASELINE, RESTRICTED = "baseline", "restricted"
-GROUPS = ("initContainers", "containers", "ephemeralContainers")  # in the order of visitor.go
-APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"  # annotations; the name of a container follows
+GROUPS = ("initContainers", "containers", "ephemeralContainers")  # In the order of visitor.go.
+APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"  # Annotation prefix, followed by a container name.
 SECCOMP_OF_POD, SECCOMP = "seccomp.security.alpha.kubernetes.io/pod", "container.seccomp.security.alpha.kubernetes.io/"
-CONFINED = ("RuntimeDefault", "Localhost")  # types of profiles
+CONFINED = ("RuntimeDefault", "Localhost")  # Allowed profile types.
 DEFAULT_CAPABILITIES = frozenset(
     """AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID
     SYS_CHROOT""".split()
 )
-# What baseline allows, each with the version since which it does.
+# Values that baseline allows, each with the first version that does.
 SELINUX_TYPES = {"container_t": 0, "container_init_t": 0, "container_kvm_t": 0, "container_engine_t": 31}
 SYSCTLS = {
     "kernel.shm_rmid_forced": 0,
@@ -49,19 +50,19 @@ SECCOMP_FIELDS_SINCE, WINDOWS_EXEMPT_SINCE, USER_NAMESPACES_SINCE = 19, 25, 35
 
 @dataclass(frozen=True, slots=True)
 class Fix:
-    """A field at fault, by its *steps* from the pod on, and the *advice* what to write there."""
+    """An offending field, located by ``steps`` from the pod's root, with ``advice`` on what to set."""
 
     steps: Steps
     advice: str
 
     @property
     def path(self) -> str:
-        """The field as the API writes it: ``spec.containers[0].securityContext.privileged``."""
+        """The field path in API notation, such as ``spec.containers[0].securityContext.privileged``."""
         keys = (f"[{step}]" if isinstance(step, int) or not step.isalnum() else f".{step}" for step in self.steps)
         return "".join(keys).removeprefix(".")
 
     def value_in(self, pod: Object) -> Any:
-        """What *pod* has in the field; None where it is not set."""
+        """Return the field's value in *pod*, or None if it is not set."""
         return _value(pod, self.steps)
 
     def __str__(self) -> str:
@@ -70,7 +71,7 @@ class Fix:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """What a check says of a pod that fails it: the server's *reason* and *detail*, and the fields to change."""
+    """A failed check: the API server's ``reason`` and ``detail``, and the fields to change."""
 
     reason: str
     detail: str
@@ -79,7 +80,7 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """The *value* at *steps*, None where it is not set; *container* is None for a field of the pod itself."""
+    """A field's ``value``, or None if unset. ``container`` is None for a pod-level field."""
 
     container: str | None
     steps: Steps
@@ -88,17 +89,17 @@ class Setting:
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """A *pod* or pod template, as the checks of the version *minor* read it."""
+    """A pod or pod template being checked against the rules of Kubernetes 1.``minor``."""
 
     pod: Object
     minor: int
 
     def at(self, *steps: str) -> Any:
-        """The value of a field of the pod; None where it is not set."""
+        """Return the value of the pod's field at *steps*, or None if it is not set."""
         return _value(self.pod, steps)
 
     def of_containers(self, *steps: str) -> list[Setting]:
-        """A field of each container."""
+        """Return the field at *steps* for every container."""
         return [
             Setting(container.get("name") or "", ("spec", group, index, *steps), _value(container, steps))
             for group in GROUPS
@@ -106,9 +107,9 @@ class Subject:
         ]
 
     def of_contexts(self, *steps: str) -> list[Setting]:
-        """A field of the securityContext of the pod, then of that of each container."""
-        own = ("spec", "securityContext", *steps)
-        return [Setting(None, own, self.at(*own)), *self.of_containers("securityContext", *steps)]
+        """Return the field at *steps* in the pod's securityContext, followed by that in each container's."""
+        pod_steps = ("spec", "securityContext", *steps)
+        return [Setting(None, pod_steps, self.at(*pod_steps)), *self.of_containers("securityContext", *steps)]
 
     @property
     def annotations(self) -> dict[str, str]:
@@ -116,18 +117,18 @@ class Subject:
 
     @property
     def is_windows(self) -> bool:
-        """Whether the checks of fields that only Linux has are left out."""
+        """True if the pod is exempt from the checks of Linux-only fields."""
         return self.minor >= WINDOWS_EXEMPT_SINCE and self.at("spec", "os", "name") == "windows"
 
     @property
     def has_user_namespace(self) -> bool:
-        """Whether root in its containers counts as no root on the node."""
+        """True if the pod uses a user namespace, so that root in a container is not root on the node."""
         return self.minor >= USER_NAMESPACES_SINCE and self.at("spec", "hostUsers") is False
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """The check *name* of a *level*, made from the version *since* on in place of the one that it *overrides*."""
+    """A check that applies at ``level`` from the version ``since`` on, replacing the check it ``overrides``."""
 
     name: str
     level: str
@@ -140,11 +141,14 @@ def _value(obj: Any, steps: Steps) -> Any:
     for step in steps:
         if obj is None:
             break
-        obj = obj[step] if isinstance(step, int) else obj.get(step) if isinstance(obj, dict) else None
+        if isinstance(step, int):
+            obj = obj[step]
+        else:
+            obj = obj.get(step) if isinstance(obj, dict) else None
     return obj
 
 
-# ---- words ----------------------------------------------------------------------------------------------------------
+# ---- message formatting ---------------------------------------------------------------------------------------------
 
 
 def _plural(noun: str, items: Collection[object]) -> str:
@@ -168,7 +172,7 @@ def _containers(settings: Iterable[Setting]) -> list[str]:
 
 
 def _setters(settings: Sequence[Setting]) -> str:
-    """What has the *settings*: ``pod and containers "a", "b"``."""
+    """List the pod and containers that have *settings*, as in ``pod and containers "a", "b"``."""
     containers = _containers(settings)
     pod = ["pod"] if any(setting.container is None for setting in settings) else []
     return " and ".join([*pod, _named("container", containers)] if containers else pod)
@@ -182,9 +186,9 @@ def _fixes(settings: Iterable[Setting], advice: str) -> list[Fix]:
     return [Fix(setting.steps, advice) for setting in settings]
 
 
-def _failure(reason: str, settings: Sequence[Setting], demand: str, advice: str) -> Failure | None:
-    """The failure whose detail is what has the *settings*, followed by the *demand*; None without settings."""
-    return Failure(reason, f"{_setters(settings)} {demand}", _fixes(settings, advice)) if settings else None
+def _failure(reason: str, settings: Sequence[Setting], requirement: str, advice: str) -> Failure | None:
+    """Build a failure that names the owners of *settings* followed by *requirement*, or None if there are none."""
+    return Failure(reason, f"{_setters(settings)} {requirement}", _fixes(settings, advice)) if settings else None
 
 
 def _annotation_fixes(keys: Iterable[str]) -> list[Fix]:
@@ -201,22 +205,22 @@ def _app_armor(pod: Subject) -> Failure | None:
         if key.startswith(APP_ARMOR) and value not in ("", "runtime/default") and not value.startswith("localhost/")
     }
     profiles = pod.of_contexts("appArmorProfile", "type")
-    stated = [profile for profile in profiles if profile.value not in (None, *CONFINED)]
-    if not (stated or annotations):
+    explicit = [profile for profile in profiles if profile.value not in (None, *CONFINED)]
+    if not (explicit or annotations):
         return None
     stored = [profile for profile in _with_annotated(pod, profiles) if profile.value not in (None, *CONFINED)]
-    # check_appArmorProfile.go sorts whole pairs, and quotes each once more without escaping.
+    # check_appArmorProfile.go sorts whole pairs and quotes each again without escaping.
     values = [*_values(stored), *sorted(f'{key}="{value}"' for key, value in annotations.items())]
     setters = " and ".join(filter(None, (_setters(stored), _plural("annotation", annotations) if annotations else "")))
     return Failure(
         _plural("forbidden AppArmor profile", values),
         f"{setters} must not set AppArmor profile type to {_quoted(values)}",
-        [*_fixes(stated, "set it to RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
+        [*_fixes(explicit, "set it to RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
     )
 
 
 def _with_annotated(pod: Subject, profiles: Sequence[Setting]) -> Iterator[Setting]:
-    """The AppArmor *profiles* once the server has copied the annotations of a Pod, not of a template, into fields.
+    """Yield *profiles* after copying AppArmor annotations into fields, as the server does for Pods only.
 
     Source: applyAppArmorVersionSkew in kubernetes pkg/registry/core/pod/strategy.go.
     """
@@ -228,7 +232,7 @@ def _with_annotated(pod: Subject, profiles: Sequence[Setting]) -> Iterator[Setti
 
 
 def _adding(pod: Subject, allowed: Collection[str]) -> tuple[str, list[Fix]]:
-    """The server's words on the containers that add other capabilities than the *allowed* ones, and their fields."""
+    """Return the message and fixes for the containers that add capabilities other than the *allowed* ones."""
     added = [
         Setting(setting.container, setting.steps, others)
         for setting in pod.of_containers("securityContext", "capabilities", "add")
@@ -251,7 +255,7 @@ def _host_namespaces(pod: Subject) -> Failure | None:
 
 
 def _volumes(pod: Subject) -> Iterator[tuple[str, str, Fix]]:
-    """The name, the type and the field of each volume that restricted forbids."""
+    """Yield (name, volume type, fix) for each volume that the restricted level forbids."""
     for index, volume in enumerate(pod.at("spec", "volumes") or ()):
         sources = [key for key, value in volume.items() if key != "name" and value is not None]
         if sources and ALLOWED_VOLUMES.isdisjoint(sources):
@@ -300,9 +304,13 @@ def _privileged(pod: Subject) -> Failure | None:
 
 
 def _proc_mount(pod: Subject) -> Failure | None:
-    mounts = [s for s in pod.of_containers("securityContext", "procMount") if s.value not in (None, "Default")]
-    demand = f"must not set securityContext.procMount to {_quoted(_values(mounts))}"
-    return _failure("procMount", mounts, demand, "remove it")
+    mounts = [
+        setting
+        for setting in pod.of_containers("securityContext", "procMount")
+        if setting.value not in (None, "Default")
+    ]
+    requirement = f"must not set securityContext.procMount to {_quoted(_values(mounts))}"
+    return _failure("procMount", mounts, requirement, "remove it")
 
 
 def _proc_mount_of_host(pod: Subject) -> Failure | None:
@@ -319,11 +327,12 @@ def _se_linux(pod: Subject) -> Failure | None:
     options += (f"{field} may not be set" for field, settings in (("user", users), ("role", roles)) if settings)
     order = [setting.container for setting in pod.of_contexts()]
     settings = sorted((*types, *users, *roles), key=lambda setting: order.index(setting.container))
-    demand = f"set forbidden securityContext.seLinuxOptions: {'; '.join(options)}"
-    return _failure("seLinuxOptions", settings, demand, "remove it")
+    requirement = f"set forbidden securityContext.seLinuxOptions: {'; '.join(options)}"
+    return _failure("seLinuxOptions", settings, requirement, "remove it")
 
 
 def _is_allowed(value: str, since: Mapping[str, int], pod: Subject) -> bool:
+    """Return True if *value* is allowed in the pod's version. *since* maps values to their first version."""
     return value in since and since[value] <= pod.minor
 
 
@@ -341,9 +350,11 @@ def _seccomp_annotations(pod: Subject) -> Failure | None:
 def _unconfined_seccomp(pod: Subject) -> Failure | None:
     if pod.minor < SECCOMP_FIELDS_SINCE:
         return _seccomp_annotations(pod)
-    profiles = [s for s in pod.of_contexts("seccompProfile", "type") if s.value not in (None, *CONFINED)]
-    demand = f"must not set securityContext.seccompProfile.type to {_quoted(_values(profiles))}"
-    return _failure("seccompProfile", profiles, demand, "set it to RuntimeDefault")
+    profiles = [
+        setting for setting in pod.of_contexts("seccompProfile", "type") if setting.value not in (None, *CONFINED)
+    ]
+    requirement = f"must not set securityContext.seccompProfile.type to {_quoted(_values(profiles))}"
+    return _failure("seccompProfile", profiles, requirement, "set it to RuntimeDefault")
 
 
 def _sysctls(pod: Subject) -> Failure | None:
@@ -356,8 +367,8 @@ def _sysctls(pod: Subject) -> Failure | None:
 
 def _host_process(pod: Subject) -> Failure | None:
     settings = [setting for setting in pod.of_contexts("windowsOptions", "hostProcess") if setting.value]
-    demand = "must not set securityContext.windowsOptions.hostProcess=true"
-    return _failure("hostProcess", settings, demand, "remove it")
+    requirement = "must not set securityContext.windowsOptions.hostProcess=true"
+    return _failure("hostProcess", settings, requirement, "remove it")
 
 
 # ---- restricted -----------------------------------------------------------------------------------------------------
@@ -366,15 +377,23 @@ def _host_process(pod: Subject) -> Failure | None:
 def _privilege_escalation(pod: Subject) -> Failure | None:
     if pod.is_windows:
         return None
-    allowing = [s for s in pod.of_containers("securityContext", "allowPrivilegeEscalation") if s.value is not False]
-    demand = "must set securityContext.allowPrivilegeEscalation=false"
-    return _failure("allowPrivilegeEscalation != false", allowing, demand, "set it to false")
+    allowing = [
+        setting
+        for setting in pod.of_containers("securityContext", "allowPrivilegeEscalation")
+        if setting.value is not False
+    ]
+    requirement = "must set securityContext.allowPrivilegeEscalation=false"
+    return _failure("allowPrivilegeEscalation != false", allowing, requirement, "set it to false")
 
 
 def _no_capabilities(pod: Subject) -> Failure | None:
     if pod.is_windows:
         return None
-    keeping = [s for s in pod.of_containers("securityContext", "capabilities", "drop") if "ALL" not in (s.value or ())]
+    keeping = [
+        setting
+        for setting in pod.of_containers("securityContext", "capabilities", "drop")
+        if "ALL" not in (setting.value or ())
+    ]
     kept = f'{_setters(keeping)} must set securityContext.capabilities.drop=["ALL"]' if keeping else ""
     added, fixes = _adding(pod, ("NET_BIND_SERVICE",))
     fixes = [*_fixes(keeping, "set it to [ALL]"), *fixes]
@@ -390,11 +409,11 @@ def _volume_types(pod: Subject) -> Failure | None:
     return Failure("restricted volume types", detail, fixes)
 
 
-def _unset(reason: str, settings: Sequence[Setting], demand: str, advice: str) -> Failure | None:
-    """The failure of containers that lack a field which the pod, the first of *settings*, does not set for them."""
-    own, *others = settings
-    lacking = [setting for setting in others if setting.value is None and own.value is None]
-    return Failure(reason, f"pod or {_setters(lacking)} {demand}", _fixes([own], advice)) if lacking else None
+def _unset(reason: str, settings: Sequence[Setting], requirement: str, advice: str) -> Failure | None:
+    """Fail if a field is set neither on a container nor on the pod, which comes first in *settings*."""
+    pod_setting, *container_settings = settings
+    unset = [setting for setting in container_settings if setting.value is None and pod_setting.value is None]
+    return Failure(reason, f"pod or {_setters(unset)} {requirement}", _fixes([pod_setting], advice)) if unset else None
 
 
 def _non_root(pod: Subject) -> Failure | None:
@@ -402,8 +421,8 @@ def _non_root(pod: Subject) -> Failure | None:
         return None
     reason, settings = "runAsNonRoot != true", pod.of_contexts("runAsNonRoot")
     as_root = [setting for setting in settings if setting.value is False]
-    stated = _failure(reason, as_root, "must not set securityContext.runAsNonRoot=false", "set it to true")
-    return stated or _unset(reason, settings, "must set securityContext.runAsNonRoot=true", "set it to true")
+    explicit_failure = _failure(reason, as_root, "must not set securityContext.runAsNonRoot=false", "set it to true")
+    return explicit_failure or _unset(reason, settings, "must set securityContext.runAsNonRoot=true", "set it to true")
 
 
 def _root_user(pod: Subject) -> Failure | None:
@@ -416,12 +435,12 @@ def _root_user(pod: Subject) -> Failure | None:
 def _confined_seccomp(pod: Subject) -> Failure | None:
     if pod.is_windows:
         return None
-    demand = 'must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"'
+    requirement = 'must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"'
     settings = pod.of_contexts("seccompProfile", "type")
-    return _unconfined_seccomp(pod) or _unset("seccompProfile", settings, demand, "set it to RuntimeDefault")
+    return _unconfined_seccomp(pod) or _unset("seccompProfile", settings, requirement, "set it to RuntimeDefault")
 
 
-CHECKS = (  # in the order of the server's message: by level, then by name (registry.go)
+CHECKS = (  # In the order of the server's message: by level, then by name (registry.go).
     Check("appArmorProfile", BASELINE, _app_armor),
     Check("capabilities_baseline", BASELINE, _default_capabilities),
     Check("hostNamespaces", BASELINE, _host_namespaces),

@@ -1,4 +1,7 @@
-"""Whether Pod Security refuses a new pod in a namespace, given what the input shows of webhooks and exemptions."""
+"""Decide whether Pod Security rejects a new pod, given the webhooks and exemptions that the input implies.
+
+If a running pod passes a check that its template fails, a mutating webhook is assumed to fix new pods in the same way.
+"""
 
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
@@ -15,55 +18,58 @@ NOTHING_SHOWN = NamespaceSecurity()
 
 
 def enforced_in(cluster: Cluster, namespace: str) -> Standard:
-    """The standard that the labels of *namespace* enforce."""
+    """Return the standard that is enforced in *namespace*."""
     return standard_of(cluster.namespaces.get(namespace) or {})
 
 
 def pod_security_denial(cluster: Cluster, template: PodTemplate, key: Key | None = None) -> Denial | None:
-    """Why Pod Security refuses the pods of *template*, which the workload with *key* makes; None where it does not."""
+    """Return the Pod Security denial for pods of *template* in the workload *key*, or None."""
     standard = enforced_in(cluster, template.namespace)
-    shown = cluster.pod_security.get(template.namespace, NOTHING_SHOWN)
-    violations = remaining_violations(template, standard, shown, key)
+    observed = cluster.pod_security.get(template.namespace, NOTHING_SHOWN)
+    violations = remaining_violations(template, standard, observed, key)
     if not violations:
         return None
-    return standard.denial(violations, _advice(violations, template, shown.workload(key, template.labels)))
+    return standard.denial(violations, _advice(violations, template, observed.workload(key, template.labels)))
 
 
 def remaining_violations(
-    template: PodTemplate, standard: Standard, shown: NamespaceSecurity, key: Key | None = None
+    template: PodTemplate, standard: Standard, observed: NamespaceSecurity, key: Key | None = None
 ) -> list[PodViolation]:
-    """How a new pod of *template* violates *standard* once webhooks have changed it; not at all where it is exempt.
+    """Return the violations of *standard* that remain after *observed* webhook fixes and exemptions.
 
-    A template that was not read from an object stands for any pod of its size, and violates nothing.
+    A template without a manifest stands for any pod of its size and has no violations.
     """
-    if not (standard.rank and shown.is_judged and template.manifest) or runtime_class(template) in shown.exempt_classes:
+    if (
+        not (standard.rank and observed.is_judged and template.manifest)
+        or runtime_class(template) in observed.exempt_classes
+    ):
         return []
-    pod, workload = new_pod(template), shown.workload(key, template.labels)
-    repairs = shown.repairs if workload is None or workload.repairs is None else workload.repairs
-    violations = standard.violations(pod, shown.server_minor)
+    pod, workload = new_pod(template), observed.workload(key, template.labels)
+    repairs = observed.repairs if workload is None or workload.repairs is None else workload.repairs
+    violations = standard.violations(pod, observed.server_minor)
     return [violation for violation in violations if not repairs.issuperset(repairs_of(violation, pod))]
 
 
 def runtime_class(template: PodTemplate) -> str:
-    """The RuntimeClass that the pods of *template* name; empty without one."""
+    """Return the template's runtimeClassName, or an empty string."""
     return str(template.manifest["spec"].get("runtimeClassName") or "")
 
 
 def new_pod(template: PodTemplate) -> Object:
-    """The Pod of *template* as it is created: ephemeral containers are added later."""
+    """Return the template's Pod manifest without ephemeral containers, which are added after creation."""
     spec = {name: value for name, value in template.manifest["spec"].items() if name != "ephemeralContainers"}
     return {**template.manifest, "spec": spec}
 
 
 def repairs_of(violation: PodViolation, pod: Object) -> Iterator[Repair]:
-    """What a webhook has to replace so that *pod* is rid of *violation*, in whichever container."""
+    """Yield the (check, field, value) changes that a webhook must make to fix *violation* in any container."""
     for fix in violation.fixes:
         field = next(step for step in reversed(fix.steps) if isinstance(step, str))
         yield violation.check, field, repr(fix.value_in(pod))
 
 
 def _advice(violations: Sequence[PodViolation], template: PodTemplate, workload: WorkloadSecurity | None) -> str:
-    """The first field at fault with its file and line, what to write there, and how many others there are."""
+    """Describe the first offending field with its file, line and fix, and count the others."""
     first, *others = (fix for violation in violations for fix in violation.fixes)
     more = f", and {counted(len(others), 'more field')}" if others else ""
     if container := _added_container(first, template):
@@ -71,11 +77,12 @@ def _advice(violations: Sequence[PodViolation], template: PodTemplate, workload:
     if workload is None:
         return f"{first.path} ({first.advice}){more}"
     source = PurePath(workload.lines.get(first.path, workload.source)).name
-    return f"{workload.prefix}{first.path}{f' in {source}' if source else ''} ({first.advice}){more}"
+    location = f" in {source}" if source else ""
+    return f"{workload.prefix}{first.path}{location} ({first.advice}){more}"
 
 
 def _added_container(fix: Fix, template: PodTemplate) -> str:
-    """The name of the container of *fix*, if *template* was written without it."""
+    """Return the name of the container that *fix* refers to if a webhook injected it, else an empty string."""
     group, index = (*fix.steps, None)[1:3]
     if not (template.written and group in GROUPS and isinstance(index, int)):
         return ""

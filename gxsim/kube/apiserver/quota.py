@@ -1,7 +1,7 @@
-"""ResourceQuota: what an object is charged, which quotas see it, and the refusal (plugin ResourceQuota).
+"""The ResourceQuota admission plugin: compute an object's usage, match quota scopes and reject excess.
 
-For many pods of one template, ask once what it fails to state (``unstated``) and what it demands of each quota
-(``demands``; ``in_units`` makes integers); then only amounts are left to compare (``exceeded``).
+For many pods of one template, check the required resources and compute the usage once. Only the comparison with the
+hard limits then has to be repeated for each pod.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -28,11 +28,11 @@ Object = dict[str, Any]
 Used = Mapping[str, Quantities]
 
 _ZERO, _ONE = Quantity(Fraction(0)), Quantity(Fraction(1))
-# Counted under their plain plural as well as under count/<plural>.
+# Counted under their plain plural as well as count/<plural>.
 _PLAIN_COUNTS = frozenset(
     {"ConfigMap", "PersistentVolumeClaim", "ReplicationController", "ResourceQuota", "Secret", "Service"}
 )
-# A quota on one of these wants it stated by every container.
+# A quota on one of these requires every container to specify it.
 _REQUIRED = frozenset({"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"})
 _NATIVE = ("cpu", "memory", "ephemeral-storage")
 _STORAGE_CLASS = ".storageclass.storage.k8s.io/"
@@ -40,70 +40,70 @@ _STORAGE_CLASS = ".storageclass.storage.k8s.io/"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quota:
-    """A ResourceQuota: its bounds, and the scopes a pod must be in to be seen by it."""
+    """A ResourceQuota's hard limits, and the scopes that an object must match to count against it."""
 
     name: str
     hard: Quantities
     scopes: tuple[Object, ...] = ()
 
 
-def quota_of(item: Object) -> Quota:
-    """Return the quota a ResourceQuota object declares."""
-    spec = item.get("spec") or {}
+def quota_of(obj: Object) -> Quota:
+    """Parse a ResourceQuota manifest."""
+    spec = obj.get("spec") or {}
     plain = tuple({"scopeName": name, "operator": "Exists"} for name in spec.get("scopes") or ())
     selected = tuple((spec.get("scopeSelector") or {}).get("matchExpressions") or ())
-    return Quota(name=name_of(item), hard=read_resources(spec.get("hard")), scopes=plain + selected)
+    return Quota(name=name_of(obj), hard=read_resources(spec.get("hard")), scopes=plain + selected)
 
 
-def charged(item: Object) -> Quantities:
-    """Return what a quota without scopes would count for this object, under every name it can go by."""
-    kind = kind_of(item)
+def charged(obj: Object) -> Quantities:
+    """Return the usage of *obj* under every resource name that an unscoped quota could limit."""
+    kind = kind_of(obj)
     if kind is None:
         return {}
-    counted: Quantities = {f"count/{kind.qualified_plural}": _ONE}
+    usage: Quantities = {f"count/{kind.qualified_plural}": _ONE}
     if kind.name in _PLAIN_COUNTS:
-        counted[kind.plural] = _ONE
-    spec = item.get("spec") or {}
+        usage[kind.plural] = _ONE
+    spec = obj.get("spec") or {}
     if kind.name == "Pod":
-        counted["pods"] = _ONE
-        counted |= _compute(pod_quantities(spec, "requests"), pod_quantities(spec, "limits"))
+        usage["pods"] = _ONE
+        usage |= _compute(pod_quantities(spec, "requests"), pod_quantities(spec, "limits"))
     elif kind.name == "PersistentVolumeClaim":
-        counted |= _storage(item)
+        usage |= _storage(obj)
     elif kind.name == "Service":
-        counted |= _service(spec)
-    return counted
+        usage |= _service(spec)
+    return usage
 
 
-def demand(quota: Quota, item: Object) -> Quantities:
-    """Return the part of an object's charge that *quota* bounds; empty if the quota does not see the object."""
-    if not _sees(quota, item):
+def demand(quota: Quota, obj: Object) -> Quantities:
+    """Return the usage of *obj* that *quota* limits. It is empty if the object is outside the quota's scopes."""
+    if not _sees(quota, obj):
         return {}
-    return {name: value for name, value in charged(item).items() if name in quota.hard}
+    return {name: value for name, value in charged(obj).items() if name in quota.hard}
 
 
-def demands(quotas: Iterable[Quota], item: Object) -> dict[str, Quantities]:
-    """Return the demand on each quota, by the quota's name."""
-    return {quota.name: demand(quota, item) for quota in quotas}
+def demands(quotas: Iterable[Quota], obj: Object) -> dict[str, Quantities]:
+    """Return the usage of *obj* against each of *quotas*, by quota name."""
+    return {quota.name: demand(quota, obj) for quota in quotas}
 
 
-def refusal(quotas: Sequence[Quota], used: Used, item: Object) -> Denial | None:
-    """Return why the quotas of its namespace refuse an object; ``None`` if they admit it.
+def refusal(quotas: Sequence[Quota], used: Used, obj: Object) -> Denial | None:
+    """Return the denial if *quotas* reject *obj* given their *used* amounts, otherwise None.
 
-    A container that does not state what a quota bounds is refused before any amount is compared.
+    Missing requests or limits are reported before any amounts are compared.
     """
-    return unstated(quotas, item) or exceeded(quotas, used, demands(quotas, item))
+    return unstated(quotas, obj) or exceeded(quotas, used, demands(quotas, obj))
 
 
-def unstated(quotas: Iterable[Quota], item: Object) -> Denial | None:
-    """Return which bounded resources the containers of a pod fail to state, for the first quota by name.
+def unstated(quotas: Iterable[Quota], obj: Object) -> Denial | None:
+    """Return a denial if a container omits a resource that a quota limits, for the first such quota by name.
 
-    A pod that states resources as a whole need not.
+    Pods with pod-level resources are exempt.
     """
-    spec = item.get("spec") or {}
-    if item.get("kind") != "Pod" or _states_pod_level(spec):
+    spec = obj.get("spec") or {}
+    if obj.get("kind") != "Pod" or _states_pod_level(spec):
         return None
     for quota in sorted(quotas, key=_by_name):
-        missing = _missing(quota, item)
+        missing = _missing(quota, obj)
         if missing:
             resources = tuple(sorted(missing))
             listed = "; ".join(f"{name} for: {','.join(sorted(missing[name]))}" for name in resources)
@@ -113,12 +113,12 @@ def unstated(quotas: Iterable[Quota], item: Object) -> Denial | None:
 
 
 def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | None:
-    """Return which bounds of the first quota, by name, *request* would break on top of *used*."""
+    """Return a denial for the first quota, by name, that *request* would exceed on top of *used*, or None."""
     for quota in sorted(quotas, key=_by_name):
-        asked, taken = request.get(quota.name, {}), used.get(quota.name, {})
-        totals = {name: taken.get(name, _ZERO).value + amount.value for name, amount in asked.items()}
+        amounts, current = request.get(quota.name, {}), used.get(quota.name, {})
+        totals = {name: current.get(name, _ZERO).value + amount.value for name, amount in amounts.items()}
         if over := tuple(sorted([name for name, total in totals.items() if total > quota.hard[name].value])):
-            columns = (asked, {name: taken.get(name, _ZERO) for name in over}, quota.hard)
+            columns = (amounts, {name: current.get(name, _ZERO) for name in over}, quota.hard)
             listed = (",".join(f"{name}={column[name]}" for name in over) for column in columns)
             requested, before, limited = listed
             problem = f"exceeded quota: {quota.name}, requested: {requested}, used: {before}, limited: {limited}"
@@ -127,9 +127,9 @@ def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | Non
 
 
 def room(quotas: Sequence[Quota], used: Used, request: Used) -> tuple[int, Denial | None]:
-    """Return how many objects that each demand *request* fit on top of *used*, and why not one more.
+    """Return how many objects with the usage *request* fit on top of *used*, and the denial for one more.
 
-    Without a denial no quota bounds them.
+    The denial is None if no quota limits them.
     """
     copies = [
         (quota.hard[name].value - used.get(quota.name, {}).get(name, _ZERO).value) // amount.value
@@ -146,9 +146,9 @@ def room(quotas: Sequence[Quota], used: Used, request: Used) -> tuple[int, Denia
 
 
 def growth(old: Used, new: Used) -> dict[str, Quantities]:
-    """Return what an update demands: the amounts by which *new* is more than *old*.
+    """Return the usage that an update requests, which is the positive part of *new* minus *old*.
 
-    From CheckRequest in k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go.
+    See CheckRequest in k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go.
     """
     return {
         name: {resource: amount for resource, amount in amounts.items() if amount.value > 0}
@@ -157,12 +157,12 @@ def growth(old: Used, new: Used) -> dict[str, Quantities]:
 
 
 def add_usage(used: Used, request: Used) -> dict[str, Quantities]:
-    """Return what is used once an object with these demands is stored."""
+    """Return *used* plus *request*, by quota and resource."""
     return {name: add(used.get(name, {}), request.get(name, {})) for name in used.keys() | request.keys()}
 
 
 def subtract_usage(used: Used, released: Used) -> dict[str, Quantities]:
-    """Return what is used once an object with these demands is deleted."""
+    """Return *used* minus *released*, by quota and resource."""
     return {
         name: {resource: value - released.get(name, {}).get(resource, _ZERO) for resource, value in amounts.items()}
         for name, amounts in used.items()
@@ -170,26 +170,27 @@ def subtract_usage(used: Used, released: Used) -> dict[str, Quantities]:
 
 
 def _compute(requests: Quantities, limits: Quantities) -> Quantities:
-    counted: Quantities = {}
+    """Return a pod's or container's compute usage under its quota resource names, such as ``requests.cpu``."""
+    usage: Quantities = {}
     for name, value in requests.items():
         if name in _NATIVE or name.startswith("hugepages-"):
-            counted |= {name: value, f"requests.{name}": value}
+            usage |= {name: value, f"requests.{name}": value}
         elif is_extended(name):
-            counted[f"requests.{name}"] = value
-    return counted | {f"limits.{name}": value for name, value in limits.items() if name in _NATIVE}
+            usage[f"requests.{name}"] = value
+    return usage | {f"limits.{name}": value for name, value in limits.items() if name in _NATIVE}
 
 
 def _storage(claim: Object) -> Quantities:
     spec = claim.get("spec") or {}
     request = read_resources((spec.get("resources") or {}).get("requests")).get("storage")
-    counted: Quantities = {} if request is None else {"requests.storage": request}
+    usage: Quantities = {} if request is None else {"requests.storage": request}
     annotations = (claim.get("metadata") or {}).get("annotations") or {}
     storage_class = annotations.get("volume.beta.kubernetes.io/storage-class") or spec.get("storageClassName")
     if storage_class:
-        counted[f"{storage_class}{_STORAGE_CLASS}persistentvolumeclaims"] = _ONE
+        usage[f"{storage_class}{_STORAGE_CLASS}persistentvolumeclaims"] = _ONE
         if request is not None:
-            counted[f"{storage_class}{_STORAGE_CLASS}requests.storage"] = request
-    return counted
+            usage[f"{storage_class}{_STORAGE_CLASS}requests.storage"] = request
+    return usage
 
 
 def _service(spec: Object) -> Quantities:
@@ -203,21 +204,21 @@ def _service(spec: Object) -> Quantities:
     return {}
 
 
-def _missing(quota: Quota, item: Object) -> dict[str, set[str]]:
-    """Return resource → names of the containers that do not state it; empty for a quota that does not see the pod."""
+def _missing(quota: Quota, obj: Object) -> dict[str, set[str]]:
+    """Return the names of the containers that omit each resource that *quota* requires."""
     required = quota.hard.keys() & _REQUIRED
     missing: dict[str, set[str]] = {}
-    if required and _sees(quota, item):
-        for container in containers(item.get("spec") or {}):
+    if required and _sees(quota, obj):
+        for container in containers(obj.get("spec") or {}):
             resources = container.get("resources") or {}
-            stated = _compute(*(read_resources(resources.get(part)) for part in ("requests", "limits")))
-            for name in required - stated.keys():
+            specified = _compute(*(read_resources(resources.get(part)) for part in ("requests", "limits")))
+            for name in required - specified.keys():
                 missing.setdefault(name, set()).add(str(container.get("name")))
     return missing
 
 
-def _sees(quota: Quota, item: Object) -> bool:
-    return all(_in_scope(scope, item) for scope in quota.scopes)
+def _sees(quota: Quota, obj: Object) -> bool:
+    return all(_in_scope(scope, obj) for scope in quota.scopes)
 
 
 def _by_name(quota: Quota) -> str:
@@ -225,14 +226,14 @@ def _by_name(quota: Quota) -> str:
 
 
 def _states_pod_level(spec: Object) -> bool:
-    stated = spec.get("resources") or {}
-    return any(is_pod_level(name) for part in ("requests", "limits") for name in stated.get(part) or ())
+    resources = spec.get("resources") or {}
+    return any(is_pod_level(name) for part in ("requests", "limits") for name in resources.get(part) or ())
 
 
-def _in_scope(scope: Object, item: Object) -> bool:
-    """Whether an object is in a scope; only pods can be."""
+def _in_scope(scope: Object, obj: Object) -> bool:
+    """Return True if *obj* matches the quota *scope*. Only pods can."""
     test = _SCOPES.get(str(scope.get("scopeName")))
-    return item.get("kind") == "Pod" and test is not None and test(scope, item.get("spec") or {})
+    return obj.get("kind") == "Pod" and test is not None and test(scope, obj.get("spec") or {})
 
 
 def _priority_class(scope: Object, spec: Object) -> bool:

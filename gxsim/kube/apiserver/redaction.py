@@ -1,4 +1,4 @@
-"""Where Kubernetes objects hold credentials, and how a redacted object compares with an unredacted one."""
+"""Mask the credentials in Kubernetes objects, and compare a redacted object with an unredacted one."""
 
 import json
 from collections.abc import Callable, Mapping

@@ -1,8 +1,8 @@
-"""The fields of the kinds gxsim models, as the Go structs of Kubernetes 1.33/1.34 declare them.
+"""The schema of the kinds that gxsim models, as declared by the Go structs of Kubernetes 1.33/1.34.
 
-One line per struct. A field is a string unless a type follows its colon: ``int32 int64 bool quantity intOrString
-time base64 any``, ``[T]`` for a list, ``{T}`` for a map with string keys, or the name of another struct. A ``*`` marks
-a pointer (k8s.io/api): its zero value, such as ``false``, is not the same as its absence.
+Each line defines one struct. A field is a string unless a type follows its colon: ``int32 int64 bool quantity
+intOrString time base64 any``, ``[T]`` for a list, ``{T}`` for a map with string keys, or the name of another struct. A
+``*`` marks a pointer in k8s.io/api, for which a zero value such as ``false`` differs from an absent one.
 """
 
 from functools import cache
@@ -294,7 +294,7 @@ RoleRef: apiGroup kind name
 
 @cache
 def structs() -> dict[str, dict[str, str]]:
-    """Return struct → field → type."""
+    """Return the schema as struct name -> field name -> type."""
     return {
         struct: {field: kind.removeprefix("*") or "string" for field, kind in fields.items()}
         for struct, fields in _declared().items()
@@ -303,7 +303,7 @@ def structs() -> dict[str, dict[str, str]]:
 
 @cache
 def pointers() -> frozenset[tuple[str, str]]:
-    """Return (struct, field) of the fields whose zero value says something."""
+    """Return (struct, field) for every pointer field, whose zero value differs from an absent one."""
     return frozenset(
         (struct, field) for struct, fields in _declared().items() for field, kind in fields.items() if kind[:1] == "*"
     )

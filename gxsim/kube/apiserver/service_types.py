@@ -1,4 +1,4 @@
-"""Fields of a Service that a server clears when an update makes it one of another type."""
+"""Clear the Service fields that no longer apply after its type changes."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -36,13 +36,13 @@ NEEDED: Mapping[str, Callable[[Mapping[str, Any]], bool]] = {
 
 
 def without_fields_of_old_type(before: Object, after: Object) -> Object:
-    """The Service *after* an update of *before*, less what only the old type has and the update leaves as it was.
+    """Return the Service *after* without the unchanged fields that only its old type in *before* used.
 
-    dropTypeDependentFields in kubernetes pkg/registry/core/service/strategy.go
+    See dropTypeDependentFields in kubernetes pkg/registry/core/service/strategy.go.
     """
     old, new = before.get("spec") or {}, after.get("spec") or {}
-    over = {name for name, is_needed in NEEDED.items() if is_needed(old) and not is_needed(new)}
-    spec = {name: value for name, value in new.items() if name not in over or value != old.get(name)}
+    obsolete = {name for name, is_needed in NEEDED.items() if is_needed(old) and not is_needed(new)}
+    spec = {name: value for name, value in new.items() if name not in obsolete or value != old.get(name)}
     if _has_node_ports(old) and not _has_node_ports(new) and _node_ports(old) >= _node_ports(new):
         spec["ports"] = [{name: value for name, value in port.items() if name != "nodePort"} for port in spec["ports"]]
     return {**after, "spec": spec}

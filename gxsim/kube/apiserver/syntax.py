@@ -1,4 +1,4 @@
-"""The syntax of names, labels and ports; each function returns what is wrong, in the API server's words."""
+"""Validate names, labels and ports. Each check returns the API server's error messages, or an empty list."""
 
 import ipaddress
 import re
@@ -32,7 +32,7 @@ Details = list[str]
 
 
 def dns_label(value: str) -> Details:
-    """Return what keeps *value* from being an RFC 1123 label."""
+    """Return the errors if *value* is not an RFC 1123 label."""
     problems = _too_long(value, 63, "characters")
     if not re.fullmatch(_LABEL, value):
         if re.fullmatch(_SUBDOMAIN, value):
@@ -42,7 +42,7 @@ def dns_label(value: str) -> Details:
 
 
 def dns_subdomain(value: str) -> Details:
-    """Return what keeps *value* from being an RFC 1123 subdomain."""
+    """Return the errors if *value* is not an RFC 1123 subdomain."""
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_SUBDOMAIN, value):
         problems.append(_expected(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
@@ -50,7 +50,7 @@ def dns_subdomain(value: str) -> Details:
 
 
 def wildcard_subdomain(value: str) -> Details:
-    """Return what keeps *value* from being a subdomain below ``*.``."""
+    """Return the errors if *value* is not ``*.`` followed by a subdomain."""
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_WILDCARD, value):
         problems.append(_expected(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
@@ -58,14 +58,14 @@ def wildcard_subdomain(value: str) -> Details:
 
 
 def path_segment(value: str) -> Details:
-    """Return what keeps *value* from being one segment of a path, as RBAC names are."""
+    """Return the errors if *value* is not a valid path segment, as RBAC names must be."""
     if value in (".", ".."):
         return [f"may not be '{value}'"]
     return [f"may not contain '{mark}'" for mark in ("/", "%") if mark in value]
 
 
 def qualified_name(value: str) -> Details:
-    """Return what keeps *value* from being a label key: ``[prefix/]name``."""
+    """Return the errors if *value* is not a label key of the form ``[prefix/]name``."""
     parts = value.split("/")
     if len(parts) > 2:
         text = "a valid label key " + _expected(_NAME_TEXT, _QUALIFIED, *_NAME_EXAMPLES)
@@ -86,7 +86,7 @@ def qualified_name(value: str) -> Details:
 
 
 def label_value(value: str) -> Details:
-    """Return what keeps *value* from being the value of a label."""
+    """Return the errors if *value* is not a valid label value."""
     problems = _too_long(value, 63, "bytes")
     if not re.fullmatch(_LABEL_VALUE, value):
         text = (
@@ -98,7 +98,7 @@ def label_value(value: str) -> Details:
 
 
 def config_key(value: str) -> Details:
-    """Return what keeps *value* from being a key of a ConfigMap or Secret."""
+    """Return the errors if *value* is not a valid ConfigMap or Secret key."""
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_CONFIG_KEY, value):
         text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
@@ -111,12 +111,12 @@ def config_key(value: str) -> Details:
 
 
 def port_number(value: int) -> Details:
-    """Return what keeps *value* from being a port."""
+    """Return the errors if *value* is not between 1 and 65535."""
     return [] if 1 <= value <= 65_535 else ["must be between 1 and 65535, inclusive"]
 
 
 def port_name(value: str) -> Details:
-    """Return what keeps *value* from being the name of a container port."""
+    """Return the errors if *value* is not a valid container port name."""
     problems: Details = []
     if len(value) > 15:
         problems.append("must be no more than 15 characters")
@@ -132,7 +132,7 @@ def port_name(value: str) -> Details:
 
 
 def percent(value: str) -> Details:
-    """Return what keeps *value* from being a percentage."""
+    """Return the errors if *value* is not a percentage such as ``25%``."""
     if re.fullmatch(_PERCENT, value):
         return []
     text = "a valid percent string must be a numeric string followed by an ending '%'"
@@ -140,14 +140,14 @@ def percent(value: str) -> Details:
 
 
 def variable_name(value: str) -> Details:
-    """Return what keeps *value* from being the name of an environment variable."""
+    """Return the errors if *value* is not a valid environment variable name."""
     if value and all(" " <= character <= "~" and character != "=" for character in value):
         return []
     return ["a valid environment variable name must consist only of printable ASCII characters other than '='"]
 
 
 def is_address(value: str) -> bool:
-    """Whether *value* is an IP address."""
+    """Return True if *value* is an IP address."""
     try:
         ipaddress.ip_address(value)
     except ValueError:
@@ -156,7 +156,7 @@ def is_address(value: str) -> bool:
 
 
 def network(value: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
-    """Return the network a CIDR names, whatever its host bits; ``None`` if it is not one."""
+    """Parse a CIDR, ignoring its host bits, or return None if it is invalid."""
     if "/" not in value or not value.rpartition("/")[2].isdecimal():
         return None
     try:
@@ -170,6 +170,6 @@ def _too_long(value: str, limit: int, unit: str) -> Details:
 
 
 def _expected(text: str, pattern: str, *examples: str) -> str:
-    # The doubled blank after "or"'s comma is Kubernetes' own: ('a',  or 'b').
+    # Kubernetes itself prints two spaces before "or": ('a',  or 'b').
     alternatives = " or ".join(f"'{example}', " for example in examples).removesuffix(", ")
     return f"{text} (e.g. {alternatives}, regex used for validation is '{pattern}')"

@@ -1,4 +1,4 @@
-"""Everything an API server finds wrong with an object that is about to be created."""
+"""Validate a new object by dispatching to the rules for its kind."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -60,10 +60,9 @@ _RULES: dict[str, Callable[[Mapping[str, Any]], Violations]] = {
 
 
 def violations(obj: Mapping[str, Any], context: AdmissionContext | None = None) -> list[Violation]:
-    """Return what is wrong with an object that ``defaulting.default`` has completed; empty if it is accepted.
+    """Return the validation errors of a decoded and defaulted object, or an empty list if it is valid.
 
-    The object can be decoded: a document that ``decoding.undecodable`` refuses never reaches these rules. Kinds gxsim
-    does not know are accepted. What is refused by the flags of one server only is judged as *context* gives them.
+    Unknown kinds are accepted. Rules that depend on API server flags are checked only if *context* is given.
     """
     kind = kind_of(obj)
     if kind is None:

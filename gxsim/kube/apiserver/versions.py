@@ -1,4 +1,4 @@
-"""Old API versions: which version a kind is served in today, and an old object in the shape of its successor."""
+"""Convert objects from removed API versions to the version that serves their kind today."""
 
 from collections.abc import Callable, Mapping
 from functools import lru_cache
@@ -18,9 +18,9 @@ _NO_DEADLINE_S = 2**31 - 1
 
 @lru_cache
 def successor(api_version: str, kind: str) -> str:
-    """The ``apiVersion`` that serves *kind* today; *api_version* itself for current and for foreign kinds."""
+    """Return the ``apiVersion`` that serves *kind* today. Served versions and unknown kinds are unchanged."""
     group = api_version.rpartition("/")[0]
-    if group == "extensions" and kind in KINDS:  # it handed all its kinds on to groups of their own
+    if group == "extensions" and kind in KINDS:  # All of its kinds moved to other groups.
         group = KINDS[kind].group
     current = _CURRENT.get((group, kind), api_version)
     served = KINDS[kind].api_versions if kind in KINDS else (current,)
@@ -28,9 +28,9 @@ def successor(api_version: str, kind: str) -> str:
 
 
 def in_current_version(obj: Object) -> Object:
-    """*obj* as its successor's version writes it, without what the successor lacks; a current one as it is.
+    """Convert *obj* to the current API version of its kind, dropping fields that no longer exist.
 
-    What an old version filled in by itself is filled in here, where the successor has no default or another one.
+    The old version's defaults are filled in wherever the current version has a different one or none.
     """
     version, kind = str(obj["apiVersion"]), str(obj["kind"])
     current = successor(version, kind)
@@ -43,19 +43,20 @@ def in_current_version(obj: Object) -> Object:
     return converted
 
 
-def _workload(item: Object, version: str) -> None:
-    """Deployments, DaemonSets, ReplicaSets and StatefulSets before ``apps/v1`` (``SetDefaults_*`` of each version).
+def _workload(obj: Object, version: str) -> None:
+    """Convert a Deployment, DaemonSet, ReplicaSet or StatefulSet from before ``apps/v1``, with its old defaults.
 
-    Without a selector they select the labels of their template, except in ``apps/v1beta2``.
+    A missing selector defaults to the template's labels, except in ``apps/v1beta2``. See ``SetDefaults_*`` of each
+    version.
     """
-    spec = item["spec"] = _without(item.get("spec"), "rollbackTo", "templateGeneration")
+    spec = obj["spec"] = _without(obj.get("spec"), "rollbackTo", "templateGeneration")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     if labels and version != "apps/v1beta2":
         if spec.get("selector") is None:
             spec["selector"] = {"matchLabels": dict(labels)}
-        metadata = item.get("metadata") or {}
-        item["metadata"] = {**metadata, "labels": metadata.get("labels") or dict(labels)}
-    if item["kind"] == "Deployment" and version == "extensions/v1beta1":
+        metadata = obj.get("metadata") or {}
+        obj["metadata"] = {**metadata, "labels": metadata.get("labels") or dict(labels)}
+    if obj["kind"] == "Deployment" and version == "extensions/v1beta1":
         strategy = spec["strategy"] = dict(spec.get("strategy") or {})
         if strategy.get("type") in (None, "", "RollingUpdate"):
             strategy["rollingUpdate"] = {"maxSurge": 1, "maxUnavailable": 1} | _set_fields(
@@ -63,22 +64,22 @@ def _workload(item: Object, version: str) -> None:
             )
         if spec.get("progressDeadlineSeconds") is None:
             spec["progressDeadlineSeconds"] = _NO_DEADLINE_S
-    updated_by_hand = (("DaemonSet", "extensions/v1beta1"), ("StatefulSet", "apps/v1beta1"))
-    if (item["kind"], version) in updated_by_hand and not (spec.get("updateStrategy") or {}).get("type"):
+    on_delete_by_default = (("DaemonSet", "extensions/v1beta1"), ("StatefulSet", "apps/v1beta1"))
+    if (obj["kind"], version) in on_delete_by_default and not (spec.get("updateStrategy") or {}).get("type"):
         spec["updateStrategy"] = {**(spec.get("updateStrategy") or {}), "type": "OnDelete"}
 
 
-def _budget(item: Object, version: str) -> None:
-    """In ``policy/v1beta1`` an empty selector selects no pod, in ``policy/v1`` every pod of the namespace."""
-    spec = item["spec"] = dict(item.get("spec") or {})
+def _budget(obj: Object, version: str) -> None:
+    """Convert a PDB. An empty selector matches no pods in ``policy/v1beta1`` but all pods in ``policy/v1``."""
+    spec = obj["spec"] = dict(obj.get("spec") or {})
     selector = spec.get("selector")
     if isinstance(selector, dict) and not (selector.get("matchLabels") or selector.get("matchExpressions")):
         del spec["selector"]
 
 
-def _ingress(item: Object, version: str) -> None:
-    """``serviceName`` and ``servicePort`` of a backend became ``service``; ``pathType`` became required."""
-    spec = item["spec"] = dict(item.get("spec") or {})
+def _ingress(obj: Object, version: str) -> None:
+    """Convert an Ingress, moving each backend into ``service`` and adding the now required ``pathType``."""
+    spec = obj["spec"] = dict(obj.get("spec") or {})
     if spec.get("backend") is not None:
         spec["defaultBackend"] = _backend(spec["backend"])
     spec.pop("backend", None)
@@ -111,11 +112,11 @@ def _backend(backend: Object) -> Object:
     }
 
 
-def _autoscaler(item: Object, version: str) -> None:
-    """The targets of ``autoscaling/v2beta1`` moved into ``target`` and ``metric``; ``v2beta2`` has today's shape."""
+def _autoscaler(obj: Object, version: str) -> None:
+    """Convert an ``autoscaling/v2beta1`` HPA's metrics. ``v2beta2`` already has the current shape."""
     if not version.endswith("v2beta1"):
         return
-    spec = item["spec"] = dict(item.get("spec") or {})
+    spec = obj["spec"] = dict(obj.get("spec") or {})
     if spec.get("metrics"):
         spec["metrics"] = [
             {key: _metric(key, value) if isinstance(value, dict) else value for key, value in metric.items()}
@@ -124,7 +125,7 @@ def _autoscaler(item: Object, version: str) -> None:
 
 
 def _metric(source: str, old: Object) -> Object:
-    """The source of one metric, such as ``resource: {name: cpu, targetAverageUtilization: 80}``."""
+    """Convert one v2beta1 metric source, such as ``resource: {name: cpu, targetAverageUtilization: 80}``."""
     new: Object = {key: old[key] for key in ("name", "container") if key in old}
     if "metricName" in old:
         selector = old.get("selector") or old.get("metricSelector")
@@ -143,12 +144,12 @@ def _metric(source: str, old: Object) -> Object:
     return new
 
 
-def _runtime_class(item: Object, version: str) -> None:
-    """``node.k8s.io/v1alpha1`` had everything in a ``spec``."""
-    spec = item.pop("spec", None) or {}
+def _runtime_class(obj: Object, version: str) -> None:
+    """Convert a RuntimeClass, moving the fields of a ``node.k8s.io/v1alpha1`` spec to the top level."""
+    spec = obj.pop("spec", None) or {}
     if spec.get("runtimeHandler"):
-        item["handler"] = spec["runtimeHandler"]
-    item.update({key: spec[key] for key in ("overhead", "scheduling") if key in spec})
+        obj["handler"] = spec["runtimeHandler"]
+    obj.update({key: spec[key] for key in ("overhead", "scheduling") if key in spec})
 
 
 def _set_fields(mapping: Mapping[str, Any] | None) -> Object:

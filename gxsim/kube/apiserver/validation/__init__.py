@@ -1,1 +1,4 @@
-"""What an API server refuses, by subject; every rule yields violations for a decoded and defaulted object."""
+"""The API server's validation rules, grouped by kind. Start with ``pods``.
+
+Each rule takes a decoded and defaulted object, or a part of one with its field path, and yields field errors.
+"""

@@ -1,4 +1,4 @@
-"""Jobs and CronJobs."""
+"""Validate Jobs and CronJobs."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -32,9 +32,9 @@ _MOST_INDEXES = 100_000
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 
 
-def job_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Job."""
-    spec = item.get("spec") or {}
+def job_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Job."""
+    spec = obj.get("spec") or {}
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     if spec.get("manualSelector"):
         if spec.get("selector") is None:
@@ -48,9 +48,9 @@ def _own_labels(labels: Object) -> Object:
     return {key: value for key, value in labels.items() if key in JOB_LABELS}
 
 
-def cron_job_violations(item: Object) -> Violations:
-    """Yield what is wrong with a CronJob."""
-    spec = item.get("spec") or {}
+def cron_job_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a CronJob."""
+    spec = obj.get("spec") or {}
     schedule, zone = spec.get("schedule") or "", spec.get("timeZone")
     problem = schedule_problem(schedule)
     if not schedule:
@@ -83,20 +83,20 @@ def _job_spec_violations(path: str, spec: Object) -> Violations:
         for index, rule in enumerate(policy.get("rules") or ()):
             yield from _failure_rule_violations(f"{path}.podFailurePolicy.rules[{index}]", rule)
     replacement = spec.get("podReplacementPolicy")
-    place = f"{path}.podReplacementPolicy"
+    field_path = f"{path}.podReplacementPolicy"
     if policy is not None:
-        yield from one_of(place, replacement, ("Failed",))
+        yield from one_of(field_path, replacement, ("Failed",))
     else:
-        yield from one_of(place, replacement, ("Failed", "TerminatingOrFailed"))
+        yield from one_of(field_path, replacement, ("Failed", "TerminatingOrFailed"))
     template = spec.get("template") or {}
     yield from template_violations(f"{path}.template", template)
-    restart, place = (template.get("spec") or {}).get("restartPolicy"), f"{path}.template.spec.restartPolicy"
+    restart, field_path = (template.get("spec") or {}).get("restartPolicy"), f"{path}.template.spec.restartPolicy"
     if restart == "Always":
-        yield required(place, 'valid values: "OnFailure", "Never"')
+        yield required(field_path, 'valid values: "OnFailure", "Never"')
     elif restart not in ("OnFailure", "Never"):
-        yield not_supported(place, restart, ("OnFailure", "Never"))
+        yield not_supported(field_path, restart, ("OnFailure", "Never"))
     if policy is not None and restart != "Never":
-        yield invalid(place, restart, 'only "Never" is supported when podFailurePolicy is specified')
+        yield invalid(field_path, restart, 'only "Never" is supported when podFailurePolicy is specified')
 
 
 def _index_violations(path: str, spec: Object) -> Violations:

@@ -1,4 +1,4 @@
-"""Containers: names, images, ports, environment, mounts, probes and hooks."""
+"""Validate containers: their names, images, ports, environment, mounts, probes and hooks."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -49,27 +49,27 @@ _RESOURCE_FIELDS = tuple(
 
 
 def containers_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with the containers and init containers of a pod spec."""
-    containers, first = spec.get("containers") or [], spec.get("initContainers") or []
+    """Yield the validation errors of a pod spec's containers and init containers."""
+    containers, init_containers = spec.get("containers") or [], spec.get("initContainers") or []
     volumes = [volume.get("name") for volume in spec.get("volumes") or ()]
     claims = [claim.get("name") for claim in spec.get("resourceClaims") or ()]
     if not containers:
         yield required(f"{path}.containers")
     seen: set[str] = set()
     for index, container in enumerate(containers):
-        place = f"{path}.containers[{index}]"
-        yield from _container_violations(place, container, spec, volumes=volumes, claims=claims)
-        yield from _name_violations(place, container.get("name") or "", seen)
+        field_path = f"{path}.containers[{index}]"
+        yield from _container_violations(field_path, container, spec, volumes=volumes, claims=claims)
+        yield from _name_violations(field_path, container.get("name") or "", seen)
     yield from _host_port_violations(f"{path}.containers", containers)
-    for index, container in enumerate(first):
-        place = f"{path}.initContainers[{index}]"
-        yield from _container_violations(place, container, spec, volumes=volumes, claims=claims)
-        yield from _name_violations(place, container.get("name") or "", seen)
+    for index, container in enumerate(init_containers):
+        field_path = f"{path}.initContainers[{index}]"
+        yield from _container_violations(field_path, container, spec, volumes=volumes, claims=claims)
+        yield from _name_violations(field_path, container.get("name") or "", seen)
         if container.get("restartPolicy") != "Always":
             for field in ("lifecycle", *_PROBES):
                 if container.get(field) is not None:
                     detail = "may not be set for init containers without restartPolicy=Always"
-                    yield forbidden(f"{place}.{field}", detail)
+                    yield forbidden(f"{field_path}.{field}", detail)
 
 
 def _name_violations(path: str, name: str, seen: set[str]) -> Violations:
@@ -110,25 +110,25 @@ def _container_violations(
 def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> Violations:
     names: set[str] = set()
     for index, port in enumerate(ports):
-        place, name = f"{path}[{index}]", port.get("name")
+        field_path, name = f"{path}[{index}]", port.get("name")
         if name:
             problems = port_name(name)
-            yield from each_invalid(f"{place}.name", name, problems)
+            yield from each_invalid(f"{field_path}.name", name, problems)
             if not problems and name in names:
-                yield duplicate(f"{place}.name", name)
+                yield duplicate(f"{field_path}.name", name)
             names.add(name)
         number, host_number = port.get("containerPort") or 0, port.get("hostPort") or 0
         if not number:
-            yield required(f"{place}.containerPort")
+            yield required(f"{field_path}.containerPort")
         else:
-            yield from each_invalid(f"{place}.containerPort", number, port_number(number))
+            yield from each_invalid(f"{field_path}.containerPort", number, port_number(number))
         if host_number:
-            yield from each_invalid(f"{place}.hostPort", host_number, port_number(host_number))
-        # A template may leave the host port open: it is filled in when the pod is created.
+            yield from each_invalid(f"{field_path}.hostPort", host_number, port_number(host_number))
+        # A template may omit the host port, which is defaulted when the pod is created.
         if host and host_number and number != host_number:
             detail = "must match `containerPort` when `hostNetwork` is true"
-            yield invalid(f"{place}.hostPort", host_number, detail)
-        yield from named(f"{place}.protocol", port.get("protocol"), PROTOCOLS)
+            yield invalid(f"{field_path}.hostPort", host_number, detail)
+        yield from named(f"{field_path}.protocol", port.get("protocol"), PROTOCOLS)
 
 
 def _host_port_violations(path: str, containers: Sequence[Object]) -> Violations:
@@ -178,7 +178,7 @@ def _source_violations(path: str, kind: str, source: Object) -> Violations:
 
 
 def key_reference_violations(path: str, source: Object) -> Violations:
-    """Yield what is wrong with a reference to one key of a ConfigMap or Secret."""
+    """Yield the validation errors of a reference to a ConfigMap or Secret key."""
     if not source.get("name"):
         yield required(f"{path}.name")
     if not source.get("key"):
@@ -188,7 +188,7 @@ def key_reference_violations(path: str, source: Object) -> Violations:
 
 
 def field_path_violations(path: str, field: str) -> Violations:
-    """Yield what is wrong with the field of a pod that a downward reference names."""
+    """Yield an error if the downward API does not support the pod *field*."""
     subscripted = field.endswith("']") and field.startswith(("metadata.annotations['", "metadata.labels['"))
     if not field:
         yield required(f"{path}.fieldPath")
@@ -213,29 +213,29 @@ def _bulk_source_violations(path: str, source: Object) -> Violations:
 
 
 def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str]) -> Violations:
-    places: set[str] = set()
+    mount_paths: set[str] = set()
     for index, mount in enumerate(mounts):
-        place, name, target = f"{path}[{index}]", mount.get("name") or "", mount.get("mountPath") or ""
+        field_path, name, target = f"{path}[{index}]", mount.get("name") or "", mount.get("mountPath") or ""
         if not name:
-            yield required(f"{place}.name")
+            yield required(f"{field_path}.name")
         if name not in volumes:
-            yield not_found(f"{place}.name", name)
+            yield not_found(f"{field_path}.name", name)
         if not target:
-            yield required(f"{place}.mountPath")
-        if target in places:
-            yield invalid(f"{place}.mountPath", target, "must be unique")
-        places.add(target)
+            yield required(f"{field_path}.mountPath")
+        if target in mount_paths:
+            yield invalid(f"{field_path}.mountPath", target, "must be unique")
+        mount_paths.add(target)
         for field in ("subPath", "subPathExpr"):
             if mount.get(field):
-                yield from relative_path_violations(f"{place}.{field}", mount[field])
+                yield from relative_path_violations(f"{field_path}.{field}", mount[field])
         if mount.get("subPath") and mount.get("subPathExpr"):
             yield invalid(
-                f"{place}.subPathExpr", mount["subPathExpr"], "subPathExpr and subPath are mutually exclusive"
+                f"{field_path}.subPathExpr", mount["subPathExpr"], "subPathExpr and subPath are mutually exclusive"
             )
 
 
 def relative_path_violations(path: str, value: str) -> Violations:
-    """Yield what keeps *value* from staying below the directory it is joined to."""
+    """Yield an error if *value* is an absolute path or contains ``..``."""
     if value.startswith("/"):
         yield invalid(path, value, "must be a relative path")
     if ".." in value.split("/"):
@@ -264,19 +264,19 @@ def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> Vio
     for kind in types[1:]:
         yield forbidden(f"{path}.{kind}", "may not specify more than 1 handler type")
     for kind in types[:1]:
-        place, action = f"{path}.{kind}", handler[kind]
+        field_path, action = f"{path}.{kind}", handler[kind]
         if kind == "exec" and not action.get("command"):
-            yield required(f"{place}.command")
+            yield required(f"{field_path}.command")
         if kind == "httpGet":
             if not action.get("path"):
-                yield required(f"{place}.path")
-            yield from named(f"{place}.scheme", action.get("scheme"), ("HTTP", "HTTPS"))
+                yield required(f"{field_path}.path")
+            yield from named(f"{field_path}.scheme", action.get("scheme"), ("HTTP", "HTTPS"))
         if kind in ("httpGet", "tcpSocket", "grpc"):
-            yield from target_port_violations(f"{place}.port", action.get("port"))
+            yield from target_port_violations(f"{field_path}.port", action.get("port"))
 
 
 def target_port_violations(path: str, port: int | str | None) -> Violations:
-    """Yield what is wrong with a port given as a number or as a name."""
+    """Yield the validation errors of a port number or name."""
     if isinstance(port, str):
         yield from each_invalid(path, port, port_name(port))
     else:

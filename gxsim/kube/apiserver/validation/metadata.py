@@ -1,4 +1,4 @@
-"""Names, labels, annotations and label selectors."""
+"""Validate names, labels, annotations and label selectors."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -19,7 +19,7 @@ from gxsim.model.k8s.selectors import LABEL_OPERATORS, Requirement
 Object = Mapping[str, Any]
 
 _ANNOTATIONS_LIMIT_BYTES = 256 * 1024
-# A Job made by a CronJob appends eleven characters to its name.
+# A CronJob appends eleven characters to form the names of its Jobs.
 _CRON_JOB_NAME_LIMIT = 52
 
 _NAME_SYNTAX: dict[str, Callable[[str], list[str]]] = {
@@ -33,10 +33,10 @@ _NAME_SYNTAX: dict[str, Callable[[str], list[str]]] = {
 }
 
 
-def metadata_violations(item: Object) -> Violations:
-    """Yield what is wrong with an object's name, labels and annotations."""
-    metadata = item.get("metadata") or {}
-    kind, name = str(item.get("kind")), metadata.get("name") or ""
+def metadata_violations(obj: Object) -> Violations:
+    """Yield the validation errors of an object's name, namespace, labels and annotations."""
+    metadata = obj.get("metadata") or {}
+    kind, name = str(obj.get("kind")), metadata.get("name") or ""
     if name:
         problems = _NAME_SYNTAX.get(kind, dns_subdomain)(name)
         if kind == "CronJob" and len(name) > _CRON_JOB_NAME_LIMIT:
@@ -44,7 +44,7 @@ def metadata_violations(item: Object) -> Violations:
         yield from each_invalid("metadata.name", name, problems)
     elif not metadata.get("generateName"):
         yield required("metadata.name", "name or generateName is required")
-    declared, namespace = kind_of(item), metadata.get("namespace")
+    declared, namespace = kind_of(obj), metadata.get("namespace")
     if namespace and declared and declared.namespaced:
         yield from each_invalid("metadata.namespace", namespace, dns_label(namespace))
     yield from label_violations("metadata.labels", metadata.get("labels"))
@@ -52,14 +52,14 @@ def metadata_violations(item: Object) -> Violations:
 
 
 def label_violations(path: str, labels: Object | None) -> Violations:
-    """Yield what is wrong with a map of labels; every violation names the map."""
+    """Yield the validation errors of a label map, all reported at the map's *path*."""
     for key, value in (labels or {}).items():
         yield from each_invalid(path, key, qualified_name(key))
         yield from each_invalid(path, value, label_value(value or ""))
 
 
 def annotation_violations(path: str, annotations: Object | None) -> Violations:
-    """Yield what is wrong with a map of annotations."""
+    """Yield the validation errors of an annotation map."""
     for key in annotations or {}:
         yield from each_invalid(path, key, qualified_name(key.lower()))
     if sum(len(key) + len(value or "") for key, value in (annotations or {}).items()) > _ANNOTATIONS_LIMIT_BYTES:
@@ -67,7 +67,7 @@ def annotation_violations(path: str, annotations: Object | None) -> Violations:
 
 
 def selector_violations(path: str, selector: Object | None) -> Violations:
-    """Yield what is wrong with a label selector."""
+    """Yield the validation errors of a label selector."""
     if not selector:
         return
     yield from label_violations(f"{path}.matchLabels", selector.get("matchLabels"))
@@ -101,5 +101,5 @@ def matches(selector: Object, labels: Object) -> bool:
 
 
 def subdomain_violations(path: str, value: str | None) -> list[Violation]:
-    """Return what keeps a name that is given from being an RFC 1123 subdomain."""
+    """Return the errors if *value* is set and is not an RFC 1123 subdomain."""
     return list(each_invalid(path, value, dns_subdomain(value))) if value else []

@@ -1,4 +1,4 @@
-"""NetworkPolicies and Ingresses."""
+"""Validate NetworkPolicies and Ingresses."""
 
 import ipaddress
 from collections.abc import Mapping, Sequence
@@ -35,9 +35,9 @@ _PATH_ENDINGS = ("/..", "/.")
 _NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
-def network_policy_violations(item: Object) -> Violations:
-    """Yield what is wrong with a NetworkPolicy."""
-    spec = item.get("spec") or {}
+def network_policy_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a NetworkPolicy."""
+    spec = obj.get("spec") or {}
     yield from selector_violations("spec.podSelector", spec.get("podSelector"))
     for direction, peers in (("ingress", "from"), ("egress", "to")):
         for index, rule in enumerate(spec.get(direction) or ()):
@@ -54,9 +54,9 @@ def network_policy_violations(item: Object) -> Violations:
         yield from one_of(f"spec.policyTypes[{index}]", name, _POLICY_TYPES)
 
 
-def ingress_violations(item: Object) -> Violations:
-    """Yield what is wrong with an Ingress."""
-    spec = item.get("spec") or {}
+def ingress_violations(obj: Object) -> Violations:
+    """Yield the validation errors of an Ingress."""
+    spec = obj.get("spec") or {}
     backend, rules = spec.get("defaultBackend"), spec.get("rules") or []
     if not rules and backend is None:
         yield invalid("spec", rules, "either `defaultBackend` or `rules` must be specified")
@@ -142,17 +142,17 @@ def _paths_violations(path: str, entries: Sequence[Object]) -> Violations:
     if not entries:
         yield required(path)
     for index, entry in enumerate(entries):
-        place, value, kind = f"{path}[{index}]", entry.get("path") or "", entry.get("pathType")
+        field_path, value, kind = f"{path}[{index}]", entry.get("path") or "", entry.get("pathType")
         if kind is None:
-            yield required(f"{place}.pathType", "pathType must be specified")
+            yield required(f"{field_path}.pathType", "pathType must be specified")
         elif kind not in _PATH_TYPES:
-            yield not_supported(f"{place}.pathType", kind, _PATH_TYPES)
+            yield not_supported(f"{field_path}.pathType", kind, _PATH_TYPES)
         elif kind == "ImplementationSpecific":
             if value and not value.startswith("/"):
-                yield invalid(f"{place}.path", value, "must be an absolute path")
+                yield invalid(f"{field_path}.path", value, "must be an absolute path")
         else:
-            yield from _path_violations(f"{place}.path", value)
-        yield from _backend_violations(f"{place}.backend", entry.get("backend") or {})
+            yield from _path_violations(f"{field_path}.path", value)
+        yield from _backend_violations(f"{field_path}.backend", entry.get("backend") or {})
 
 
 def _path_violations(path: str, value: str) -> Violations:

@@ -1,4 +1,4 @@
-"""Pod specs and pod templates as a whole."""
+"""Validate pods, pod templates and the top-level fields of their spec."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -28,22 +28,22 @@ _DNS = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 _LONGEST_DEADLINE_S = 2**31 - 1
 
 
-def pod_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Pod."""
-    yield from pod_spec_violations("spec", item.get("spec") or {})
+def pod_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Pod."""
+    yield from pod_spec_violations("spec", obj.get("spec") or {})
 
 
 def template_violations(path: str, template: Object) -> Violations:
-    """Yield what is wrong with a pod template."""
+    """Yield the validation errors of a pod template."""
     metadata = template.get("metadata") or {}
-    # The API server leaves "metadata" out of these two paths.
+    # The API server omits "metadata" from these two paths.
     yield from label_violations(f"{path}.labels", metadata.get("labels"))
     yield from annotation_violations(f"{path}.annotations", metadata.get("annotations"))
     yield from pod_spec_violations(f"{path}.spec", template.get("spec") or {})
 
 
 def pod_spec_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with a pod spec."""
+    """Yield the validation errors of a pod spec."""
     yield from volumes_violations(path, spec)
     yield from containers_violations(path, spec)
     if spec.get("resources"):
@@ -85,10 +85,10 @@ def _naming_violations(path: str, spec: Object) -> Violations:
     if spec.get("schedulerName"):
         yield from each_invalid(f"{path}.schedulerName", spec["schedulerName"], qualified_name(spec["schedulerName"]))
     for index, alias in enumerate(spec.get("hostAliases") or ()):
-        place = f"{path}.hostAliases[{index}]"
+        field_path = f"{path}.hostAliases[{index}]"
         if not is_address(alias.get("ip") or ""):
             detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
-            yield invalid(f"{place}.ip", alias.get("ip") or "", detail)
+            yield invalid(f"{field_path}.ip", alias.get("ip") or "", detail)
 
 
 def _gate_violations(path: str, spec: Object) -> Violations:

@@ -1,4 +1,4 @@
-"""ResourceQuotas, LimitRanges, PriorityClasses, ConfigMaps, Secrets and RBAC objects."""
+"""Validate ResourceQuotas, LimitRanges, PriorityClasses, ConfigMaps, Secrets and RBAC objects."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -30,7 +30,7 @@ _POD_COMPUTE = frozenset(
     {"pods", "count/pods", "cpu", "memory", "ephemeral-storage"}
     | {f"{part}.{name}" for part in ("requests", "limits") for name in ("cpu", "memory", "ephemeral-storage")}
 )
-# What a quota in this scope may bound.
+# The resources that a quota with each scope may limit.
 _SCOPE_RESOURCES = dict.fromkeys(_SCOPES, _POD_COMPUTE) | {"BestEffort": frozenset({"pods", "count/pods"})}
 _CONFLICTS = ({"BestEffort", "NotBestEffort"}, {"Terminating", "NotTerminating"})
 _SECRET_KEYS = {
@@ -39,7 +39,7 @@ _SECRET_KEYS = {
     "kubernetes.io/ssh-auth": ("ssh-privatekey",),
     "kubernetes.io/tls": ("tls.crt", "tls.key"),
 }
-# What may not exceed what, which of the two is blamed, and how it is said.
+# (lower field, higher field, field that is reported, message)
 _LIMIT_ORDER = (
     ("min", "max", "min", "min value {} is greater than max value {}"),
     ("min", "defaultRequest", "defaultRequest", "min value {} is greater than default request value {}"),
@@ -51,9 +51,9 @@ _LIMIT_ORDER = (
 _LIMIT_TYPES = ("Pod", "Container", "PersistentVolumeClaim")
 
 
-def quota_violations(item: Object) -> Violations:
-    """Yield what is wrong with a ResourceQuota."""
-    spec = item.get("spec") or {}
+def quota_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a ResourceQuota."""
+    spec = obj.get("spec") or {}
     hard = read_resources(spec.get("hard"))
     for name, quantity in hard.items():
         path = f"spec.hard[{name}]"
@@ -71,21 +71,21 @@ def quota_violations(item: Object) -> Violations:
         yield invalid(path, terms, "conflicting scopes")
 
 
-def _scope_violations(path: str, shown: Any, scopes: set[str], bounded: Any) -> Violations:
+def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_resources: Any) -> Violations:
     for scope in sorted(scopes):
         if scope not in _SCOPES:
-            yield invalid(path, shown, "unsupported scope")
-        elif any(name not in _SCOPE_RESOURCES[scope] for name in bounded if _is_quota_standard(name)):
-            yield invalid(path, shown, "unsupported scope applied to resource")
+            yield invalid(path, reported_value, "unsupported scope")
+        elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
+            yield invalid(path, reported_value, "unsupported scope applied to resource")
     if any(conflict <= scopes for conflict in _CONFLICTS):
-        yield invalid(path, shown, "conflicting scopes")
+        yield invalid(path, reported_value, "conflicting scopes")
 
 
-def _scope_term_violations(path: str, term: Object, bounded: Any) -> Violations:
+def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> Violations:
     scope, operator, values = term.get("scopeName") or "", term.get("operator"), term.get("values") or []
     if scope not in _SCOPES:
         yield invalid(f"{path}.scopeName", scope, "unsupported scope")
-    elif any(name not in _SCOPE_RESOURCES[scope] for name in bounded if _is_quota_standard(name)):
+    elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
         yield invalid(f"{path}.scopeName", scope, "unsupported scope applied to resource")
     if scope in _EXISTS_ONLY and operator != "Exists":
         kinds = [f"ResourceQuotaScope{name}" for name in _EXISTS_ONLY]
@@ -107,10 +107,10 @@ def _is_quota_standard(name: str) -> bool:
     return name in QUOTA_RESOURCES or name.startswith("count/")
 
 
-def limit_range_violations(item: Object) -> Violations:
-    """Yield what is wrong with a LimitRange."""
+def limit_range_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a LimitRange."""
     seen: set[str] = set()
-    for index, limit in enumerate((item.get("spec") or {}).get("limits") or ()):
+    for index, limit in enumerate((obj.get("spec") or {}).get("limits") or ()):
         path, kind = f"spec.limits[{index}]", limit.get("type")
         if kind not in _LIMIT_TYPES and "/" not in str(kind):
             yield invalid(f"{path}.type", kind, "must be a standard limit type or fully qualified")
@@ -128,6 +128,7 @@ def limit_range_violations(item: Object) -> Violations:
 
 
 def _ordered_violations(path: str, limit: Object) -> Violations:
+    """Yield the errors of a LimitRange item whose amounts violate min <= defaultRequest <= default <= max."""
     amounts = {field: read_resources(limit.get(field)) for field in ("min", "defaultRequest", "default", "max")}
     for low, high, blamed, text in _LIMIT_ORDER:
         for name in sorted(amounts[low].keys() & amounts[high].keys()):
@@ -141,24 +142,24 @@ def _ordered_violations(path: str, limit: Object) -> Violations:
             yield invalid(f"{path}.maxLimitRequestRatio[{name}]", str(ratio), detail)
 
 
-def priority_class_violations(item: Object) -> Violations:
-    """Yield what is wrong with a PriorityClass."""
-    name, value = (item.get("metadata") or {}).get("name") or "", item.get("value") or 0
+def priority_class_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a PriorityClass."""
+    name, value = (obj.get("metadata") or {}).get("name") or "", obj.get("value") or 0
     if name.startswith("system-"):
         if SYSTEM_PRIORITIES.get(name) != value:
             expected = f"value of {name} PriorityClass must be {SYSTEM_PRIORITIES.get(name)}"
-            why = expected if name in SYSTEM_PRIORITIES else f"{name} is not a known system priority class"
+            cause = expected if name in SYSTEM_PRIORITIES else f"{name} is not a known system priority class"
             detail = "priority class names with 'system-' prefix are reserved for system use only"
-            yield forbidden("metadata.name", f"{detail}. error: {why}")
+            yield forbidden("metadata.name", f"{detail}. error: {cause}")
     elif value > _LARGEST_USER_PRIORITY:
         detail = f"maximum allowed value of a user defined priority is {_LARGEST_USER_PRIORITY}"
         yield forbidden("value", detail)
-    yield from one_of("preemptionPolicy", item.get("preemptionPolicy"), ("PreemptLowerPriority", "Never"))
+    yield from one_of("preemptionPolicy", obj.get("preemptionPolicy"), ("PreemptLowerPriority", "Never"))
 
 
-def config_map_violations(item: Object) -> Violations:
-    """Yield what is wrong with a ConfigMap."""
-    text, binary = item.get("data") or {}, item.get("binaryData") or {}
+def config_map_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a ConfigMap."""
+    text, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     for field, values in (("data", text), ("binaryData", binary)):
         for key in values:
             yield from each_invalid(f"{field}[{key}]", key, config_key(key))
@@ -168,12 +169,12 @@ def config_map_violations(item: Object) -> Violations:
         yield too_long("", _DATA_LIMIT_BYTES)
 
 
-def secret_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Secret."""
-    data = (item.get("data") or {}) | (item.get("stringData") or {})
+def secret_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Secret."""
+    data = (obj.get("data") or {}) | (obj.get("stringData") or {})
     for key in data:
         yield from each_invalid(f"data[{key}]", key, config_key(key))
-    kind = item.get("type")
+    kind = obj.get("type")
     for key in _SECRET_KEYS.get(str(kind), ()):
         if key not in data:
             yield required(f"data[{key}]")
@@ -181,19 +182,19 @@ def secret_violations(item: Object) -> Violations:
         yield required("data[username]")
         yield required("data[password]")
     account = "kubernetes.io/service-account.name"
-    annotations = (item.get("metadata") or {}).get("annotations") or {}
+    annotations = (obj.get("metadata") or {}).get("annotations") or {}
     if kind == "kubernetes.io/service-account-token" and not annotations.get(account):
         yield required(f"metadata.annotations[{account}]")
 
 
-def role_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Role or ClusterRole."""
-    for index, rule in enumerate(item.get("rules") or ()):
+def role_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Role or ClusterRole."""
+    for index, rule in enumerate(obj.get("rules") or ()):
         path, urls = f"rules[{index}]", rule.get("nonResourceURLs") or []
         if not rule.get("verbs"):
             yield required(f"{path}.verbs", "verbs must contain at least one value")
         if urls:
-            if item.get("kind") == "Role":
+            if obj.get("kind") == "Role":
                 detail = "namespaced rules cannot apply to non-resource URLs"
                 yield invalid(f"{path}.nonResourceURLs", urls, detail)
             if any(rule.get(field) for field in ("apiGroups", "resources", "resourceNames")):
@@ -206,9 +207,9 @@ def role_violations(item: Object) -> Violations:
             yield required(f"{path}.resources", "resource rules must supply at least one resource")
 
 
-def binding_violations(item: Object) -> Violations:
-    """Yield what is wrong with a RoleBinding or ClusterRoleBinding."""
-    cluster, role = item.get("kind") == "ClusterRoleBinding", item.get("roleRef") or {}
+def binding_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a RoleBinding or ClusterRoleBinding."""
+    cluster, role = obj.get("kind") == "ClusterRoleBinding", obj.get("roleRef") or {}
     if role.get("apiGroup") != _RBAC_GROUP:
         yield not_supported("roleRef.apiGroup", role.get("apiGroup") or "", (_RBAC_GROUP,))
     kinds = ("ClusterRole",) if cluster else ("Role", "ClusterRole")
@@ -218,7 +219,7 @@ def binding_violations(item: Object) -> Violations:
         yield required("roleRef.name")
     else:
         yield from each_invalid("roleRef.name", role["name"], path_segment(role["name"]))
-    for index, subject in enumerate(item.get("subjects") or ()):
+    for index, subject in enumerate(obj.get("subjects") or ()):
         yield from _subject_violations(f"subjects[{index}]", subject, cluster=cluster)
 
 

@@ -1,4 +1,4 @@
-"""Resource requirements of containers and of pods as a whole."""
+"""Validate container and pod-level resource requirements."""
 
 from collections.abc import Mapping
 from fractions import Fraction
@@ -46,7 +46,7 @@ _HUGE_PAGES = "hugepages-"
 
 
 def container_resource_violations(path: str, resources: Object, claims: list[str]) -> Violations:
-    """Yield what is wrong with a container's resources; *claims* are the pod's resource claims."""
+    """Yield the validation errors of a container's resources. *claims* names the pod's resource claims."""
     limits, requests = (read_resources(resources.get(part)) for part in ("limits", "requests"))
     for part, amounts in (("limits", limits), ("requests", requests)):
         for name, quantity in amounts.items():
@@ -63,7 +63,7 @@ def container_resource_violations(path: str, resources: Object, claims: list[str
 
 
 def all_resource_violations(pod_spec: Object) -> Violations:
-    """Yield what is wrong with the resources of a pod's containers."""
+    """Yield the validation errors of the resources of all containers in a pod."""
     claims = [str(claim.get("name")) for claim in pod_spec.get("resourceClaims") or ()]
     for group in ("initContainers", "containers"):
         for index, container in enumerate(pod_spec.get(group) or ()):
@@ -72,9 +72,9 @@ def all_resource_violations(pod_spec: Object) -> Violations:
 
 
 def pod_resource_violations(path: str, pod_spec: Object) -> Violations:
-    """Yield what is wrong with the resources a pod states as a whole."""
-    stated = pod_spec.get("resources") or {}
-    limits, requests = (read_resources(stated.get(part)) for part in ("limits", "requests"))
+    """Yield the validation errors of pod-level resources."""
+    resources = pod_spec.get("resources") or {}
+    limits, requests = (read_resources(resources.get(part)) for part in ("limits", "requests"))
     for part, amounts in (("limits", limits), ("requests", requests)):
         for name, quantity in amounts.items():
             if not is_pod_level(name):
@@ -95,7 +95,7 @@ def pod_resource_violations(path: str, pod_spec: Object) -> Violations:
 
 
 def amount_violations(path: str, name: str, quantity: Quantity) -> Violations:
-    """Yield what is wrong with an amount: below zero, or a fraction of something countable."""
+    """Yield an error if *quantity* is negative, or is fractional for a resource that must be an integer."""
     if quantity.value < 0:
         yield invalid(path, str(quantity), "must be greater than or equal to 0")
     if _is_counted(name) and (quantity.value * 1000) % 1000:
@@ -103,7 +103,7 @@ def amount_violations(path: str, name: str, quantity: Quantity) -> Violations:
 
 
 def resource_name_violations(path: str, name: str) -> Violations:
-    """Yield what keeps *name* from being a resource at all."""
+    """Yield the errors if *name* is neither a standard resource nor fully qualified."""
     yield from each_invalid(path, name, qualified_name(name))
     if "/" not in name and name not in _STANDARD and not name.startswith((_HUGE_PAGES, f"requests.{_HUGE_PAGES}")):
         yield invalid(path, name, "must be a standard resource type or fully qualified")

@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscalers and PodDisruptionBudgets."""
+"""Validate HPAs and PDBs."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +10,7 @@ from gxsim.util.units import parse_quantity
 
 Object = Mapping[str, Any]
 
-# Metric type -> the field that describes it, in the order in which they are looked at.
+# Metric type -> its source field, in validation order.
 _METRIC_FIELDS = {
     "Object": "object",
     "External": "external",
@@ -22,23 +22,23 @@ _LONGEST_WINDOW_S = 3600
 _LONGEST_PERIOD_S = 1800
 
 
-def autoscaler_violations(item: Object) -> Violations:
-    """Yield what is wrong with a HorizontalPodAutoscaler."""
-    spec = item.get("spec") or {}
-    least, most = spec.get("minReplicas"), spec.get("maxReplicas") or 0
-    if least is not None and least < 1:
-        yield invalid("spec.minReplicas", least, "must be greater than or equal to 1")
-    if most < 1:
-        yield invalid("spec.maxReplicas", most, "must be greater than 0")
-    if least is not None and most < least:
-        yield invalid("spec.maxReplicas", most, "must be greater than or equal to `minReplicas`")
+def autoscaler_violations(obj: Object) -> Violations:
+    """Yield the validation errors of an HPA."""
+    spec = obj.get("spec") or {}
+    min_replicas, max_replicas = spec.get("minReplicas"), spec.get("maxReplicas") or 0
+    if min_replicas is not None and min_replicas < 1:
+        yield invalid("spec.minReplicas", min_replicas, "must be greater than or equal to 1")
+    if max_replicas < 1:
+        yield invalid("spec.maxReplicas", max_replicas, "must be greater than 0")
+    if min_replicas is not None and max_replicas < min_replicas:
+        yield invalid("spec.maxReplicas", max_replicas, "must be greater than or equal to `minReplicas`")
     target = spec.get("scaleTargetRef") or {}
     for field in ("kind", "name"):
         if not target.get(field):
             yield required(f"spec.scaleTargetRef.{field}")
     usage = spec.get("targetCPUUtilizationPercentage")
     if usage is not None and usage < 1:
-        # autoscaling/v1 is judged as the metric it stands for.
+        # autoscaling/v1 is validated as the equivalent v2 metric.
         path = "spec.metrics[0].resource.target.averageUtilization"
         yield invalid(path, usage, "must be greater than 0")
     for index, metric in enumerate(spec.get("metrics") or ()):
@@ -49,13 +49,13 @@ def autoscaler_violations(item: Object) -> Violations:
             yield from _scaling_violations(f"spec.behavior.{direction}", rules)
 
 
-def budget_violations(item: Object) -> Violations:
-    """Yield what is wrong with a PodDisruptionBudget."""
-    spec = item.get("spec") or {}
-    least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
-    if least is not None and most is not None:
+def budget_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a PDB."""
+    spec = obj.get("spec") or {}
+    min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
+    if min_available is not None and max_unavailable is not None:
         yield invalid("spec", dict(spec), "minAvailable and maxUnavailable cannot be both set")
-    for field, value in (("minAvailable", least), ("maxUnavailable", most)):
+    for field, value in (("minAvailable", min_available), ("maxUnavailable", max_unavailable)):
         yield from count_or_percent_violations(f"spec.{field}", value)
         yield from at_most_all_violations(f"spec.{field}", value)
     yield from selector_violations("spec.selector", spec.get("selector"))
@@ -136,11 +136,11 @@ def _scaling_violations(path: str, rules: Object) -> Violations:
     if not rules.get("policies"):
         yield required(f"{path}.policies", "must specify at least one Policy")
     for index, policy in enumerate(rules.get("policies") or ()):
-        place = f"{path}.policies[{index}]"
-        yield from one_of(f"{place}.type", policy.get("type") or "", ("Percent", "Pods"))
+        field_path = f"{path}.policies[{index}]"
+        yield from one_of(f"{field_path}.type", policy.get("type") or "", ("Percent", "Pods"))
         for field in ("value", "periodSeconds"):
             if (policy.get(field) or 0) <= 0:
-                yield invalid(f"{place}.{field}", policy.get(field) or 0, "must be greater than zero")
+                yield invalid(f"{field_path}.{field}", policy.get(field) or 0, "must be greater than zero")
         if (policy.get("periodSeconds") or 0) > _LONGEST_PERIOD_S:
             detail = f"must be less than or equal to {_LONGEST_PERIOD_S}"
-            yield invalid(f"{place}.periodSeconds", policy["periodSeconds"], detail)
+            yield invalid(f"{field_path}.periodSeconds", policy["periodSeconds"], detail)

@@ -1,4 +1,4 @@
-"""What a pod says of where it may run: selectors, affinity, tolerations, spreading."""
+"""Validate a pod's node selector, affinity, tolerations and topology spread constraints."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -27,7 +27,7 @@ _INCLUSION = ("Honor", "Ignore")
 
 
 def scheduling_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with the placement fields of a pod spec."""
+    """Yield the validation errors of a pod spec's scheduling fields."""
     yield from label_violations(f"{path}.nodeSelector", spec.get("nodeSelector"))
     if spec.get("nodeName"):
         yield from each_invalid(f"{path}.nodeName", spec["nodeName"], dns_subdomain(spec["nodeName"]))
@@ -41,7 +41,7 @@ def scheduling_violations(path: str, spec: Object) -> Violations:
 
 
 def node_selector_violations(path: str, selector: Object) -> Violations:
-    """Yield what is wrong with the required part of a node affinity."""
+    """Yield the validation errors of a required node affinity."""
     terms = selector.get("nodeSelectorTerms") or []
     if not terms:
         yield required(f"{path}.nodeSelectorTerms", "must have at least one node selector term")
@@ -53,23 +53,23 @@ def _node_affinity_violations(path: str, affinity: Object) -> Violations:
     if affinity.get(_REQUIRED) is not None:
         yield from node_selector_violations(f"{path}.{_REQUIRED}", affinity[_REQUIRED])
     for index, preferred in enumerate(affinity.get(_PREFERRED) or ()):
-        place = f"{path}.{_PREFERRED}[{index}]"
-        yield from _weight_violations(place, preferred)
-        yield from _node_term_violations(f"{place}.preference", preferred.get("preference") or {})
+        field_path = f"{path}.{_PREFERRED}[{index}]"
+        yield from _weight_violations(field_path, preferred)
+        yield from _node_term_violations(f"{field_path}.preference", preferred.get("preference") or {})
 
 
 def _node_term_violations(path: str, term: Object) -> Violations:
     for index, expression in enumerate(term.get("matchExpressions") or ()):
         yield from _node_expression_violations(f"{path}.matchExpressions[{index}]", expression)
     for index, field in enumerate(term.get("matchFields") or ()):
-        place = f"{path}.matchFields[{index}]"
+        field_path = f"{path}.matchFields[{index}]"
         if field.get("operator") not in ("In", "NotIn"):
-            yield invalid(f"{place}.operator", field.get("operator") or "", "not a valid selector operator")
+            yield invalid(f"{field_path}.operator", field.get("operator") or "", "not a valid selector operator")
         elif len(field.get("values") or ()) != 1:
             detail = "must be only one value when `operator` is 'In' or 'NotIn' for node field selector"
-            yield required(f"{place}.values", detail)
+            yield required(f"{field_path}.values", detail)
         if field.get("key") != "metadata.name":
-            yield invalid(f"{place}.key", field.get("key") or "", "not a valid field selector key")
+            yield invalid(f"{field_path}.key", field.get("key") or "", "not a valid field selector key")
 
 
 def _node_expression_violations(path: str, expression: Object) -> Violations:
@@ -94,9 +94,9 @@ def _pod_affinity_violations(path: str, affinity: Object) -> Violations:
     for index, term in enumerate(affinity.get(_REQUIRED) or ()):
         yield from _pod_term_violations(f"{path}.{_REQUIRED}[{index}]", term)
     for index, preferred in enumerate(affinity.get(_PREFERRED) or ()):
-        place = f"{path}.{_PREFERRED}[{index}]"
-        yield from _weight_violations(place, preferred)
-        yield from _pod_term_violations(f"{place}.podAffinityTerm", preferred.get("podAffinityTerm") or {})
+        field_path = f"{path}.{_PREFERRED}[{index}]"
+        yield from _weight_violations(field_path, preferred)
+        yield from _pod_term_violations(f"{field_path}.podAffinityTerm", preferred.get("podAffinityTerm") or {})
 
 
 def _pod_term_violations(path: str, term: Object) -> Violations:
@@ -152,31 +152,31 @@ def _toleration_violations(path: str, toleration: Object) -> Violations:
         if value:
             yield invalid(f"{path}.operator", dict(toleration), "value must be empty when `operator` is 'Exists'")
     else:
-        # Lt and Gt are named among the supported ones but their feature gate is off.
+        # The message lists Lt and Gt as supported although their feature gate is off.
         yield not_supported(f"{path}.operator", operator, _OPERATORS)
     if effect:
         yield from one_of(f"{path}.effect", effect, _EFFECTS)
 
 
 def _spread_violations(path: str, constraints: Sequence[Object]) -> Violations:
-    seen: list[tuple[Any, Any]] = [(item.get("topologyKey"), item.get("whenUnsatisfiable")) for item in constraints]
+    seen: list[tuple[Any, Any]] = [(entry.get("topologyKey"), entry.get("whenUnsatisfiable")) for entry in constraints]
     for index, constraint in enumerate(constraints):
-        place, action = f"{path}[{index}]", constraint.get("whenUnsatisfiable")
+        field_path, action = f"{path}[{index}]", constraint.get("whenUnsatisfiable")
         skew, domains = constraint.get("maxSkew") or 0, constraint.get("minDomains")
         if skew <= 0:
-            yield invalid(f"{place}.maxSkew", skew, "must be greater than zero")
+            yield invalid(f"{field_path}.maxSkew", skew, "must be greater than zero")
         if not constraint.get("topologyKey"):
-            yield required(f"{place}.topologyKey", "can not be empty")
-        yield from one_of(f"{place}.whenUnsatisfiable", action or "", _UNSATISFIABLE)
+            yield required(f"{field_path}.topologyKey", "can not be empty")
+        yield from one_of(f"{field_path}.whenUnsatisfiable", action or "", _UNSATISFIABLE)
         if seen[index] in seen[index + 1 :]:
             pair = f"{{{seen[index][0]}, {seen[index][1]}}}"
-            yield duplicate(f"{place}.{{topologyKey, whenUnsatisfiable}}", pair)
+            yield duplicate(f"{field_path}.{{topologyKey, whenUnsatisfiable}}", pair)
         if domains is not None and domains <= 0:
-            yield invalid(f"{place}.minDomains", domains, "must be greater than zero")
+            yield invalid(f"{field_path}.minDomains", domains, "must be greater than zero")
         elif domains is not None and action != "DoNotSchedule":
             detail = f"can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {action}"
-            yield invalid(f"{place}.minDomains", domains, detail)
+            yield invalid(f"{field_path}.minDomains", domains, detail)
         for field in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
-            yield from one_of(f"{place}.{field}", constraint.get(field), _INCLUSION)
-        yield from _label_key_violations(place, constraint, ("matchLabelKeys",))
-        yield from selector_violations(f"{place}.labelSelector", constraint.get("labelSelector"))
+            yield from one_of(f"{field_path}.{field}", constraint.get(field), _INCLUSION)
+        yield from _label_key_violations(field_path, constraint, ("matchLabelKeys",))
+        yield from selector_violations(f"{field_path}.labelSelector", constraint.get("labelSelector"))

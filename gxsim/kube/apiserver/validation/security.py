@@ -1,4 +1,4 @@
-"""Security contexts of pods and containers, as far as the API server itself judges them."""
+"""Validate the security contexts of pods and containers. Pod Security admission is in ``pod_security``."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -29,11 +29,10 @@ _LINUX_ONLY = (
 
 
 def pod_security_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with a pod's security context."""
+    """Yield the validation errors of a pod's security context."""
     context = spec.get("securityContext") or {}
     yield from _shared_violations(f"{path}.securityContext", context, spec)
-    for field in ("fsGroup",):
-        yield from _id_violations(f"{path}.securityContext.{field}", context.get(field))
+    yield from _id_violations(f"{path}.securityContext.fsGroup", context.get("fsGroup"))
     for index, group in enumerate(context.get("supplementalGroups") or ()):
         yield from _id_violations(f"{path}.securityContext.supplementalGroups[{index}]", group)
     change = context.get("fsGroupChangePolicy")
@@ -43,23 +42,24 @@ def pod_security_violations(path: str, spec: Object) -> Violations:
 
 
 def container_security_violations(path: str, container: Object, spec: Object) -> Violations:
-    """Yield what is wrong with a container's security context; *path* is the container's."""
+    """Yield the validation errors of the security context of the container at *path*."""
     context = container.get("securityContext") or {}
-    place = f"{path}.securityContext"
-    yield from _shared_violations(place, context, spec)
+    field_path = f"{path}.securityContext"
+    yield from _shared_violations(field_path, context, spec)
     if context.get("allowPrivilegeEscalation") is False:
         if context.get("privileged"):
             detail = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"
-            yield invalid(place, dict(context), detail)
+            yield invalid(field_path, dict(context), detail)
         if "CAP_SYS_ADMIN" in ((context.get("capabilities") or {}).get("add") or ()):
             detail = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
-            yield invalid(place, dict(context), detail)
-    yield from one_of(f"{place}.procMount", context.get("procMount"), ("Default", "Unmasked"))
+            yield invalid(field_path, dict(context), detail)
+    yield from one_of(f"{field_path}.procMount", context.get("procMount"), ("Default", "Unmasked"))
     if context.get("procMount") == "Unmasked" and spec.get("hostUsers") is not False:
-        yield invalid(f"{place}.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`")
+        yield invalid(f"{field_path}.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`")
 
 
 def _shared_violations(path: str, context: Object, spec: Object) -> Violations:
+    """Yield the errors in the security context fields that pods and containers have in common."""
     for field in ("runAsUser", "runAsGroup"):
         yield from _id_violations(f"{path}.{field}", context.get(field))
     profile = context.get("seccompProfile")

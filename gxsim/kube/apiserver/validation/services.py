@@ -1,4 +1,4 @@
-"""Services."""
+"""Validate Services."""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
@@ -27,9 +27,9 @@ _ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 _NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
-def service_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Service on any API server."""
-    spec = item.get("spec") or {}
+def service_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Service that do not depend on API server flags."""
+    spec = obj.get("spec") or {}
     kind, ports = spec.get("type"), spec.get("ports") or []
     headless = spec.get("clusterIP") == "None"
     if not ports and not headless and kind != "ExternalName":
@@ -46,10 +46,10 @@ def service_violations(item: Object) -> Violations:
 
 
 def service_configuration_violations(
-    item: Object, families: Sequence[str] | None, node_ports: tuple[int, int] | None
+    obj: Object, families: Sequence[str] | None, node_ports: tuple[int, int] | None
 ) -> Violations:
-    """Yield what one API server refuses of a Service by its flags: address *families* and range of *node_ports*."""
-    spec = item.get("spec") or {}
+    """Yield the errors of a Service outside the cluster's IP *families* or *node_ports* range."""
+    spec = obj.get("spec") or {}
     if families is not None:
         policy = spec.get("ipFamilyPolicy")
         if policy == "RequireDualStack" and len(families) < 2:
@@ -68,12 +68,12 @@ def service_configuration_violations(
             yield invalid(f"spec.ports[{index}].nodePort", node_port, detail)
 
 
-def taken_node_port_violations(item: Object, taken: Collection[int]) -> Violations:
-    """Yield the node ports of a new Service that other Services have *taken*, for whichever protocol.
+def taken_node_port_violations(obj: Object, taken: Collection[int]) -> Violations:
+    """Yield an error for each node port of a new Service that is already *taken*, in any protocol.
 
     Source: initNodePorts in kubernetes pkg/registry/core/service/storage/alloc.go.
     """
-    for index, port in enumerate(item["spec"].get("ports") or ()):
+    for index, port in enumerate(obj["spec"].get("ports") or ()):
         if port.get("nodePort") in taken:
             yield invalid(f"spec.ports[{index}].nodePort", port["nodePort"], "provided port is already allocated")
 
@@ -114,17 +114,17 @@ def _port_violations(ports: Sequence[Object], kind: str) -> Violations:
 
 
 def _repeated_port_violations(ports: Sequence[Object]) -> Violations:
-    fronts: set[tuple[Any, Any]] = set()
-    nodes: set[tuple[Any, Any]] = set()
+    service_ports: set[tuple[Any, Any]] = set()
+    node_ports: set[tuple[Any, Any]] = set()
     for index, port in enumerate(ports):
-        front = (port.get("protocol"), port.get("port"))
-        if front in fronts:
-            yield duplicate(f"spec.ports[{index}]", {"protocol": front[0], "port": front[1]})
-        fronts.add(front)
-        node = (port.get("protocol"), port.get("nodePort"))
-        if node[1] and node in nodes:
-            yield duplicate(f"spec.ports[{index}].nodePort", node[1])
-        nodes.add(node)
+        service_port = (port.get("protocol"), port.get("port"))
+        if service_port in service_ports:
+            yield duplicate(f"spec.ports[{index}]", {"protocol": service_port[0], "port": service_port[1]})
+        service_ports.add(service_port)
+        node_port = (port.get("protocol"), port.get("nodePort"))
+        if node_port[1] and node_port in node_ports:
+            yield duplicate(f"spec.ports[{index}].nodePort", node_port[1])
+        node_ports.add(node_port)
 
 
 def _affinity_violations(spec: Object) -> Violations:
@@ -159,15 +159,15 @@ def _address_violations(spec: Object) -> Violations:
 
 
 def _traffic_violations(spec: Object) -> Violations:
-    outside, inside = spec.get("externalTrafficPolicy"), spec.get("internalTrafficPolicy")
+    external, internal = spec.get("externalTrafficPolicy"), spec.get("internalTrafficPolicy")
     exposed = spec.get("type") in ("NodePort", "LoadBalancer") or spec.get("externalIPs")
-    if outside is not None and not exposed:
+    if external is not None and not exposed:
         detail = "may only be set for externally-accessible services"
-        yield invalid("spec.externalTrafficPolicy", outside, detail)
+        yield invalid("spec.externalTrafficPolicy", external, detail)
     else:
-        yield from one_of("spec.externalTrafficPolicy", outside, _TRAFFIC)
-    yield from one_of("spec.internalTrafficPolicy", inside, _TRAFFIC)
-    if spec.get("healthCheckNodePort") and not (spec.get("type") == "LoadBalancer" and outside == "Local"):
+        yield from one_of("spec.externalTrafficPolicy", external, _TRAFFIC)
+    yield from one_of("spec.internalTrafficPolicy", internal, _TRAFFIC)
+    if spec.get("healthCheckNodePort") and not (spec.get("type") == "LoadBalancer" and external == "Local"):
         detail = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
         yield invalid("spec.healthCheckNodePort", spec["healthCheckNodePort"], detail)
 

@@ -1,4 +1,4 @@
-"""PersistentVolumeClaims, PersistentVolumes and StorageClasses."""
+"""Validate PVCs, PVs and StorageClasses."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -34,7 +34,7 @@ _HOST_PATH_TYPES = (
     "FileOrCreate",
     "Socket",
 )
-# Fields of a PersistentVolume's spec that are not the volume itself.
+# Fields of a PV's spec that are not a volume source.
 _NOT_A_SOURCE = frozenset(
     {
         "accessModes",
@@ -50,13 +50,13 @@ _NOT_A_SOURCE = frozenset(
 )
 
 
-def claim_violations(item: Object) -> Violations:
-    """Yield what is wrong with a PersistentVolumeClaim."""
-    yield from claim_spec_violations("spec", item.get("spec") or {})
+def claim_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a PVC."""
+    yield from claim_spec_violations("spec", obj.get("spec") or {})
 
 
 def claim_spec_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with the spec of a claim or of a claim template."""
+    """Yield the validation errors of the spec of a PVC or PVC template."""
     if not spec.get("accessModes"):
         yield required(f"{path}.accessModes", "at least 1 access mode is required")
     yield from selector_violations(f"{path}.selector", spec.get("selector"))
@@ -70,9 +70,9 @@ def claim_spec_violations(path: str, spec: Object) -> Violations:
     yield from one_of(f"{path}.volumeMode", spec.get("volumeMode"), _VOLUME_MODES)
 
 
-def volume_violations(item: Object) -> Violations:
-    """Yield what is wrong with a PersistentVolume."""
-    spec = item.get("spec") or {}
+def volume_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a PV."""
+    spec = obj.get("spec") or {}
     if not spec.get("accessModes"):
         yield required("spec.accessModes")
     yield from _access_mode_violations("spec", spec)
@@ -103,7 +103,7 @@ def volume_violations(item: Object) -> Violations:
 
 
 def host_path_violations(path: str, source: Object) -> Violations:
-    """Yield what is wrong with a hostPath."""
+    """Yield the validation errors of a hostPath source."""
     value = source.get("path") or ""
     if not value:
         yield required(f"{path}.path")
@@ -112,18 +112,18 @@ def host_path_violations(path: str, source: Object) -> Violations:
     yield from one_of(f"{path}.type", source.get("type"), _HOST_PATH_TYPES)
 
 
-def storage_class_violations(item: Object) -> Violations:
-    """Yield what is wrong with a StorageClass."""
-    provisioner = item.get("provisioner") or ""
+def storage_class_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a StorageClass."""
+    provisioner = obj.get("provisioner") or ""
     if not provisioner:
         yield required("provisioner")
     else:
         yield from each_invalid("provisioner", provisioner, qualified_name(provisioner.lower()))
-    for key in item.get("parameters") or {}:
+    for key in obj.get("parameters") or {}:
         if not key:
             yield invalid("parameters", key, "field can not be empty.")
-    yield from one_of("reclaimPolicy", item.get("reclaimPolicy"), ("Delete", "Retain"))
-    yield from named("volumeBindingMode", item.get("volumeBindingMode"), _BINDING_MODES)
+    yield from one_of("reclaimPolicy", obj.get("reclaimPolicy"), ("Delete", "Retain"))
+    yield from named("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING_MODES)
 
 
 def _access_mode_violations(path: str, spec: Object) -> Violations:

@@ -1,4 +1,4 @@
-"""What may not change in an object that exists."""
+"""Validate updates to existing objects against their immutable fields."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -31,13 +31,13 @@ _RESIZE_TEXT = (
     "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 )
 _JOB_IMMUTABLE = ("completions", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "selector")
-# A suspended Job's template may still change where its pods go.
+# Scheduling fields that may change in the template of a suspended Job.
 _JOB_PLACEMENT = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
 _IMMUTABLE = "field is immutable"
 
 
 def update_violations(old: Object, new: Object) -> Violations:
-    """Yield what *new* may not change of *old*; both have been completed by ``defaulting.default``."""
+    """Yield the errors of updating *old* to *new*. Both must already be defaulted."""
     rule = _RULES.get(str(new.get("kind")))
     if rule is not None:
         yield from rule(old, new)
@@ -53,15 +53,15 @@ def _stateful_set(old: Object, new: Object) -> Violations:
     if changed:
         quoted = [f"'{name}'" for name in _STATEFUL_SET_MUTABLE]
         listed = f"{', '.join(quoted[:-1])} and {quoted[-1]}"
-        refusal = forbidden("spec", f"updates to statefulset spec for fields other than {listed} are forbidden")
-        yield replace(refusal, hint=f"the manifest changes {', '.join(changed)}")
+        error = forbidden("spec", f"updates to statefulset spec for fields other than {listed} are forbidden")
+        yield replace(error, hint=f"the manifest changes {', '.join(changed)}")
 
 
 def _job(old: Object, new: Object) -> Violations:
     before, after = old["spec"], new["spec"]
     yield from _unchanged(before, after, "spec.", *_JOB_IMMUTABLE)
-    movable = _JOB_PLACEMENT if before.get("suspend") else ()
-    specs = [_without((spec.get("template") or {}).get("spec") or {}, movable) for spec in (before, after)]
+    mutable = _JOB_PLACEMENT if before.get("suspend") else ()
+    specs = [_without((spec.get("template") or {}).get("spec") or {}, mutable) for spec in (before, after)]
     if specs[0] != specs[1]:
         yield invalid("spec.template.spec", specs[1], _IMMUTABLE)
 
@@ -70,7 +70,7 @@ def _service(old: Object, new: Object) -> Violations:
     before, after = old["spec"], new["spec"]
     if "ExternalName" in (before.get("type"), after.get("type")):
         return
-    # The server gave the old Service an address; gxsim's copy may not know it, but "None" it would know.
+    # The old Service has an IP that the input may omit, but it would never omit "None".
     if after.get("clusterIP") and after.get("clusterIP") != before.get("clusterIP"):
         addresses = after.get("clusterIPs") or [after["clusterIP"]]
         yield invalid("spec.clusterIPs[0]", addresses, "may not change once set")
@@ -88,9 +88,9 @@ def _claim(old: Object, new: Object) -> Violations:
 
 
 def resize_violations(old: Object, new: Object, storage_class: Object) -> Violations:
-    """Yield why a claim of *storage_class* may not grow.
+    """Yield an error if a PVC grows although its *storage_class* does not allow volume expansion.
 
-    From allowResize in kubernetes plugin/pkg/admission/storage/persistentvolume/resize/admission.go.
+    See allowResize in kubernetes plugin/pkg/admission/storage/persistentvolume/resize/admission.go.
     """
     if _asked(new) > _asked(old) and not storage_class.get("allowVolumeExpansion"):
         yield Violation("spec.resources.requests.storage", _RESIZE_TEXT, FORBIDDEN)
@@ -130,7 +130,7 @@ def _pod(old: Object, new: Object) -> Violations:
 
 
 def _fixed_part(spec: Object) -> Object:
-    """Return a pod spec without what may change in a running pod."""
+    """Return a pod spec without the fields that may change in an existing pod."""
     fixed = _without(spec, ("activeDeadlineSeconds", "tolerations"))
     for group in ("containers", "initContainers"):
         fixed[group] = [_without(container, ("image",)) for container in spec.get(group) or ()]
@@ -166,9 +166,9 @@ def _data(old: Object, new: Object) -> Violations:
 
 
 def _volume(old: Object, new: Object) -> Violations:
-    movable = ("accessModes", "capacity", "claimRef", "mountOptions", "persistentVolumeReclaimPolicy")
-    also = ("nodeAffinity", "storageClassName", "volumeAttributesClassName", "volumeMode")
-    if _without(old["spec"], (*movable, *also)) != _without(new["spec"], (*movable, *also)):
+    mutable = ("accessModes", "capacity", "claimRef", "mountOptions", "persistentVolumeReclaimPolicy")
+    checked_separately = ("nodeAffinity", "storageClassName", "volumeAttributesClassName", "volumeMode")
+    if _without(old["spec"], (*mutable, *checked_separately)) != _without(new["spec"], (*mutable, *checked_separately)):
         detail = "spec.persistentvolumesource is immutable after creation"
         yield forbidden("spec.persistentvolumesource", detail)
     yield from _unchanged(old["spec"], new["spec"], "spec.", "volumeMode")
@@ -186,8 +186,8 @@ def _unchanged(old: Object, new: Object, prefix: str, *fields: str) -> Violation
             yield invalid(f"{prefix}{field}", new.get(field), _IMMUTABLE)
 
 
-def _without(item: Object, fields: tuple[str, ...]) -> dict[str, Any]:
-    return {name: value for name, value in item.items() if name not in fields}
+def _without(obj: Object, fields: tuple[str, ...]) -> dict[str, Any]:
+    return {name: value for name, value in obj.items() if name not in fields}
 
 
 _RULES: dict[str, Callable[[Object, Object], Violations]] = {

@@ -1,4 +1,4 @@
-"""Volumes of a pod."""
+"""Validate the volumes of a pod."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -18,7 +18,7 @@ from gxsim.util.units import parse_quantity
 
 Object = Mapping[str, Any]
 
-# In the order in which the API server looks at them; every type after the first is the one too many.
+# In the API server's validation order. Every type after the first is reported as an error.
 _TYPES = (
     "emptyDir",
     "hostPath",
@@ -54,23 +54,23 @@ _TYPES = (
 
 
 def volumes_violations(path: str, spec: Object) -> Violations:
-    """Yield what is wrong with the volumes of a pod spec."""
+    """Yield the validation errors of a pod spec's volumes."""
     names: set[str] = set()
     for index, volume in enumerate(spec.get("volumes") or ()):
-        place, name = f"{path}.volumes[{index}]", volume.get("name") or ""
+        field_path, name = f"{path}.volumes[{index}]", volume.get("name") or ""
         types = [kind for kind in _TYPES if volume.get(kind) is not None]
         for kind in types[1:]:
-            yield forbidden(f"{place}.{kind}", "may not specify more than 1 volume type")
+            yield forbidden(f"{field_path}.{kind}", "may not specify more than 1 volume type")
         for kind in types[:1]:
-            yield from _SOURCES.get(kind, _nothing)(f"{place}.{kind}", volume[kind])
+            yield from _SOURCES.get(kind, _nothing)(f"{field_path}.{kind}", volume[kind])
         if not types:
-            yield required(place, "must specify a volume type")
+            yield required(field_path, "must specify a volume type")
         if not name:
-            yield required(f"{place}.name")
+            yield required(f"{field_path}.name")
         else:
-            yield from each_invalid(f"{place}.name", name, dns_label(name))
+            yield from each_invalid(f"{field_path}.name", name, dns_label(name))
             if name in names:
-                yield duplicate(f"{place}.name", name)
+                yield duplicate(f"{field_path}.name", name)
             names.add(name)
 
 
@@ -86,7 +86,7 @@ def _empty_dir(path: str, source: Object) -> Violations:
 
 
 def _fields(*names: str) -> Callable[[str, Object], Violations]:
-    """Return a rule that wants these fields."""
+    """Return a rule that requires the fields *names*."""
 
     def rule(path: str, source: Object) -> Violations:
         for name in names:
@@ -97,25 +97,25 @@ def _fields(*names: str) -> Callable[[str, Object], Violations]:
 
 
 def _keyed(name: str) -> Callable[[str, Object], Violations]:
-    """Return the rule of a volume made of a Secret's or ConfigMap's keys."""
+    """Return the rule for a Secret or ConfigMap volume whose object is named in the field *name*."""
 
     def rule(path: str, source: Object) -> Violations:
         if not source.get(name):
             yield required(f"{path}.{name}")
         yield from _mode_violations(path, source)
-        for index, item in enumerate(source.get("items") or ()):
-            yield from _item_violations(f"{path}.items[{index}]", item)
+        for index, entry in enumerate(source.get("items") or ()):
+            yield from _item_violations(f"{path}.items[{index}]", entry)
 
     return rule
 
 
-def _item_violations(path: str, item: Object) -> Violations:
-    if not item.get("key"):
+def _item_violations(path: str, entry: Object) -> Violations:
+    if not entry.get("key"):
         yield required(f"{path}.key")
-    if not item.get("path"):
+    if not entry.get("path"):
         yield required(f"{path}.path")
     else:
-        yield from relative_path_violations(f"{path}.path", item["path"])
+        yield from relative_path_violations(f"{path}.path", entry["path"])
 
 
 def _mode_violations(path: str, source: Object) -> Violations:
@@ -126,28 +126,28 @@ def _mode_violations(path: str, source: Object) -> Violations:
 
 def _downward(path: str, source: Object) -> Violations:
     yield from _mode_violations(path, source)
-    for index, item in enumerate(source.get("items") or ()):
-        place, field = f"{path}.items[{index}]", item.get("fieldRef")
-        if not item.get("path"):
-            yield required(f"{place}.path")
-        if field is None and item.get("resourceFieldRef") is None:
-            yield required(f"{place}.fieldRef", "one of fieldRef and resourceFieldRef is required")
+    for index, entry in enumerate(source.get("items") or ()):
+        field_path, field = f"{path}.items[{index}]", entry.get("fieldRef")
+        if not entry.get("path"):
+            yield required(f"{field_path}.path")
+        if field is None and entry.get("resourceFieldRef") is None:
+            yield required(f"{field_path}.fieldRef", "one of fieldRef and resourceFieldRef is required")
         elif field is not None and field.get("fieldPath") not in ("metadata.annotations", "metadata.labels"):
-            yield from field_path_violations(f"{place}.fieldRef", field.get("fieldPath") or "")
+            yield from field_path_violations(f"{field_path}.fieldRef", field.get("fieldPath") or "")
 
 
 def _projected(path: str, source: Object) -> Violations:
     yield from _mode_violations(path, source)
     for index, part in enumerate(source.get("sources") or ()):
-        place = f"{path}.sources[{index}]"
+        field_path = f"{path}.sources[{index}]"
         types = [kind for kind, value in part.items() if value is not None]
         for kind in types[1:]:
-            yield forbidden(f"{place}.{kind}", "may not specify more than 1 volume type per source")
+            yield forbidden(f"{field_path}.{kind}", "may not specify more than 1 volume type per source")
         if not types:
-            yield required(place, "must specify exactly one of the volume sources")
+            yield required(field_path, "must specify exactly one of the volume sources")
         for kind in types[:1]:
             if kind in ("secret", "configMap"):
-                yield from _keyed("name")(f"{place}.{kind}", part[kind])
+                yield from _keyed("name")(f"{field_path}.{kind}", part[kind])
 
 
 def _ephemeral(path: str, source: Object) -> Violations:

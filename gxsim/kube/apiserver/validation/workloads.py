@@ -1,4 +1,4 @@
-"""Deployments, ReplicaSets, StatefulSets and DaemonSets."""
+"""Validate Deployments, ReplicaSets, StatefulSets and DaemonSets."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -21,9 +21,9 @@ from gxsim.kube.apiserver.validation.storage import claim_spec_violations
 Object = Mapping[str, Any]
 
 
-def deployment_violations(item: Object) -> Violations:
-    """Yield what is wrong with a Deployment."""
-    spec = item.get("spec") or {}
+def deployment_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a Deployment."""
+    spec = obj.get("spec") or {}
     yield from not_negative("spec.replicas", spec.get("replicas"))
     yield from _replica_violations(spec, "deployment")
     yield from _deployment_strategy_violations("spec.strategy", spec.get("strategy") or {})
@@ -35,17 +35,17 @@ def deployment_violations(item: Object) -> Violations:
         yield invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds")
 
 
-def replica_set_violations(item: Object) -> Violations:
-    """Yield what is wrong with a ReplicaSet."""
-    spec = item.get("spec") or {}
+def replica_set_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a ReplicaSet."""
+    spec = obj.get("spec") or {}
     yield from not_negative("spec.replicas", spec.get("replicas"))
     yield from not_negative("spec.minReadySeconds", spec.get("minReadySeconds"))
     yield from _replica_violations(spec, "deployment")
 
 
-def stateful_set_violations(item: Object) -> Violations:
-    """Yield what is wrong with a StatefulSet."""
-    spec = item.get("spec") or {}
+def stateful_set_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a StatefulSet."""
+    spec = obj.get("spec") or {}
     policy = spec.get("podManagementPolicy")
     if policy not in ("OrderedReady", "Parallel"):
         yield invalid("spec.podManagementPolicy", policy, "must be 'OrderedReady' or 'Parallel'")
@@ -57,12 +57,12 @@ def stateful_set_violations(item: Object) -> Violations:
         detail = "only allowed for updateStrategy 'RollingUpdate'"
         yield invalid("spec.updateStrategy.rollingUpdate", dict(strategy["rollingUpdate"]), detail)
     yield from not_negative("spec.updateStrategy.rollingUpdate.partition", partition)
-    gone = (strategy.get("rollingUpdate") or {}).get("maxUnavailable")
-    yield from count_or_percent_violations("spec.updateStrategy.rollingUpdate.maxUnavailable", gone)
+    unavailable = (strategy.get("rollingUpdate") or {}).get("maxUnavailable")
+    yield from count_or_percent_violations("spec.updateStrategy.rollingUpdate.maxUnavailable", unavailable)
     retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
     for field in ("whenDeleted", "whenScaled"):
-        place = f"spec.persistentVolumeClaimRetentionPolicy.{field}"
-        yield from one_of(place, retention.get(field), ("Retain", "Delete"))
+        field_path = f"spec.persistentVolumeClaimRetentionPolicy.{field}"
+        yield from one_of(field_path, retention.get(field), ("Retain", "Delete"))
     for field in ("replicas", "minReadySeconds", "revisionHistoryLimit"):
         yield from not_negative(f"spec.{field}", spec.get(field))
     yield from not_negative("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
@@ -73,9 +73,9 @@ def stateful_set_violations(item: Object) -> Violations:
     yield from _replica_violations(_with_claims(spec), "statefulset")
 
 
-def daemon_set_violations(item: Object) -> Violations:
-    """Yield what is wrong with a DaemonSet."""
-    spec = item.get("spec") or {}
+def daemon_set_violations(obj: Object) -> Violations:
+    """Yield the validation errors of a DaemonSet."""
+    spec = obj.get("spec") or {}
     problems = list(selector_violations("spec.selector", spec.get("selector")))
     yield from problems
     if not problems:
@@ -95,7 +95,7 @@ def daemon_set_violations(item: Object) -> Violations:
 
 
 def count_or_percent_violations(path: str, value: int | str | None) -> Violations:
-    """Yield what keeps a value from being a number of pods or a percentage of them."""
+    """Yield the errors if *value* is neither a non-negative integer nor a percentage."""
     if isinstance(value, str):
         yield from each_invalid(path, value, percent(value))
     else:
@@ -103,13 +103,13 @@ def count_or_percent_violations(path: str, value: int | str | None) -> Violation
 
 
 def at_most_all_violations(path: str, value: int | str | None) -> Violations:
-    """Yield a violation if a percentage is above 100."""
+    """Yield an error if *value* is a percentage above 100."""
     if isinstance(value, str) and not percent(value) and int(value[:-1]) > 100:
         yield invalid(path, value, "must not be greater than 100%")
 
 
 def _replica_violations(spec: Object, owner: str) -> Violations:
-    """Yield what is wrong with a selector and its template; an unreadable selector hides the template."""
+    """Yield the errors of a workload's selector and, if the selector is valid, of its pod template."""
     selector = spec.get("selector")
     problems = list(selector_violations("spec.selector", selector))
     if selector is None:
@@ -130,7 +130,7 @@ def _empty_selector_violations(selector: Object | None, owner: str) -> Violation
 
 
 def _mismatch_violations(spec: Object) -> Violations:
-    """Yield a violation if the selector does not select the template; no selector selects nothing."""
+    """Yield an error if the selector is missing or does not match the template's labels."""
     selector = spec.get("selector")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     if selector is None or not matches(selector, labels or {}):
@@ -139,7 +139,7 @@ def _mismatch_violations(spec: Object) -> Violations:
 
 
 def _long_running_violations(spec: Object, owner: str) -> Violations:
-    """Yield what the pod template of a workload that never completes may not say."""
+    """Yield an error for a restart policy or deadline that a long-running workload may not have."""
     pod_spec = (spec.get("template") or {}).get("spec") or {}
     if pod_spec.get("restartPolicy") != "Always":
         yield not_supported("spec.template.spec.restartPolicy", pod_spec.get("restartPolicy"), ("Always",))
@@ -149,13 +149,13 @@ def _long_running_violations(spec: Object, owner: str) -> Violations:
 
 
 def _with_claims(spec: Object) -> Object:
-    """Return a StatefulSet's spec whose template has the volumes its claim templates will give each pod."""
+    """Return a StatefulSet's spec with a pod volume added for each volume claim template."""
     template = spec.get("template") or {}
     pod_spec = template.get("spec") or {}
     names = [(claim.get("metadata") or {}).get("name") for claim in spec.get("volumeClaimTemplates") or ()]
-    own = [volume for volume in pod_spec.get("volumes") or () if volume.get("name") not in names]
+    other_volumes = [volume for volume in pod_spec.get("volumes") or () if volume.get("name") not in names]
     claim_volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
-    return {**spec, "template": {**template, "spec": {**pod_spec, "volumes": [*own, *claim_volumes]}}}
+    return {**spec, "template": {**template, "spec": {**pod_spec, "volumes": [*other_volumes, *claim_volumes]}}}
 
 
 def _deployment_strategy_violations(path: str, strategy: Object) -> Violations:
@@ -168,28 +168,28 @@ def _deployment_strategy_violations(path: str, strategy: Object) -> Violations:
     if kind != "RollingUpdate":
         yield not_supported(path, dict(strategy), ("Recreate", "RollingUpdate"))
         return
-    gone, surge = (update or {}).get("maxUnavailable"), (update or {}).get("maxSurge")
-    place = f"{path}.rollingUpdate"
-    yield from count_or_percent_violations(f"{place}.maxUnavailable", gone)
-    yield from count_or_percent_violations(f"{place}.maxSurge", surge)
-    if not _amount(gone) and not _amount(surge):
-        yield invalid(f"{place}.maxUnavailable", gone, "may not be 0 when `maxSurge` is 0")
-    yield from at_most_all_violations(f"{place}.maxUnavailable", gone)
+    unavailable, surge = (update or {}).get("maxUnavailable"), (update or {}).get("maxSurge")
+    field_path = f"{path}.rollingUpdate"
+    yield from count_or_percent_violations(f"{field_path}.maxUnavailable", unavailable)
+    yield from count_or_percent_violations(f"{field_path}.maxSurge", surge)
+    if not _amount(unavailable) and not _amount(surge):
+        yield invalid(f"{field_path}.maxUnavailable", unavailable, "may not be 0 when `maxSurge` is 0")
+    yield from at_most_all_violations(f"{field_path}.maxUnavailable", unavailable)
 
 
 def _daemon_rolling_violations(path: str, update: Object) -> Violations:
-    gone, surge = update.get("maxUnavailable"), update.get("maxSurge")
-    if _amount(gone) and _amount(surge):
+    unavailable, surge = update.get("maxUnavailable"), update.get("maxSurge")
+    if _amount(unavailable) and _amount(surge):
         yield invalid(f"{path}.maxSurge", surge, "may not be set when maxUnavailable is non-zero")
-    if not _amount(gone) and not _amount(surge):
+    if not _amount(unavailable) and not _amount(surge):
         yield required(f"{path}.maxUnavailable", "cannot be 0 when maxSurge is 0")
-    for field, value in (("maxUnavailable", gone), ("maxSurge", surge)):
+    for field, value in (("maxUnavailable", unavailable), ("maxSurge", surge)):
         yield from count_or_percent_violations(f"{path}.{field}", value)
         yield from at_most_all_violations(f"{path}.{field}", value)
 
 
 def _amount(value: int | str | None) -> int:
-    """Return the number in a count or percentage; what cannot be read is 0."""
+    """Return the number in an integer or percentage, or 0 if it is invalid."""
     if isinstance(value, str):
         return 0 if percent(value) else int(value[:-1])
     return value or 0
