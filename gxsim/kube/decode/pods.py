@@ -1,4 +1,4 @@
-"""Pods and pod templates of the API's own shape into nouns."""
+"""Convert Pod and pod template manifests to gxsim's model classes."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
@@ -38,18 +38,24 @@ from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.util.interning import once_for_equal
 
 Object = Mapping[str, Any]
-MIRROR = "kubernetes.io/config.mirror"  # annotation of a static pod's mirror (pkg/kubelet/types/pod_update.go)
-WRITTEN = "written"  # beside the spec of a pod or template that the loader has admitted: that spec before
+MIRROR = "kubernetes.io/config.mirror"  # Annotation on the mirror of a static pod (pkg/kubelet/types/pod_update.go).
+WRITTEN = "written"  # Key under which the loader keeps a spec as it was before admission.
 NO_AFFINITY = PodAffinity()
 
 
 def pod(obj: Object, source: str = "") -> Pod:
-    """A Pod object, bare or bound."""
-    read = fields_of(kubernetes.Pod, obj)
-    metadata, spec, status = read.metadata, read.spec or kubernetes.PodSpec(), read.status or kubernetes.PodStatus()
+    """Decode a Pod manifest, including what its status shows about startup and restarts. *source* is its location."""
+    decoded = fields_of(kubernetes.Pod, obj)
+    metadata, spec, status = (
+        decoded.metadata,
+        decoded.spec or kubernetes.PodSpec(),
+        decoded.status or kubernetes.PodStatus(),
+    )
     ready = next((c for c in status.conditions or () if c.type == "Ready"), None)
     scheduled = next((c for c in status.conditions or () if c.type == "PodScheduled" and c.status == "True"), None)
-    refused = next((c for c in status.conditions or () if c.reason == "Unschedulable" and c.status == "False"), None)
+    unschedulable = next(
+        (c for c in status.conditions or () if c.reason == "Unschedulable" and c.status == "False"), None
+    )
     init_s = _init_s(status)
     started_s = _latest(
         c.state.running.started_at for c in status.container_statuses or () if c.state and c.state.running
@@ -93,47 +99,46 @@ def pod(obj: Object, source: str = "") -> Pod:
         restarts=restarted.restart_count or 0 if restarted else 0,
         last_run_s=_last_run_s(restarted) if restarted else None,
         waiting=next((reason for reason in waiting if reason not in STARTING), waiting[0] if waiting else ""),
-        unschedulable=refused.message or "Unschedulable" if refused else "",
-        unschedulable_since_unix_s=epoch_s(refused.last_transition_time) if refused else None,
+        unschedulable=unschedulable.message or "Unschedulable" if unschedulable else "",
+        unschedulable_since_unix_s=epoch_s(unschedulable.last_transition_time) if unschedulable else None,
         ips=tuple({ip: None for ip in (status.pod_ip, *(address.ip for address in status.pod_ips or ())) if ip}),
         source=source,
     )
 
 
 def _last_run_s(container: kubernetes.ContainerStatus) -> float | None:
-    """How long *container* ran before it last ended; None where that is not known."""
+    """Return the duration of the container's last finished run, or None if it is unknown."""
     end = next((s.terminated for s in (container.state, container.last_state) if s and s.terminated), None)
     started_s, finished_s = (epoch_s(end.started_at), epoch_s(end.finished_at)) if end else (None, None)
     return None if started_s is None or finished_s is None else finished_s - started_s
 
 
 def _answers(status: kubernetes.PodStatus) -> bool:
-    """Whether a pod without a Ready condition, as some exports leave it, counts as ready: its containers say so."""
+    """Return True if a pod counts as Ready by its containers, for exports that omit the Ready condition."""
     return status.phase == "Running" and all(c.ready is not False for c in status.container_statuses or ())
 
 
 def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None) -> float | None:
-    """How long the containers had run since *started_s* when the pod last became ready; None where that is not known.
+    """Return the time from container start (*started_s*) until the pod last became Ready, or None if unknown.
 
-    The condition Ready also changes with the node, ContainersReady does not (MarkPodsNotReady in kubernetes
-    pkg/controller/util/node/controller_utils.go). A pod is ready once its readiness gates are met, too: a load balancer
-    has its address, for example. Where one of several containers started again, the conditions are about it.
-    An export without the statuses of containers has the start of the pod.
+    ContainersReady is preferred because a node failure changes only Ready (MarkPodsNotReady in kubernetes
+    pkg/controller/util/node/controller_utils.go). Readiness gates, such as a load balancer's, must also be met. The
+    time is unknown if one of several containers restarted. Without container statuses, the pod's start time is used.
     """
     conditions = {c.type: c.last_transition_time for c in status.conditions or () if c.status == "True"}
     gates = [conditions.get(gate.condition_type) for gate in spec.readiness_gates or ()]
     ready_s = _latest([conditions.get("ContainersReady") or conditions.get("Ready"), *gates])
     containers = status.container_statuses or ()
-    again = len(containers) > 1 and any(c.restart_count for c in containers)
+    has_restarted = len(containers) > 1 and any(c.restart_count for c in containers)
     if not containers:
         started_s = epoch_s(status.start_time)
-    if ready_s is None or started_s is None or again or "Ready" not in conditions or ready_s < started_s:
+    if ready_s is None or started_s is None or has_restarted or "Ready" not in conditions or ready_s < started_s:
         return None
     return ready_s - started_s
 
 
 def _init_s(status: kubernetes.PodStatus) -> float | None:
-    """How long the init containers ran that have ended, in their last run; None where that is not known."""
+    """Return the total duration of the last run of the finished init containers, or None if it is unknown."""
     if not status.init_container_statuses:
         return 0.0
     ended = [c.state.terminated for c in status.init_container_statuses if c.state and c.state.terminated]
@@ -146,24 +151,23 @@ def _init_s(status: kubernetes.PodStatus) -> float | None:
 def _pull_s(
     spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None, init_s: float | None
 ) -> float | None:
-    """How long the containers took until their first start at *started_s*, without the *init_s* of init containers.
+    """Estimate the image pull time as the delay until *started_s* minus *init_s*, or return None if unknown.
 
-    None where that is not known. With a claim the time may have passed until its volume was attached: there the
-    condition PodReadyToStartContainers counts. It comes before images are pulled only since kubernetes#134660, so that
-    older kubelets show nothing.
+    A pod with a PVC may have waited for its volume, so its delay counts from the PodReadyToStartContainers condition.
+    That condition precedes image pulls only since kubernetes#134660, so older kubelets show no pull time.
     """
     containers, began_s = status.container_statuses or (), epoch_s(status.start_time)
     if any("persistentVolumeClaim" in volume or "ephemeral" in volume for volume in spec.volumes or ()):
         conditions = {c.type: c.last_transition_time for c in status.conditions or () if c.status == "True"}
         began_s = epoch_s(conditions.get("PodReadyToStartContainers"))
-    again = any(c.restart_count for c in (*containers, *(status.init_container_statuses or ())))
-    if began_s is None or started_s is None or init_s is None or again:
+    has_restarted = any(c.restart_count for c in (*containers, *(status.init_container_statuses or ())))
+    if began_s is None or started_s is None or init_s is None or has_restarted:
         return None
     return max(0.0, started_s - began_s - init_s)
 
 
 def _ran_s(status: kubernetes.PodStatus) -> float | None:
-    """How long the containers of a pod that has succeeded ran; None where that is not known."""
+    """Return how long the containers of a Succeeded pod ran, or None if it is unknown."""
     if status.phase != "Succeeded":
         return None
     runs = [c.state.terminated for c in status.container_statuses or () if c.state and c.state.terminated]
@@ -175,25 +179,26 @@ def _ran_s(status: kubernetes.PodStatus) -> float | None:
 
 
 def pod_template(namespace: str, metadata: Object, spec: Object, written: Object | None = None) -> PodTemplate:
-    """What all pods of *metadata* and *spec* share; *written* is that spec before admission, if it is known."""
+    """Decode a pod template from its *metadata* and *spec*. *written* is the spec before admission, if known."""
     obj = {"metadata": {**metadata, "namespace": namespace}, "spec": spec, WRITTEN: written or {}}
-    read = fields_of(kubernetes.PodSpec, spec)
-    return _template(obj, fields_of(ObjectMeta, obj["metadata"]), read, read.node_name or "")
+    decoded = fields_of(kubernetes.PodSpec, spec)
+    return _template(obj, fields_of(ObjectMeta, obj["metadata"]), decoded, decoded.node_name or "")
 
 
 def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_name: str = "") -> PodTemplate:
-    """The same of the pod *obj*, of which *metadata* and *spec* are read; its status says what a resize changed."""
+    """Build the template of the pod *obj* from its decoded *metadata* and *spec*, allowing for in-place resizes."""
     namespace = metadata.namespace
     plain_metadata, plain, status = obj["metadata"], obj.get("spec") or {}, obj.get("status")
     if plain_metadata.get("namespace") != namespace:
         plain_metadata = {**plain_metadata, "namespace": namespace}
     affinity = spec.affinity or kubernetes.Affinity()
     node_affinity = affinity.node_affinity or kubernetes.NodeAffinity()
-    near, apart = affinity.pod_affinity, affinity.pod_anti_affinity
+    pod_affinity, anti_affinity = affinity.pod_affinity, affinity.pod_anti_affinity
     containers, init_containers, host_ports, named_ports = _containers(
         spec.containers or (), spec.init_containers or ()
     )
     labels = _strings(metadata.labels)
+    constraints = spec.topology_spread_constraints
     requests, limits, scored = _resources(_stated_resources(resized_spec(plain, status) if status else plain))
     return PodTemplate(
         namespace=namespace,
@@ -212,12 +217,10 @@ def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_
         preferred_node_terms=tuple(
             PreferredNodeTerm(p.weight, node_selector_term(p.preference)) for p in node_affinity.preferred or ()
         ),
-        pod_affinity=_pod_affinity(namespace, labels, near) if near else NO_AFFINITY,
-        pod_anti_affinity=_pod_affinity(namespace, labels, apart) if apart else NO_AFFINITY,
+        pod_affinity=_pod_affinity(namespace, labels, pod_affinity) if pod_affinity else NO_AFFINITY,
+        pod_anti_affinity=_pod_affinity(namespace, labels, anti_affinity) if anti_affinity else NO_AFFINITY,
         tolerations=_tolerations(spec.tolerations or ()),
-        topology_spread_constraints=_spread(spec.topology_spread_constraints)
-        if spec.topology_spread_constraints
-        else (),
+        topology_spread_constraints=_spread(constraints) if constraints else (),
         priority=spec.priority or 0,
         priority_class_name=spec.priority_class_name or "",
         preemption_policy=spec.preemption_policy,
@@ -238,7 +241,7 @@ def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_
 
 
 def class_of(metadata: kubernetes.ObjectMeta, name: str | None) -> str | None:
-    """The StorageClass of a claim or volume: the old annotation holds before the field *name*.
+    """Return the StorageClass of a PVC or PV. The beta annotation takes precedence over the field value *name*.
 
     Source: GetPersistentVolumeClaimClass in k8s.io/component-helpers storage/volume/helpers.go.
     """
@@ -250,11 +253,11 @@ def requested_bytes(resources: kubernetes.Resources | None) -> int:
 
 
 def claim_template(obj: Object) -> ClaimTemplate:
-    read = fields_of(kubernetes.PersistentVolumeClaim, obj)
-    spec = read.spec or kubernetes.ClaimSpec()
+    decoded = fields_of(kubernetes.PersistentVolumeClaim, obj)
+    spec = decoded.spec or kubernetes.ClaimSpec()
     return ClaimTemplate(
-        name=read.metadata.name,
-        storage_class=class_of(read.metadata, spec.storage_class_name),
+        name=decoded.metadata.name,
+        storage_class=class_of(decoded.metadata, spec.storage_class_name),
         size_bytes=requested_bytes(spec.resources),
         access_modes=tuple(spec.access_modes or ("ReadWriteOnce",)),
         selector=label_selector(spec.selector),
@@ -264,7 +267,7 @@ def claim_template(obj: Object) -> ClaimTemplate:
 
 
 def _ephemeral_volumes(volumes: Iterable[Object]) -> Iterator[ClaimTemplate]:
-    """The claim templates of generic ephemeral volumes, each with the name of its volume."""
+    """Yield the PVC template of each generic ephemeral volume, named after the volume."""
     for volume in volumes:
         if "ephemeral" in volume and (template := (volume["ephemeral"] or {}).get("volumeClaimTemplate")):
             metadata = {**(template.get("metadata") or {}), "name": volume.get("name", "")}
@@ -272,7 +275,7 @@ def _ephemeral_volumes(volumes: Iterable[Object]) -> Iterator[ClaimTemplate]:
 
 
 def _stated_resources(spec: Object) -> Object:
-    """What decides the resources of a pod as a whole; the same for all pods of one template."""
+    """Extract the fields that determine a pod's total resources, which pods of one template share."""
     containers = {
         group: [
             {name: container.get(name) for name in ("resources", "restartPolicy")}
@@ -285,12 +288,12 @@ def _stated_resources(spec: Object) -> Object:
 
 @once_for_equal
 def _resources(spec: Object) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
-    """Requests, limits and scored requests of a pod with these resources: exact sums, worked out once."""
+    """Return a pod's effective requests, limits and scored requests."""
     return effective_requests(spec), effective_limits(spec), scored_requests(spec)
 
 
 def owner_reference(metadata: ObjectMeta) -> OwnerReference | None:
-    """The controlling owner of an object, if it has one."""
+    """Return the object's controller reference, or None."""
     for reference in metadata.owner_references or ():
         if reference.controller:
             return OwnerReference(kind=reference.kind, name=reference.name, uid=reference.uid)
@@ -298,7 +301,7 @@ def owner_reference(metadata: ObjectMeta) -> OwnerReference | None:
 
 
 def amounts(quantities: Object | None) -> dict[str, int]:
-    """A map of quantities with cpu in milli and everything else in whole units."""
+    """Convert a resource list to integers, with CPU in millicores and other resources in whole units."""
     return dict(_units(tuple(quantities.items()))) if quantities else {}
 
 
@@ -309,11 +312,12 @@ def _units(quantities: tuple[tuple[str, Any], ...]) -> Mapping[str, int]:
 
 @lru_cache(maxsize=1 << 12)
 def epoch_s(timestamp: str | None) -> float | None:
-    """An RFC 3339 time as seconds since the epoch."""
+    """Convert an RFC 3339 timestamp to Unix seconds, or return None if it is empty."""
     return None if not timestamp else datetime.fromisoformat(timestamp).timestamp()
 
 
 def _latest(timestamps: Iterable[str | None]) -> float | None:
+    """Return the latest of *timestamps* in Unix seconds, or None if none is set."""
     times_s = [epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp]
     return max(times_s) if times_s else None
 
@@ -326,7 +330,7 @@ def _strings(mapping: Object | None) -> dict[str, str]:
 def _containers(
     containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
 ) -> tuple[tuple[Container, ...], tuple[Container, ...], tuple[HostPort, ...], tuple[tuple[str, str], ...]]:
-    """The containers and init containers of a pod, with its host ports and its named ports."""
+    """Decode a pod's containers, init containers, host ports and named ports."""
     return (
         tuple(map(_container, containers)),
         tuple(map(_container, init_containers)),
@@ -396,29 +400,31 @@ def _pod_affinity(namespace: str, labels: Mapping[str, str], affinity: kubernete
 def _affinity_term(
     namespace: str, labels: Mapping[str, str], term: kubernetes.PodAffinityTerm, weight: int = 0
 ) -> PodAffinityTerm:
-    """One term of a pod with *labels*.
+    """Decode one affinity term of a pod with *labels*.
 
-    The API server writes what ``matchLabelKeys`` mean into the selector of each pod. That is taken out again, so that
-    the pods of one template have the same terms.
+    The API server merges ``matchLabelKeys`` into each pod's selector. That is undone here, so that the pods of one
+    template have equal terms.
     """
     namespaces = tuple(term.namespaces or ())
     namespace_selector = label_selector(term.namespace_selector)
     if not namespaces and namespace_selector is None:
         namespaces = (namespace,)
-    same, other = tuple(term.match_label_keys or ()), tuple(term.mismatch_label_keys or ())
-    merged = {Requirement(key, "In", (labels[key],)) for key in same if key in labels}
-    merged |= {Requirement(key, "NotIn", (labels[key],)) for key in other if key in labels}
+    match_keys, mismatch_keys = tuple(term.match_label_keys or ()), tuple(term.mismatch_label_keys or ())
+    merged = {Requirement(key, "In", (labels[key],)) for key in match_keys if key in labels}
+    merged |= {Requirement(key, "NotIn", (labels[key],)) for key in mismatch_keys if key in labels}
     selector = label_selector(term.label_selector)
     if selector is not None and merged:
-        selector = LabelSelector(tuple(one for one in selector.requirements if one not in merged))
+        selector = LabelSelector(
+            tuple(requirement for requirement in selector.requirements if requirement not in merged)
+        )
     return PodAffinityTerm(
         topology_key=term.topology_key or "",
         selector=selector,
         namespaces=namespaces,
         namespace_selector=namespace_selector,
         weight=weight,
-        match_label_keys=same,
-        mismatch_label_keys=other,
+        match_label_keys=match_keys,
+        mismatch_label_keys=mismatch_keys,
     )
 
 
@@ -428,7 +434,7 @@ def _spread(constraints: Sequence[kubernetes.TopologySpreadConstraint]) -> tuple
 
 
 def topology_spread_constraint(constraint: kubernetes.TopologySpreadConstraint) -> TopologySpreadConstraint:
-    """One constraint as it stands; ``matchLabelKeys`` is left to the scheduler."""
+    """Decode a topology spread constraint, leaving ``matchLabelKeys`` for the scheduler to resolve."""
     return TopologySpreadConstraint(
         topology_key=constraint.topology_key,
         max_skew=constraint.max_skew,
@@ -444,7 +450,7 @@ def topology_spread_constraint(constraint: kubernetes.TopologySpreadConstraint) 
 def _host_ports(
     containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
 ) -> Iterator[HostPort]:
-    """Ports taken on the node."""
+    """Yield the host ports that the pod occupies."""
     for port in _ports(containers, init_containers):
         if port.host_port:
             yield HostPort(port.host_ip or "0.0.0.0", port.protocol, port.host_port)
@@ -453,7 +459,7 @@ def _host_ports(
 def _named_ports(
     containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
 ) -> Iterator[tuple[str, str]]:
-    """Names and protocols of ports; Services find those of init containers since v1.33 (CHANGELOG-1.33)."""
+    """Yield (name, protocol) for each named port. Services find those of sidecars since v1.33 (CHANGELOG-1.33)."""
     for port in _ports(containers, init_containers):
         if port.name:
             yield port.name, port.protocol
@@ -462,7 +468,7 @@ def _named_ports(
 def _ports(
     containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
 ) -> Iterator[kubernetes.ContainerPort]:
-    """The ports of containers and of restartable init containers."""
+    """Yield the ports of the containers and of the sidecars, which are restartable init containers."""
     sidecars = [c for c in init_containers if c.restart_policy == "Always"]
     for container in (*containers, *sidecars):
         yield from container.ports or ()

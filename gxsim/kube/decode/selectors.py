@@ -1,4 +1,4 @@
-"""Selectors as the API writes them into nouns."""
+"""Convert label and node selectors to gxsim's model classes."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -8,20 +8,20 @@ from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorT
 
 
 def label_selector(selector: kubernetes.LabelSelector | None) -> LabelSelector | None:
-    """``matchLabels`` and ``matchExpressions`` as requirements; None (an absent selector) stays None."""
+    """Convert ``matchLabels`` and ``matchExpressions`` to requirements. An absent selector stays None."""
     if selector is None:
         return None
     labels = equal_labels(selector.match_labels)
     return LabelSelector(labels.requirements + requirements(selector.match_expressions))
 
 
-def selector_of(written: Mapping[str, Any] | None) -> LabelSelector:
-    """The same of a plain object, where an absent selector matches everything."""
-    return label_selector(kubernetes.fields_of(kubernetes.LabelSelector, written or {})) or LabelSelector()
+def selector_of(selector: Mapping[str, Any] | None) -> LabelSelector:
+    """Convert a label selector given as a plain dict. An absent selector matches everything."""
+    return label_selector(kubernetes.fields_of(kubernetes.LabelSelector, selector or {})) or LabelSelector()
 
 
 def equal_labels(labels: Mapping[str, Any] | None) -> LabelSelector:
-    """A selector for pods that carry all of *labels*, as a ReplicationController or Service writes it."""
+    """Convert a plain label map, as used by a Service or ReplicationController, to a selector."""
     return LabelSelector(tuple(Requirement(key, "In", (str(value),)) for key, value in (labels or {}).items()))
 
 
@@ -34,7 +34,7 @@ def node_selector_term(term: kubernetes.NodeSelectorTerm) -> NodeSelectorTerm:
 
 
 def node_selector(selector: kubernetes.NodeSelector | None) -> NodeSelector | None:
-    """``nodeSelectorTerms`` as a noun; None stays None."""
+    """Convert ``nodeSelectorTerms`` to a node selector. An absent selector stays None."""
     if selector is None:
         return None
     return NodeSelector(tuple(node_selector_term(term) for term in selector.node_selector_terms or ()))

@@ -1,8 +1,8 @@
-"""The fields of Kubernetes objects that gxsim reads, and no other: one class for each struct of the API.
+"""msgspec structs for the Kubernetes fields that gxsim reads.
 
-``msgspec`` decodes into them. A field that an API server fills in has its default from ``apiserver``, as exports may
-lack it. Every other field may be absent or null; the readers in ``objects`` and ``pods`` say what that means. Amounts
-stay as they are written, as admission and quota read them from the plain object, too.
+Exports may omit fields that the API server defaults, so those take their default from ``apiserver``. All other fields
+may be absent or null, and their readers decide what that means. Quantities stay as written, because admission and quota
+also read them from the plain object.
 """
 
 from typing import Any, Literal, TypeVar
@@ -19,16 +19,16 @@ T = TypeVar("T")
 
 
 class Fields(Struct, rename="camel", gc=False):
-    """A struct of the API: attributes in snake_case, fields as Kubernetes writes them."""
+    """Base class of the API structs. It maps snake_case attributes to camelCase fields."""
 
 
 def fields_of(cls: type[T], obj: Any) -> T:
-    """The fields of *cls* in a plain *obj*; raises ValueError with the path of a field that has another type."""
+    """Decode the plain *obj* into the struct *cls*. Raise ValueError with the path of a wrongly typed field."""
     try:
         return convert(obj, cls, strict=False)
     except ValidationError:
         pass
-    try:  # a field with a default may be null, too
+    try:  # A field that has a default may also be null.
         return convert(without_nulls(obj), cls, strict=False)
     except ValidationError as error:
         raise ValueError(str(error)) from None
@@ -205,7 +205,7 @@ class PodReadinessGate(Fields):
 
 
 class PodSpec(Fields):
-    """``volumes`` stay plain: storage reads each source in its own way."""
+    """A pod spec. ``volumes`` stay plain dicts because each volume source is read differently."""
 
     node_name: str | None = None
     containers: list[Container] | None = None
@@ -344,9 +344,9 @@ class ClaimRetentionPolicy(Fields):
 
 
 class WorkloadSpec(Fields):
-    """The fields of all kinds of workload together, without ``selector`` and ``template``.
+    """The spec fields of all workload kinds, except ``selector`` and ``template``.
 
-    ``strategy`` is a Deployment's, ``updateStrategy`` that of StatefulSets and DaemonSets.
+    Deployments use ``strategy``, and StatefulSets and DaemonSets use ``updateStrategy``.
     """
 
     replicas: int = DEFAULTS["DeploymentSpec"]["replicas"]
@@ -388,7 +388,7 @@ class SuccessPolicy(Fields):
 
 
 class JobSpec(Fields):
-    """With the defaults of ``with_job_defaults``."""
+    """A Job spec to which ``with_job_defaults`` has been applied."""
 
     parallelism: int
     backoff_limit: int
@@ -415,7 +415,7 @@ class CronJobSpec(Fields):
 
 
 class WorkloadStatus(Fields):
-    """``active`` counts the pods of a Job and names the Jobs of a CronJob."""
+    """The status fields of all workload kinds. ``active`` is a pod count for a Job and a list for a CronJob."""
 
     observed_generation: int | None = None
     replicas: int | None = None
@@ -546,7 +546,7 @@ class CSIStorageCapacity(Fields):
     maximum_volume_size: Any = None
 
 
-# ---- Services, budgets, classes -------------------------------------------------------------------------------------
+# ---- Services, PDBs and PriorityClasses -----------------------------------------------------------------------------
 
 
 class ServicePort(Fields):
@@ -653,7 +653,7 @@ class WebhookRule(Fields):
 
 
 class Webhook(Fields):
-    """The defaults of ``failurePolicy`` and ``timeoutSeconds`` depend on the version."""
+    """An admission webhook. The defaults of ``failurePolicy`` and ``timeoutSeconds`` depend on the API version."""
 
     name: str
     client_config: WebhookClientConfig
