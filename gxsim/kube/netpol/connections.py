@@ -1,4 +1,4 @@
-"""Which connections the network policies of a cluster allow: for one pair of Ends with the reason, or for all pairs."""
+"""Determine which connections a cluster's network policies allow, for one pair of endpoints or for all pairs."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -31,15 +31,15 @@ from gxsim.model.k8s.network_policy import EGRESS, INGRESS, NetworkPolicy
 __all__ = ["OpenPorts", "Policies", "PortSet", "Verdict", "policies_of"]
 
 CACHED_CLUSTERS = 8
-FEW_PAIRS = 16  # of classes, which are quicker to ask one by one than as a table; chosen
+FEW_PAIRS = 16  # Assumed number of class pairs up to which evaluating each is faster than building a table.
 
 
 class Policies:
-    """The network policies of a *cluster* that are in force; false where they refuse nothing.
+    """The network policies in force in *cluster*. The object is falsy if they restrict nothing.
 
-    What may be refused, but not for certain, counts as allowed everywhere; ``Verdict.is_certain``, ``open_ports`` and
-    ``matrix(…, certain=True)`` tell it from what is allowed for certain. A port is that of the target pod, not of a
-    Service. A port None means any port of the protocol, an empty protocol any protocol.
+    A connection that may or may not be denied counts as allowed. Use ``Verdict.is_certain``, ``open_ports`` or
+    ``matrix(..., certain=True)`` to tell the two apart. Ports are those of the target pod, not of a Service. A port of
+    None means any port, and an empty protocol means any protocol.
     """
 
     def __init__(self, cluster: Cluster):
@@ -48,7 +48,7 @@ class Policies:
         self._enforces_none = self._enforcement is not None and self._enforcement.category == NO_EFFECT
         ignored = set(map(id, cluster.network_policies if self._enforces_none else ignored_policies(cluster)))
         enforced = (policy for policy in cluster.network_policies if id(policy) not in ignored)
-        self.in_force = tuple(sorted(enforced, key=lambda one: (one.priority, one.key, one.kind)))
+        self.in_force = tuple(sorted(enforced, key=lambda policy: (policy.priority, policy.key, policy.kind)))
         self._restricts = any(policy.restricts(side) for policy in self.in_force for side in (INGRESS, EGRESS))
         self._selecting: dict[tuple[EndClass, str], list[NetworkPolicy]] = {}
         self._open: dict[tuple[EndClass, EndClass], OpenPorts] = {}
@@ -59,21 +59,21 @@ class Policies:
 
     @cached_property
     def notes(self) -> tuple[Note, ...]:
-        """What is assumed about the policies, and which of them have no effect."""
-        of_tiers = () if self._enforces_none else tier_notes(self._cluster)
-        of_peers = (*namespace_notes(self._cluster), *block_notes(self._cluster)) if self else ()
-        return tuple(note for note in (self._enforcement, *of_tiers, *of_peers) if note)
+        """Notes on the assumptions made about the policies, and on those that have no effect."""
+        on_tiers = () if self._enforces_none else tier_notes(self._cluster)
+        on_peers = (*namespace_notes(self._cluster), *block_notes(self._cluster)) if self else ()
+        return tuple(note for note in (self._enforcement, *on_tiers, *on_peers) if note)
 
     @cached_property
     def depends_on_place(self) -> bool:
-        """Whether a verdict between pods may depend on their nodes or addresses.
+        """True if a verdict between pods can depend on their nodes or IPs.
 
-        That for ``end_of_node`` as a source always does, as a node reaches its own pods.
+        A verdict whose source is a node always does, because a node can reach its own pods.
         """
         return bool(self) and (self._classes.depend_on_place or any(t.host_network for t in self._cluster.templates))
 
     def verdict(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> Verdict:
-        """Whether *source* may open a connection to this *port* of *target*, and why."""
+        """Decide whether *source* can connect to *port* on *target*, and explain why."""
         if not self:
             return NOT_ENFORCED if self._enforces_none else NO_POLICY
         if _is_same_pod(source, target):
@@ -88,19 +88,23 @@ class Policies:
         return OWN_NODE if source.node == target.node else verdict
 
     def ports(self, source: End, target: End) -> PortSet:
-        """All ports of *target* that *source* may connect to."""
+        """Return the ports of *target* that are not certainly closed to *source*."""
         return self.open_ports(source, target).possible
 
     def open_ports(self, source: End, target: End, side: str = "") -> OpenPorts:
-        """The ports of *target* that *source* can connect to, and those that it may; or by one *side* alone."""
+        """Return the certainly and the possibly open ports from *source* to *target*.
+
+        If *side* is "ingress" or "egress", only that side is evaluated.
+        """
         if not self or _is_same_pod(source, target) or (source.host_network and "" != source.node == target.node):
             return ALL_OPEN
         ports = ALL_OPEN
-        for one in self.sides(source, target):
-            ports = ports.within(one.open_ports()) if side in ("", one.name) else ports
-        return (
-            ports._replace(possible=ALL_PORTS) if source.host_network and not (source.node and target.node) else ports
-        )
+        for evaluated in self.sides(source, target):
+            if side in ("", evaluated.name):
+                ports = ports.within(evaluated.open_ports())
+        if source.host_network and not (source.node and target.node):
+            return ports._replace(possible=ALL_PORTS)  # The source may be the target's own node.
+        return ports
 
     def matrix(
         self,
@@ -111,43 +115,48 @@ class Policies:
         *,
         certain: bool = False,
     ) -> NDArray[np.bool_]:
-        """Whether each of *sources* may connect to each of *targets*; with *certain*, whether it can for certain."""
+        """Return a (sources, targets) mask of the possibly allowed connections, or with *certain* the certain ones."""
         if not self:
             return np.ones((len(sources), len(targets)), bool)
-        pairs, asked = _Pairs(self, sources, targets), PortSet.of(protocol, port)
-        return pairs.filled(np.array([bool(asked & (one.certain if certain else one.possible)) for one in pairs.ports]))
+        pairs, requested = _Pairs(self, sources, targets), PortSet.of(protocol, port)
+        return pairs.filled(
+            np.array([bool(requested & (ports.certain if certain else ports.possible)) for ports in pairs.ports])
+        )
 
     def port_matrix(self, sources: Sequence[End], targets: Sequence[End]) -> tuple[NDArray[np.int32], list[OpenPorts]]:
-        """``open_ports`` of all pairs: an array (sources, targets) of places in a list of the distinct answers."""
+        """Compute ``open_ports`` for all pairs, as a (sources, targets) array of indices into a list of results."""
         pairs = _Pairs(self, sources, targets)
         numbers: dict[OpenPorts, int] = {}
-        places = np.array([numbers.setdefault(ports, len(numbers)) for ports in pairs.ports], np.int32)
-        return pairs.filled(places), list(numbers)
+        indices = np.array([numbers.setdefault(ports, len(numbers)) for ports in pairs.ports], np.int32)
+        return pairs.filled(indices), list(numbers)
 
     def selecting(self, end: End, side: str) -> list[NetworkPolicy]:
-        """The policies that are about this *side* of *end*, "ingress" or "egress"."""
+        """Return the policies that select *end* for *side*, which is "ingress" or "egress"."""
         return self._about(self._classes.of(end), side)
 
     def _about(self, subject: EndClass, side: str) -> list[NetworkPolicy]:
+        """Return the policies that select the class *subject* for *side*, sorted by priority."""
         key = subject, side
         if key not in self._selecting:
             candidates = (*self._by_namespace.get(subject.namespace, ()), *self._by_namespace.get("", ()))
-            own = [one for one in candidates if one.rules(side) is not None and subject.is_in(one.subject)]
-            self._selecting[key] = sorted(own, key=lambda policy: policy.priority)
+            selecting = [
+                policy for policy in candidates if policy.rules(side) is not None and subject.is_in(policy.subject)
+            ]
+            self._selecting[key] = sorted(selecting, key=lambda policy: policy.priority)
         return self._selecting[key]
 
     def address_ranges(self) -> list[str]:
-        """All addresses of IPv4 as ranges ``first-last`` for ``outside``, each of which all rules treat alike."""
+        """Partition IPv4 into ``first-last`` ranges within which all rules treat external hosts alike."""
         cuts = self._classes.cuts or IPV4.edges
         parts = (Addresses(span) & IPV4 for span in pairwise(cuts))
         return [text for part in parts for text in part.texts()]
 
     def class_of(self, end: End) -> EndClass:
-        """What the policies can tell of *end*; but for the node of a source on its network, that decides alone."""
+        """Return the equivalence class of *end*. It decides every verdict, except that a node reaches its own pods."""
         return self._classes.of(end)
 
     def population(self, ends: Sequence[End]) -> Population:
-        """The classes of *ends* that the policies tell apart."""
+        """Group *ends* into the classes that the policies distinguish."""
         return Population(map(self._classes.of, ends))
 
     @cached_property
@@ -162,7 +171,7 @@ class Policies:
         return dict(policies)
 
     def sides(self, source: End, target: End) -> tuple[Side, Side]:
-        """The egress of *source* to *target*, and the ingress of *target* from *source*."""
+        """Return the egress side of *source* and the ingress side of *target* for a connection between them."""
         return self._sides(self._classes.of(source), self._classes.of(target))
 
     def _sides(self, caller: EndClass, called: EndClass) -> tuple[Side, Side]:
@@ -172,7 +181,7 @@ class Policies:
         )
 
     def table(self, callers: Population, called: Population) -> PortTable:
-        """The ports that the rules open between two populations; the answers for few classes are kept."""
+        """Return the open ports between all classes of two populations. Results for small populations are cached."""
         shape = len(callers.classes), len(called.classes)
         if shape[0] * shape[1] > FEW_PAIRS:
             return port_table(self.in_force, callers, called)
@@ -180,8 +189,8 @@ class Policies:
         for pair in (pair for pair in pairs if pair not in self._open):
             egress, ingress = self._sides(*pair)
             self._open[pair] = egress.open_ports().within(ingress.open_ports())
-        places = np.arange(len(pairs), dtype=np.int32).reshape(shape)
-        return PortTable(places, callers.rows, called.rows, [self._open[pair] for pair in pairs])
+        indices = np.arange(len(pairs), dtype=np.int32).reshape(shape)
+        return PortTable(indices, callers.rows, called.rows, [self._open[pair] for pair in pairs])
 
 
 def _is_same_pod(source: End, target: End) -> bool:
@@ -189,18 +198,19 @@ def _is_same_pod(source: End, target: End) -> bool:
 
 
 class _Pairs:
-    """All pairs of *sources* and *targets*, each of which has one of ``ports``."""
+    """The open ports of every pair of *sources* and *targets*, as indices into ``ports``."""
 
     def __init__(self, policies: Policies, sources: Sequence[End], targets: Sequence[End]):
         self._sources, self._targets = sources, targets
         callers = policies.population(sources)
         called = callers if targets is sources else policies.population(targets)
         self._table, self._rows, self._columns, by_rules = policies.table(callers, called)
-        self._doubted = len(by_rules)  # from here on: the same, for a source that may be the node of the target
+        # From this index on, ``ports`` repeats for a source that may be the target's node.
+        self._doubted = len(by_rules)
         self.ports = [*by_rules, *(ports._replace(possible=ALL_PORTS) for ports in by_rules), ALL_OPEN]
 
     def filled(self, values: NDArray[Any]) -> NDArray[Any]:
-        """An array (sources, targets) with that of *values* which stands at the place of the pair's ports."""
+        """Expand *values*, which has one entry per item of ``ports``, to a (sources, targets) array."""
         result = values[self._table].take(self._columns, axis=1).take(self._rows, axis=0)
         nodes = {"": 0}
         target_nodes = np.array([nodes.setdefault(end.node, len(nodes)) for end in self._targets], np.intp)
@@ -219,12 +229,12 @@ class _Pairs:
         return result
 
 
-_CACHE: dict[int, tuple[Cluster, Policies]] = {}  # by the identity of the cluster, which is kept alive for that
+_CACHE: dict[int, tuple[Cluster, Policies]] = {}  # Keyed by id(cluster); the entry keeps the cluster alive.
 _NONE = Policies(Cluster())
 
 
 def policies_of(cluster: Cluster) -> Policies:
-    """The network policies of *cluster*; the same object for each of the clusters that were asked for last."""
+    """Return the network policies of *cluster*, cached for the most recently used clusters."""
     if not cluster.network_policies:
         return _NONE
     entry = _CACHE.pop(id(cluster), None) or (cluster, Policies(cluster))

@@ -1,4 +1,4 @@
-"""Whether the network plugin of a cluster enforces network policies, and what else verdicts rest on."""
+"""Infer whether a cluster's network plugin enforces network policies, and note the assumptions made."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -30,7 +30,7 @@ SUBJECT = "network policies"
 
 
 def enforcement_note(cluster: Cluster) -> Note | None:
-    """That the policies of a snapshot are without effect, or what is assumed of their effect; else None."""
+    """Return a note if a snapshot's policies are not enforced or their enforcement is assumed, else None."""
     if cluster.taken_unix_s is None:
         return None
     plugins = set(_plugins(cluster))
@@ -42,17 +42,20 @@ def enforcement_note(cluster: Cluster) -> Note | None:
         return None
     if _k3s_enforces(cluster):
         return None
+    cause = ""
     if arguments := _k3s_arguments(cluster):
-        why = "" if any(map(K3S_OTHER_PLUGIN.search, arguments)) else "K3s runs with --disable-network-policy"
-    else:
-        why = f"the Amazon VPC CNI runs without {AWS_ENABLED}" if AWS_CNI in plugins else ""
-    why = why or ("flannel does not enforce them" if FLANNEL in plugins else "")
-    if why and _shows_all_agents(cluster):
-        reason = f"{why}, and no other plugin enforces them, so all connections are allowed"
+        if not any(map(K3S_OTHER_PLUGIN.search, arguments)):
+            cause = "K3s runs with --disable-network-policy"
+    elif AWS_CNI in plugins:
+        cause = f"the Amazon VPC CNI runs without {AWS_ENABLED}"
+    if not cause and FLANNEL in plugins:
+        cause = "flannel does not enforce them"
+    if cause and _shows_all_agents(cluster):
+        reason = f"{cause}, and no other plugin enforces them, so all connections are allowed"
         return Note(category=NO_EFFECT, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     doubt = (
-        f"{why}, and the input shows no plugin that enforces them"
-        if why
+        f"{cause}, and the input shows no plugin that enforces them"
+        if cause
         else "the input shows no network plugin that enforces them"
     )
     reason = f"assumed to be enforced, but {doubt}"
@@ -60,7 +63,7 @@ def enforcement_note(cluster: Cluster) -> Note | None:
 
 
 def ignored_policies(cluster: Cluster) -> list[NetworkPolicy]:
-    """The policies of the tiers Admin and Baseline, where all that enforces policies is known to ignore these."""
+    """Return the Admin and Baseline tier policies if kube-router, which ignores them, is the only enforcer."""
     tiered = _of_tiers(cluster)
     if not tiered or _enforcing(cluster) != {KUBE_ROUTER} or _has_kinds_of_plugin(cluster):
         return []
@@ -68,19 +71,19 @@ def ignored_policies(cluster: Cluster) -> list[NetworkPolicy]:
 
 
 def tier_notes(cluster: Cluster) -> Iterator[Note]:
-    """Which policies of the tiers Admin and Baseline have no effect; else for each kind what speaks for its effect."""
+    """Yield a note for each ignored Admin or Baseline policy, or for each kind that is assumed to be enforced."""
     if ignored := ignored_policies(cluster):
-        who = "the K3s network policy controller" if _k3s_enforces(cluster) else KUBE_ROUTER
-        reason = f"{who} ignores this kind, and the input shows no other network plugin"
+        enforcer = "the K3s network policy controller" if _k3s_enforces(cluster) else KUBE_ROUTER
+        reason = f"{enforcer} ignores this kind, and the input shows no other network plugin"
         note = Note(category=NO_EFFECT, subject="", reason=reason, about=ABOUT_SERVICES, first=True)
         yield from (replace(note, subject=policy.title, source=policy.source) for policy in ignored)
         return
     kinds = sorted({policy.kind for policy in _of_tiers(cluster)})
     plugins = _enforcing(cluster) if kinds else set()
     for kind in kinds:
-        if able := min((plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())), default=""):
-            needed = TIER_KINDS[able][kind]
-            doubt = f"support depends on the version and settings of {able}{f' ({needed})' if needed else ''}"
+        if capable := min((plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())), default=""):
+            needed = TIER_KINDS[capable][kind]
+            doubt = f"support depends on the version and settings of {capable}{f' ({needed})' if needed else ''}"
         elif plugins == {KUBE_ROUTER}:
             doubt = "kube-router (also used by K3s) ignores it, but the input may omit other plugins"
         else:
@@ -90,7 +93,10 @@ def tier_notes(cluster: Cluster) -> Iterator[Note]:
 
 
 def block_notes(cluster: Cluster) -> Iterator[Note]:
-    """That Cilium reads an ipBlock in another way: Documentation/network/kubernetes/policy.rst in cilium/cilium."""
+    """Yield a note if Cilium is in use, because its ipBlock rules match no pods or nodes by default.
+
+    Source: Documentation/network/kubernetes/policy.rst in cilium/cilium.
+    """
     rules = (rule for policy in cluster.network_policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
     if any(rule.peers and rule.peers.blocks for rule in rules) and CILIUM in _plugins(cluster):
         reason = "assumed to match pod and node addresses; by default Cilium matches neither"
@@ -106,16 +112,16 @@ def _has_kinds_of_plugin(cluster: Cluster) -> bool:
 
 
 def _enforcing(cluster: Cluster) -> set[str]:
-    """The plugins of the input that enforce policies, with the one inside K3s."""
+    """Return the network plugins in the input that enforce policies, including the kube-router built into K3s."""
     plugins = set(_plugins(cluster)) & {*ENFORCING, AWS_AGENT}
     return plugins | {KUBE_ROUTER} if _k3s_enforces(cluster) else plugins
 
 
 def _k3s_has_own_network(cluster: Cluster) -> bool:
-    """Whether K3s runs its own flannel: by the arguments of a server, or by default for nodes written by hand."""
+    """Return True if K3s uses its built-in flannel, by its server arguments or by default for manifests."""
     arguments = _k3s_arguments(cluster)
-    is_stated = cluster.taken_unix_s is None or any(map(K3S_SERVER.match, arguments))
-    return _k3s_enforces(cluster) and is_stated and not any(map(K3S_OTHER_PLUGIN.search, arguments))
+    is_known = cluster.taken_unix_s is None or any(map(K3S_SERVER.match, arguments))
+    return _k3s_enforces(cluster) and is_known and not any(map(K3S_OTHER_PLUGIN.search, arguments))
 
 
 def _k3s_arguments(cluster: Cluster) -> list[str]:
@@ -128,16 +134,18 @@ def _k3s_enforces(cluster: Cluster) -> bool:
 
 
 def _plugins(cluster: Cluster) -> Iterator[str]:
-    """The network plugins that pods on the network of their node run; Amazon's agent only where it is switched on."""
+    """Yield the network plugin of each hostNetwork container, counting Amazon's policy agent only if enabled."""
     for template in cluster.templates:
-        for container in (template.manifest.get("spec") or {}).get("containers") or () if template.host_network else ():
+        if not template.host_network:
+            continue
+        for container in (template.manifest.get("spec") or {}).get("containers") or ():
             plugin = plugin_of(container.get("image") or "")
             if plugin != AWS_AGENT or AWS_ENABLED in (container.get("args") or ()):
                 yield plugin
 
 
 def _shows_all_agents(cluster: Cluster) -> bool:
-    """Whether the input has the pods of all namespaces, and no policy of a plugin, which one would have to bring."""
+    """Return True if no network plugin can be missing: the input covers all namespaces and has no plugin policy."""
     if _has_kinds_of_plugin(cluster) or cluster.exported_namespaces:
         return False
     namespaces = {pod.template.namespace for pod in cluster.pods}
@@ -145,21 +153,21 @@ def _shows_all_agents(cluster: Cluster) -> bool:
 
 
 def namespace_notes(cluster: Cluster) -> Iterator[Note]:
-    """A note on labels that the policies ask of namespaces, where the input may lack them."""
-    asked = {
+    """Yield notes on the namespace labels that policies select by and that the input may lack."""
+    selected_labels = {
         requirement.key: policy
         for policy in reversed(cluster.network_policies)
         for selection in policy.selections
         for requirement in selection.namespaces.requirements
         if requirement.key != NAMESPACE_LABEL
     }
-    if asked and cluster.lacks("Namespace"):
-        taken = f"which namespaces have the selected labels ({listed(sorted(asked), 3)})"
-        yield unknown_without("Namespace", SUBJECT, taken)
+    if selected_labels and cluster.lacks("Namespace"):
+        unknown = f"which namespaces have the selected labels ({listed(sorted(selected_labels), 3)})"
+        yield unknown_without("Namespace", SUBJECT, unknown)
     elif "Namespace" not in cluster.exported_kinds:
-        for key in sorted(asked.keys() - {key for labels in cluster.namespaces.values() for key in labels}):
+        for key in sorted(selected_labels.keys() - {key for labels in cluster.namespaces.values() for key in labels}):
             reason = f"no Namespace in the input has the selected label {key}"
-            policy = asked[key]
+            policy = selected_labels[key]
             yield Note(
                 category=ASSUMED, subject=policy.title, reason=reason, source=policy.source, about=ABOUT_SERVICES
             )

@@ -1,4 +1,4 @@
-"""Which addresses an End may have, and which nodes it may be, where it does not say so itself."""
+"""Infer the possible IP addresses and nodes of an endpoint that does not specify them."""
 
 from collections.abc import Iterable, Sequence
 from functools import cached_property
@@ -8,26 +8,25 @@ from gxsim.kube.netpol.ranges import IPV4, IPV6, Addresses
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 
-# What --cluster-cidr is unless it is set, by the suffix of the kubelet's version: docs.k3s.io/cli/server, and
-# docs.rke2.io/reference/server_config.
+# Default --cluster-cidr by kubelet version suffix: docs.k3s.io/cli/server and docs.rke2.io/reference/server_config.
 DEFAULT_POD_NETWORKS = {"+k3s": "10.42.0.0/16", "+rke2": "10.42.0.0/16"}
 
 
 def _of_all(parts: Iterable[Addresses]) -> Addresses:
-    """All addresses of *parts*; none where those of one are not known."""
-    each = list(parts)
-    return Addresses.union(each) if all(each) else Addresses()
+    """Return the union of *parts*, or an empty set if any part is unknown (empty)."""
+    address_sets = list(parts)
+    return Addresses.union(address_sets) if all(address_sets) else Addresses()
 
 
 class Places:
-    """The addresses of the nodes and pods of a *cluster*. Of two versions of IP, that of the first address counts."""
+    """The IP addresses of a cluster's nodes and pods. In a dual-stack cluster only the first address counts."""
 
     def __init__(self, cluster: Cluster):
         self._cluster = cluster
         self._nodes = {node.name: node for node in cluster.nodes}
 
     def addresses_of(self, end: End) -> Addresses:
-        """The addresses of which *end* has one."""
+        """Return the set of addresses that *end* could have."""
         if given := Addresses.of(end.address):
             return given
         if end.is_outside:
@@ -39,7 +38,7 @@ class Places:
         return _of_all(ranges) or self._pod_network or (self._version - self._of_nodes)
 
     def nodes_of(self, end: End) -> Sequence[Node] | None:
-        """The nodes of which *end* is one; None where it is no node, and none where the input does not have it."""
+        """Return the nodes that *end* could be: None if it is not a node, or empty if the input has no nodes."""
         if end.is_on_pod_network:
             return None
         if end.is_outside:
@@ -47,7 +46,7 @@ class Places:
         return self._named_by(end) or self._cluster.nodes
 
     def _named_by(self, end: End) -> list[Node]:
-        """The node of *end*, else its possible ones; none unless the input has them all."""
+        """Return the node or possible nodes of *end*, or an empty list if any of them is not in the input."""
         names = (end.node,) if end.node else end.possible_nodes
         return [self._nodes[name] for name in names] if all(name in self._nodes for name in names) else []
 
@@ -56,30 +55,30 @@ class Places:
 
     @cached_property
     def _of_nodes(self) -> Addresses:
-        """The addresses of all nodes; none unless each has one."""
+        """The addresses of all nodes, or an empty set if any node has none."""
         return _of_all(map(self._of_node, self._cluster.nodes))
 
     @cached_property
     def _of_pods(self) -> list[tuple[str, Addresses]]:
-        """The node and the address of each pod on the pod network that has one."""
+        """The (node name, address) of each pod that has an address on the pod network."""
         pods = (pod for pod in self._cluster.pods if pod.ips and not pod.placed and not pod.template.host_network)
         return [(pod.node_name, Addresses.of(pod.ips[0])) for pod in pods]
 
     @cached_property
     def _version(self) -> Addresses:
-        """All addresses of the version of IP that the cluster uses."""
+        """The whole address space of the cluster's IP family."""
         seen = self._of_pods[0][1] if self._of_pods else self._of_nodes
         return IPV6 if seen and seen <= IPV6 else IPV4
 
     @cached_property
     def _pod_ranges(self) -> dict[str, Addresses]:
-        """The podCIDR of each node; of none where a pod shows that the network plugin hands out other addresses."""
+        """The podCIDR of each node, or an empty dict if a pod's address shows that the network plugin ignores them."""
         ranges = {node.name: Addresses.of(node.pod_networks[0]) for node in self._cluster.nodes if node.pod_networks}
         return ranges if all(address <= ranges[node] for node, address in self._of_pods if node in ranges) else {}
 
     @cached_property
     def _pod_network(self) -> Addresses:
-        """The addresses that any pod may get; none where that is not known."""
+        """The addresses that pods can be assigned, or an empty set if they are unknown."""
         nodes = self._cluster.nodes
         if nodes and len(self._pod_ranges) == len(nodes):
             return Addresses.union(self._pod_ranges.values())

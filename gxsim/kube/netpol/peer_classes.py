@@ -1,4 +1,4 @@
-"""Ends that no rule of a set of policies tells apart, and which of them a selector or the peers of a rule match."""
+"""Group endpoints into classes that no policy rule distinguishes, and match those classes against peers."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -17,52 +17,60 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
 
-NO, MAYBE, YES = range(3)  # whether the peers of a rule match
+NO, MAYBE, YES = range(3)  # Whether a rule's peers match an endpoint.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class EndClass:
-    """What the rules can tell of an End. Compared by identity: ``EndClasses`` makes each once.
+    """The properties of an endpoint that rules can test. Instances are interned and compared by identity.
 
-    ``namespace`` is empty for all but pods on the pod network. ``addresses`` are those that it may have, ``nodes`` the
-    labels of the nodes that it may be; None where it is no node, and empty where the input does not have the node.
+    ``namespace`` is set only for pods on the pod network. ``addresses`` holds the addresses that the endpoint could
+    have. ``nodes`` holds the labels of the nodes that it could be; it is None for a non-node and empty for an unknown
+    node.
     """
 
     namespace: str = ""
     namespace_labels: Mapping[str, str] = field(default_factory=dict)
-    is_namespace_known: bool = True  # else it may have other labels, too
+    is_namespace_known: bool = True  # If False, the namespace may have other labels too.
     labels: Mapping[str, str] = field(default_factory=dict)
     named_ports: tuple[NamedPort, ...] = ()
     addresses: Addresses = Addresses()
     nodes: tuple[Mapping[str, str], ...] | None = None
 
     def is_in(self, selection: PodSelection) -> bool:
-        """Whether it is among the pods of *selection*, or may be."""
+        """Return True if the endpoint is, or may be, one of the pods in *selection*."""
         return self.match_of_namespace(selection) != NO and selection.pods.matches(self.labels)
 
     def match_of_namespace(self, selection: PodSelection) -> int:
-        """Whether it is a pod in one of the namespaces of *selection*: NO, MAYBE or YES."""
+        """Return NO, MAYBE or YES for whether the endpoint is a pod in a namespace of *selection*."""
         if selection.namespace or not self.namespace:
             return YES if self.namespace and selection.namespace == self.namespace else NO
         if self.is_namespace_known:
             return YES if selection.namespaces.matches(self.namespace_labels) else NO
         requirements = selection.namespaces.requirements
-        by_name = LabelSelector(tuple(one for one in requirements if one.key == NAMESPACE_LABEL))
-        return NO if not by_name.matches(self.namespace_labels) else YES if by_name == selection.namespaces else MAYBE
+        by_name = LabelSelector(
+            tuple(requirement for requirement in requirements if requirement.key == NAMESPACE_LABEL)
+        )
+        if not by_name.matches(self.namespace_labels):
+            return NO
+        return YES if by_name == selection.namespaces else MAYBE
 
     def match(self, peers: Peers | None) -> int:
-        """Whether it is one of *peers*: NO, MAYBE or YES."""
+        """Return NO, MAYBE or YES for whether the endpoint is one of *peers*. None matches everything."""
         if peers is None:
             return YES
         by_pods = (self.match_of_namespace(pods) for pods in peers.pods if pods.pods.matches(self.labels))
         return max(max(by_pods, default=NO), self.match_by_place(peers))
 
     def match_by_place(self, peers: Peers) -> int:
-        """Whether its address, its node or its domain name is one of *peers*: NO, MAYBE or YES."""
+        """Return NO, MAYBE or YES for whether *peers* match the endpoint by address, node or domain name."""
         matches = [NO]
         if peers.blocks:
             inside = self.addresses & addresses_of(peers.blocks)
-            matches.append(YES if inside == self.addresses else MAYBE if inside else NO)
+            if inside == self.addresses:
+                matches.append(YES)
+            elif inside:
+                matches.append(MAYBE)
         if peers.nodes and self.nodes is not None:
             matches.append(_match_of_nodes(peers.nodes, self.nodes))
         if peers.domain_names and not self.namespace and self.nodes is None:
@@ -71,20 +79,23 @@ class EndClass:
 
 
 def _match_of_nodes(selectors: Sequence[LabelSelector], nodes: Sequence[Mapping[str, str]]) -> int:
+    """Return YES if *selectors* match all candidate *nodes*, NO if they match none, and MAYBE otherwise."""
     if LabelSelector() in selectors:
         return YES
     matches = {any(selector.matches(labels) for selector in selectors) for labels in nodes}
-    return YES if matches == {True} else NO if matches == {False} else MAYBE
+    if len(matches) != 1:
+        return MAYBE
+    return YES if True in matches else NO
 
 
 @lru_cache(maxsize=4096)
 def addresses_of(blocks: tuple[IPBlock, ...]) -> Addresses:
-    """The addresses that are in any of *blocks*."""
+    """Return the addresses covered by any of the ipBlocks in *blocks*."""
     return Addresses.union(Addresses.of(b.cidr) - Addresses.union(map(Addresses.of, b.excepted)) for b in blocks)
 
 
 class EndClasses:
-    """The class of each End under *policies*: labels, ports and addresses count as far as a rule asks for them."""
+    """Classifies endpoints by only those labels, ports and addresses that *policies* test."""
 
     def __init__(self, policies: Sequence[NetworkPolicy], cluster: Cluster):
         rules = [rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ()))]
@@ -97,17 +108,18 @@ class EndClasses:
         self._node_selectors = list(dict.fromkeys(selector for peer in peers for selector in peer.nodes))
         self._has_domains = any(peer.domain_names for peer in peers)
         edges = {edge for peer in peers for edge in addresses_of(peer.blocks).edges}
-        self.cuts = sorted({*edges, *IPV4.edges, *IPV6.edges}) if edges else []  # between which addresses are alike
+        # Boundaries between which all addresses are equivalent.
+        self.cuts = sorted({*edges, *IPV4.edges, *IPV6.edges}) if edges else []
         self._classes: dict[tuple, EndClass] = {}
         self._of_end: dict[End, EndClass] = {}
 
     @property
     def depend_on_place(self) -> bool:
-        """Whether the node or the address of an End may change its class."""
+        """True if an endpoint's class can depend on its node or address."""
         return bool(self.cuts or self._node_selectors)
 
     def of(self, end: End) -> EndClass:
-        """The class of *end*."""
+        """Return the class of *end*."""
         if (known := self._of_end.get(end)) is None:
             known = self._of_end[end] = self._classified(end)
         return known
@@ -120,11 +132,11 @@ class EndClasses:
         nodes = self._distinct(self._places.nodes_of(end)) if self._node_selectors or self._has_domains else None
         key = namespace, labels, ports, addresses, None if nodes is None else frozenset(nodes)
         if key not in self._classes:
-            stated = {**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
+            namespace_labels = {**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
             self._classes[key] = EndClass(
                 namespace=namespace,
-                namespace_labels=stated,
-                is_namespace_known=len(stated) > 1 or not self._lacks_namespaces,
+                namespace_labels=namespace_labels,
+                is_namespace_known=len(namespace_labels) > 1 or not self._lacks_namespaces,
                 labels=dict(labels),
                 named_ports=ports,
                 addresses=addresses,
@@ -133,41 +145,43 @@ class EndClasses:
         return self._classes[key]
 
     def _distinct(self, nodes: Iterable[Node] | None) -> dict[tuple[bool, ...], Mapping[str, str]] | None:
-        """The labels of one of *nodes* for each way in which the selectors of nodes match them."""
+        """Return one node's labels for each distinct combination of node selector matches among *nodes*."""
         if nodes is None:
             return None
-        return {tuple(one.matches(node.labels) for one in self._node_selectors): node.labels for node in nodes}
+        return {
+            tuple(selector.matches(node.labels) for selector in self._node_selectors): node.labels for node in nodes
+        }
 
 
 class Population:
-    """The distinct ``classes`` of many Ends, indexed by namespace and label; ``rows`` has the class of each End."""
+    """The distinct ``classes`` of many endpoints, indexed by namespace and label. ``rows`` maps each to its class."""
 
     def __init__(self, classes: Iterable[EndClass]):
         rows: dict[EndClass, int] = {}
-        self.rows = np.array([rows.setdefault(one, len(rows)) for one in classes], np.intp)
+        self.rows = np.array([rows.setdefault(peer, len(rows)) for peer in classes], np.intp)
         self.classes = list(rows)
         self._by_namespace: dict[str, list[int]] = defaultdict(list)
         self._by_label: dict[tuple[str, str], list[int]] = defaultdict(list)
-        for one, row in rows.items():
-            self._by_namespace[one.namespace].append(row)
-            for label in one.labels.items():
+        for peer, row in rows.items():
+            self._by_namespace[peer.namespace].append(row)
+            for label in peer.labels.items():
                 self._by_label[label].append(row)
-        self._has_doubts = not all(one.is_namespace_known for one in rows)
+        self._has_doubts = not all(peer.is_namespace_known for peer in rows)
         self._selected: dict[PodSelection, list[int]] = {}
         self._matches: dict[Peers | None, NDArray[np.int8]] = {None: np.full(len(rows), YES, np.int8)}
 
     def selected(self, selection: PodSelection) -> list[int]:
-        """The classes that are among the pods of *selection*."""
+        """Return the indices of the classes that are, or may be, among the pods of *selection*."""
         if selection not in self._selected:
             candidates = self._candidates(selection)
             self._selected[selection] = [row for row in candidates if self.classes[row].is_in(selection)]
         return self._selected[selection]
 
     def matches(self, peers: Peers | None) -> NDArray[np.int8]:
-        """NO, MAYBE or YES for each class: whether it is one of *peers*."""
+        """Return NO, MAYBE or YES for each class, according to whether it is one of *peers*."""
         if peers is not None and peers not in self._matches:
-            examples, place = self._places
-            matches = np.array([example.match_by_place(peers) for example in examples], np.int8)[place]
+            examples, location_ids = self._places
+            matches = np.array([example.match_by_place(peers) for example in examples], np.int8)[location_ids]
             for selection in peers.pods:
                 rows = self.selected(selection)
                 match = [self.classes[row].match_of_namespace(selection) for row in rows] if self._has_doubts else YES
@@ -177,20 +191,20 @@ class Population:
 
     @cached_property
     def named_ports(self) -> NDArray[np.intp]:
-        """A number for each class that is the same where the named ports are."""
+        """An ID for each class that is equal for classes with the same named ports."""
         numbers: dict[tuple[NamedPort, ...], int] = {}
-        return np.array([numbers.setdefault(one.named_ports, len(numbers)) for one in self.classes], np.intp)
+        return np.array([numbers.setdefault(peer.named_ports, len(numbers)) for peer in self.classes], np.intp)
 
     @cached_property
     def _places(self) -> tuple[list[EndClass], NDArray[np.intp]]:
-        """One class for each place that the rules tell apart, and the place of each class."""
-        keys = [(one.addresses, not one.namespace and one) for one in self.classes]
+        """A sample class for each location that rules distinguish, and each class's location index."""
+        keys = [(peer.addresses, not peer.namespace and peer) for peer in self.classes]
         examples = dict(zip(keys, self.classes, strict=True))
         numbers = {key: number for number, key in enumerate(examples)}
         return list(examples.values()), np.array([numbers[key] for key in keys], np.intp)
 
     def _candidates(self, selection: PodSelection) -> Iterable[int]:
-        """Few classes among which are all of *selection*: those of its namespaces, or those with one of its labels."""
+        """Return a small superset of the classes in *selection*, using the namespace or label index."""
         if selection.namespace:
             return self._by_namespace.get(selection.namespace, ())
         for requirement in selection.pods.requirements:

@@ -1,4 +1,4 @@
-"""One side of a connection, as network policies see it: a pod, any pod of a template, a node or a host outside."""
+"""The endpoints of a connection as network policies see them: pods, nodes and external hosts."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -14,17 +14,17 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 if TYPE_CHECKING:
     from gxsim.kube.state import ClusterState
 
-NamedPort = tuple[str, str, int]  # name, protocol and number
+NamedPort = tuple[str, str, int]  # (name, protocol, number)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class End:
-    """``labels`` are sorted pairs. ``address`` and ``node`` are empty where they are not known.
+    """One endpoint of a connection. ``labels`` are sorted pairs, and ``address`` and ``node`` are empty if unknown.
 
-    ``pod`` is the name of one pod; without it two equal Ends are two pods of one template. ``host_network`` holds for a
-    node, and for a pod that uses the network of its node. An End without either that or a ``namespace`` is outside the
-    cluster; its ``address`` may be a CIDR or a range ``first-last``. A pod without a ``node`` runs on one of
-    ``possible_nodes``, or without these on any.
+    ``pod`` names a specific pod; without it, two equal endpoints are different pods of one template. ``host_network``
+    is True for a node and for a hostNetwork pod. An endpoint with neither that nor a ``namespace`` is outside the
+    cluster, and its ``address`` may be a CIDR or a ``first-last`` range. A pod without a ``node`` runs on one of
+    ``possible_nodes``, or on any node if that is empty.
     """
 
     namespace: str = ""
@@ -38,7 +38,7 @@ class End:
 
     @property
     def is_on_pod_network(self) -> bool:
-        """Whether selectors of pods can match it."""
+        """True if pod selectors can match the endpoint."""
         return bool(self.namespace) and not self.host_network
 
     @property
@@ -46,13 +46,13 @@ class End:
         return not self.namespace and not self.host_network
 
     def port_of(self, port: ServicePort) -> int | None:
-        """The number at which a call of the *port* of a Service arrives here; None for a name that it lacks."""
+        """Return the target port number for a Service *port*, or None if the endpoint lacks that named port."""
         if isinstance(port.target_port, int):
             return port.target_port
         return next((number for *key, number in self.named_ports if key == [port.target_port, port.protocol]), None)
 
 
-# The labels that kubeadm, K3s and managed clusters give to the pods of CoreDNS.
+# The labels that kubeadm, K3s and managed clusters give to CoreDNS pods.
 USUAL_DNS = End(
     namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53), ("dns-tcp", "TCP", 53))
 )
@@ -60,7 +60,7 @@ USUAL_DNS = End(
 
 @lru_cache(maxsize=8192)
 def end_of_template(template: PodTemplate) -> End:
-    """Any pod of *template*, wherever it runs."""
+    """Return an endpoint that stands for any pod of *template*, on any node."""
     return End(
         namespace=template.namespace,
         labels=tuple(sorted(template.labels.items())),
@@ -70,7 +70,7 @@ def end_of_template(template: PodTemplate) -> End:
 
 
 def end_of_pod(state: "ClusterState", pod: int) -> End:
-    """The pod in row *pod*, with its node once it has one, and with its address where the input gives that."""
+    """Return the endpoint of the pod row *pod*, with its node if it is bound and its IP if the input has one."""
     node, pods = int(state.pod_node[pod]), state.cluster.pods
     return replace(
         end_of_template(state.templates[state.pod_template[pod]]),
@@ -81,17 +81,17 @@ def end_of_pod(state: "ClusterState", pod: int) -> End:
 
 
 def end_of_input_pod(pod: Pod) -> End:
-    """A *pod* as the input has it."""
+    """Return the endpoint of *pod* as it appears in the input."""
     return replace(end_of_template(pod.template), pod=pod.name, node=pod.node_name, address=_address_of(pod))
 
 
 def end_of_node(node: Node) -> End:
-    """A process of *node*, such as its kubelet."""
+    """Return the endpoint of a host process on *node*, such as its kubelet."""
     return End(node=node.name, address=next(filter(is_address, node.addresses), ""), host_network=True)
 
 
 def outside(address: str = "") -> End:
-    """A host outside the cluster: with this *address*, one of a CIDR or of a range ``first-last``, or else any."""
+    """Return an external endpoint. *address* is an IP, a CIDR, a ``first-last`` range, or empty for any host."""
     return End(address=address)
 
 
@@ -100,7 +100,7 @@ def _address_of(pod: Pod) -> str:
 
 
 def _named_ports(template: PodTemplate) -> Iterator[NamedPort]:
-    """The ports with a name of the containers and sidecars; the first counts where two have one name and protocol."""
+    """Yield the named ports of the containers and sidecars. The first port with a name and protocol wins."""
     spec, open_names = template.manifest.get("spec") or {}, set(template.named_ports)
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         for port in container.get("ports") or ():

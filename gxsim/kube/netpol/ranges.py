@@ -1,4 +1,4 @@
-"""Sets of ports and of IP addresses, each kept as the edges of its ranges."""
+"""Sets of ports and IP addresses, stored as the boundaries of their ranges."""
 
 import ipaddress
 import socket
@@ -13,15 +13,15 @@ from gxsim.model.k8s.network_policy import LAST_PORT, PROTOCOLS
 
 Edges = tuple[int, ...]
 
-_PER_PROTOCOL = LAST_PORT + 1  # no port is 0, so that the ranges of two protocols never touch
-_FIRST_IPV6 = 2**33  # beyond all addresses of IPv4
+_PER_PROTOCOL = LAST_PORT + 1  # Port 0 is unused, so the ranges of two protocols never touch.
+_FIRST_IPV6 = 2**33  # Offset above all IPv4 addresses.
 
 
 @dataclass(frozen=True, slots=True)
 class Ranges:
-    """A set of integers: from the first of *edges* to before the second, from the third to before the fourth, ….
+    """A set of integers stored as sorted ``edges``, where each consecutive pair is a half-open range.
 
-    It has the operators of a set: ``|``, ``&``, ``-``, ``<=`` and ``==``; it is false where it is empty.
+    It supports the set operators ``|``, ``&``, ``-``, ``<=`` and ``==``, and is falsy if empty.
     """
 
     edges: Edges = ()
@@ -43,7 +43,7 @@ class Ranges:
 
     @classmethod
     def union(cls, parts: Iterable[Self]) -> Self:
-        """All that is in any of *parts*."""
+        """Return the union of *parts*."""
         edges: list[int] = []
         for start, stop in sorted(span for part in parts for span in part.spans()):
             if edges and start <= edges[-1]:
@@ -53,13 +53,13 @@ class Ranges:
         return cls(tuple(edges))
 
     def spans(self) -> Iterator[tuple[int, int]]:
-        """The start of each range, and the first integer after it."""
+        """Return an iterator over the (start, exclusive end) of each range."""
         return zip(self.edges[::2], self.edges[1::2], strict=True)
 
 
 @lru_cache(maxsize=16_384)
 def _combined(left: Edges, right: Edges, keeps: tuple[bool, bool, bool, bool]) -> Edges:
-    """The edges of a set that *keeps* what is in neither, in *left* only, in *right* only, in both."""
+    """Combine two edge lists. *keeps* says whether to keep values in neither, only *left*, only *right*, and both."""
     edges: list[int] = []
     for edge in sorted({*left, *right}):
         if keeps[bisect_right(left, edge) % 2 + 2 * (bisect_right(right, edge) % 2)] != len(edges) % 2:
@@ -68,26 +68,29 @@ def _combined(left: Edges, right: Edges, keeps: tuple[bool, bool, bool, bool]) -
 
 
 class PortSet(Ranges):
-    """Ports of TCP, UDP and SCTP; written ``TCP 80,443,8000-8080; UDP 53``, ``all`` or ``none``."""
+    """A set of TCP, UDP and SCTP ports, printed as ``TCP 80,443,8000-8080; UDP 53``, ``all`` or ``none``."""
 
     __slots__ = ()
 
     @classmethod
     def of(cls, protocol: str, first: int | None = None, last: int | None = None) -> "PortSet":
-        """The port *first*, or those from it to *last*, or else all of the *protocol*; an empty one means all three."""
+        """Create the set of ports from *first* to *last*, of only *first*, or of all ports by default.
+
+        An empty *protocol* means all three protocols.
+        """
         if not protocol:
             return cls.union(cls.of(name, first, last) for name in PROTOCOLS)
         base = PROTOCOLS.index(protocol) * _PER_PROTOCOL
         return cls((base + (first or 1), base + (last or first or LAST_PORT) + 1))
 
     def has(self, port: int | None, protocol: str = "TCP") -> bool:
-        """Whether it has this *port*, or any port of the *protocol* for None."""
+        """Return True if the set contains *port*, or any port of *protocol* if *port* is None."""
         if port and protocol:
             return bisect_right(self.edges, PROTOCOLS.index(protocol) * _PER_PROTOCOL + port) % 2 == 1
         return bool(self & PortSet.of(protocol, port))
 
     def ranges(self) -> list[tuple[str, int, int]]:
-        """Protocol, first and last port of each range."""
+        """Return the (protocol, first port, last port) of each range."""
         return [
             (PROTOCOLS[start // _PER_PROTOCOL], start % _PER_PROTOCOL, (stop - 1) % _PER_PROTOCOL)
             for start, stop in self.spans()
@@ -106,14 +109,14 @@ NO_PORTS, ALL_PORTS = PortSet(), PortSet.of("")
 
 
 class Addresses(Ranges):
-    """IP addresses of both versions."""
+    """A set of IPv4 and IPv6 addresses."""
 
     __slots__ = ()
 
     @classmethod
     def of(cls, written: str) -> "Addresses":
-        """Those of an address, a CIDR or a range ``first-last``; none for any other text, such as a host name."""
-        with suppress(OSError, ValueError):  # ten times as fast, for the address of each pod
+        """Parse an IP, a CIDR or a ``first-last`` range. Any other text, such as a host name, gives an empty set."""
+        with suppress(OSError, ValueError):  # A fast path for single IPv4 addresses, ten times quicker than ipaddress.
             number = int.from_bytes(socket.inet_pton(socket.AF_INET, written))
             return cls((number, number + 1))
         first, _, last = written.partition("-")
@@ -126,12 +129,12 @@ class Addresses(Ranges):
         return cls(edges if low.version == high.version and edges[0] < edges[1] else ())
 
     def widened(self, cuts: Sequence[int]) -> "Addresses":
-        """Each range up to the next of the sorted *cuts* on both sides, of which the outermost enclose it."""
+        """Extend each range outward to the nearest of the sorted *cuts*, which must enclose all ranges."""
         spans = ((cuts[bisect_right(cuts, start) - 1], cuts[bisect_left(cuts, stop)]) for start, stop in self.spans())
         return Addresses.union(map(Addresses, spans))
 
     def texts(self) -> list[str]:
-        """Each range as ``first-last``."""
+        """Format each range as ``first-last``."""
         return [f"{_address(start)}-{_address(stop - 1)}" for start, stop in self.spans()]
 
 

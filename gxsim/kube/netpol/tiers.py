@@ -1,4 +1,4 @@
-"""What the policies that select one side of a connection do with each port: tier after tier, rule after rule.
+"""Evaluate the policies on one side of a connection: the Admin tier, then NetworkPolicies, then Baseline.
 
 Source: ClusterNetworkPolicySpec in kubernetes-sigs/network-policy-api apis/v1alpha2.
 """
@@ -27,17 +27,19 @@ from gxsim.model.k8s.network_policy import (
 
 
 class OpenPorts(NamedTuple):
-    """The ports that are allowed for ``certain``, and those with the ones that may be, the ``possible`` ones."""
+    """The ports that are ``certain`` to be allowed, and the superset that is ``possible``."""
 
     certain: PortSet
     possible: PortSet
 
     def allow(self, port: int | None, protocol: str = "TCP") -> bool | None:
-        """Whether this *port* is allowed; None where that is not certain."""
-        return True if self.certain.has(port, protocol) else None if self.possible.has(port, protocol) else False
+        """Return whether *port* is allowed, or None if that is uncertain."""
+        if self.certain.has(port, protocol):
+            return True
+        return None if self.possible.has(port, protocol) else False
 
     def within(self, other: "OpenPorts") -> "OpenPorts":
-        """Those that *other* allows, too."""
+        """Return the intersection with *other*."""
         return OpenPorts(self.certain & other.certain, self.possible & other.possible)
 
 
@@ -45,9 +47,10 @@ ALL_OPEN = OpenPorts(ALL_PORTS, ALL_PORTS)
 
 
 class Decision(NamedTuple):
-    """That *ports* may be accepted, denied or passed on: by a *rule* of one of *policies*, else for want of a rule.
+    """An ``action`` (accept, deny or pass) that may apply to ``ports``.
 
-    Without *policies*, none decides and the ports are accepted. *match* says whether the peers of the rule match.
+    It comes from a ``rule`` of one of ``policies``, or from the lack of a matching rule. Without ``policies`` it is the
+    default accept. ``match`` is how certainly the rule's peers match.
     """
 
     action: str
@@ -59,7 +62,7 @@ class Decision(NamedTuple):
 
 @lru_cache(maxsize=16_384)
 def ports_of(ports: tuple[PolicyPort, ...], named_ports: tuple[NamedPort, ...]) -> PortSet:
-    """What the *ports* of a rule mean at a target with these *named_ports*."""
+    """Resolve a rule's *ports* against the target's *named_ports*. A rule without ports covers all of them."""
     numbered = [PortSet.of(port.protocol, port.first, port.last) for port in ports if not port.name]
     names = {(port.name, port.protocol) for port in ports}
     named = [
@@ -71,9 +74,9 @@ def ports_of(ports: tuple[PolicyPort, ...], named_ports: tuple[NamedPort, ...]) 
 
 
 class Side(NamedTuple):
-    """The ingress or egress (*name*) of one connection, with the *policies* that select it, by rising priority.
+    """The ingress or egress side of one connection, with the ``policies`` that select it in priority order.
 
-    *match* tells whether the other side is among the peers of a rule; *named_ports* are those of the target.
+    ``match`` tests the other endpoint against a rule's peers. ``named_ports`` are those of the target.
     """
 
     name: str
@@ -82,43 +85,49 @@ class Side(NamedTuple):
     named_ports: tuple[NamedPort, ...]
 
     def open_ports(self) -> OpenPorts:
-        """The ports that this side allows."""
+        """Return the ports that this side allows."""
         ports = {ACCEPT: NO_PORTS, DENY: NO_PORTS, PASS: NO_PORTS}
         for decision in self.decisions():
             ports[decision.action] |= decision.ports
         return OpenPorts(ports[ACCEPT] - ports[DENY], ports[ACCEPT])
 
     def decisions(self) -> list[Decision]:
-        """All that may happen to a port, in the order of the rules; it is uncertain where two of them disagree."""
+        """Return every decision that may apply, in evaluation order. A port is uncertain if two of them disagree."""
         decisions: list[Decision] = []
-        left = self._ask_in_order(ADMIN, ALL_PORTS, decisions)
+        remaining = self._ask_in_order(ADMIN, ALL_PORTS, decisions)
         isolating = tuple(self._of_tier(NAMESPACED))
         for policy in self._of_tier(OF_PLUGIN):
             actions = {rule.action for rule in policy.rules(self.name) or ()} | (set() if isolating else {DENY})
-            decisions += [Decision(action, left, (policy,)) for action in sorted(actions)]
+            decisions += [Decision(action, remaining, (policy,)) for action in sorted(actions)]
         if isolating:
             for policy in isolating:
-                left = self._ask(policy, left, decisions)
-            return [*decisions, Decision(DENY, left, isolating)]
-        left = self._ask_in_order(BASELINE, left, decisions)
-        return [*decisions, Decision(ACCEPT, left)]
+                remaining = self._ask(policy, remaining, decisions)
+            return [*decisions, Decision(DENY, remaining, isolating)]
+        remaining = self._ask_in_order(BASELINE, remaining, decisions)
+        return [*decisions, Decision(ACCEPT, remaining)]
 
     def _of_tier(self, tier: str) -> Iterator[NetworkPolicy]:
         return (policy for policy in self.policies if policy.tier == tier)
 
     def _ask_in_order(self, tier: str, ports: PortSet, decisions: list[Decision]) -> PortSet:
-        """Those of *ports* that may get to the next tier. Any of the policies of one priority may be asked first."""
+        """Evaluate *tier* by priority, appending to *decisions*. Return the *ports* that may reach the next tier.
+
+        Policies with equal priority may be evaluated in any order.
+        """
         first = len(decisions)
         for _, equals in groupby(self._of_tier(tier), lambda policy: policy.priority):
-            for left in [self._ask(policy, ports, decisions) for policy in equals]:
-                ports &= left
+            for remaining in [self._ask(policy, ports, decisions) for policy in equals]:
+                ports &= remaining
         for decision in decisions[first:]:
             if decision.action == PASS:
                 ports |= decision.ports
         return ports
 
     def _ask(self, policy: NetworkPolicy, ports: PortSet, decisions: list[Decision]) -> PortSet:
-        """Those of *ports* that no rule of *policy* takes for certain; adds to *decisions*."""
+        """Evaluate the rules of *policy*, appending to *decisions*.
+
+        Return the *ports* that no rule certainly decides.
+        """
         for rule in policy.rules(self.name) or ():
             match = self.match(rule.peers)
             if match != NO and (taken := ports & ports_of(rule.ports, self.named_ports)):

@@ -1,4 +1,4 @@
-"""The verdict on one connection: allowed or refused, by which policy and rule, and in words."""
+"""Decide whether one connection is allowed, and explain which policy and rule decide it."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -9,19 +9,19 @@ from gxsim.kube.netpol.ranges import NO_PORTS, PortSet
 from gxsim.kube.netpol.tiers import Decision, Side, ports_of
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy, PolicyRule
 
-Clause = tuple[str | NetworkPolicy, ...]  # a policy stands for its namespace and name
+Clause = tuple[str | NetworkPolicy, ...]  # Parts of a sentence. A policy is printed as namespace/name.
 
-MOST_NAMED = 3  # policies in a clause
+MOST_NAMED = 3  # Policies named in one clause.
 TO_IT = {INGRESS: "ingress to it", EGRESS: "egress to it"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
-    """A connection is not ``allowed`` only where it is refused for certain; one that may be is not ``is_certain``.
+    """The verdict on a connection. ``allowed`` is False only if it is certainly denied.
 
-    ``side`` is the one that refuses or may refuse, the egress if both do. ``policies`` decide: those whose ``rules``
-    apply, each rule with its policy, or those that isolate the side. ``near_miss`` is a rule for the same peer and
-    other ports. In ``clause``, "it" is the target.
+    ``is_certain`` is False if it may be denied. ``side`` is the side that denies or may deny it, or egress if both do.
+    ``policies`` are those whose ``rules`` apply, or those that isolate the side. ``near_miss`` is a rule for the same
+    peer but other ports. ``clause`` explains the verdict and refers to the target as "it".
     """
 
     allowed: bool
@@ -34,12 +34,12 @@ class Verdict:
 
     @property
     def why(self) -> str:
-        """The reason as text."""
+        """The explanation as text."""
         return "".join(part if isinstance(part, str) else part.key for part in self.clause)
 
     @property
     def why_with_sources(self) -> str:
-        """The reason with file and line after the first mention of each policy."""
+        """The explanation with the file and line after the first mention of each policy."""
         texts = []
         for index, part in enumerate(self.clause):
             if isinstance(part, str):
@@ -57,21 +57,21 @@ ITSELF = Verdict(allowed=True, clause=("a pod can always reach itself",))
 OWN_NODE = Verdict(allowed=True, clause=("a node can always reach its own pods",))
 
 
-def verdict_of(egress: Side, ingress: Side, asked: PortSet) -> Verdict:
-    """The verdict on a connection to any of the ports *asked*."""
+def verdict_of(egress: Side, ingress: Side, requested: PortSet) -> Verdict:
+    """Return the verdict on a connection to any of the *requested* ports, given its two sides."""
     leaving, arriving = egress.open_ports(), ingress.open_ports()
     both = leaving.within(arriving)
-    if ports := both.certain & asked:
+    if ports := both.certain & requested:
         return _acceptance((egress, ingress), _first(ports))
-    if ports := both.possible & asked:
+    if ports := both.possible & requested:
         return _doubt(ingress if _first(ports) <= leaving.certain else egress, _first(ports))
-    if ports := leaving.possible & asked:
+    if ports := leaving.possible & requested:
         return _refusal(ingress, ports)
-    return _refusal(egress, asked)
+    return _refusal(egress, requested)
 
 
 def unless_on_one_node(verdict: Verdict) -> Verdict:
-    """The *verdict* for a source on the network of a node that may be that of the target."""
+    """Make a denial uncertain, for a hostNetwork source that may be on the same node as the target."""
     if verdict.allowed:
         return verdict
     return replace(
@@ -88,36 +88,50 @@ def _about(side: Side, ports: PortSet) -> list[Decision]:
 
 
 def _acceptance(sides: Iterable[Side], port: PortSet) -> Verdict:
-    by_side = {side.name: [one for one in _about(side, port) if one.action == ACCEPT and one.rule] for side in sides}
-    accepting = {name: max(found, key=lambda one: one.match) for name, found in by_side.items() if found}
+    """Explain which rules allow a connection to *port*."""
+    by_side = {
+        side.name: [decision for decision in _about(side, port) if decision.action == ACCEPT and decision.rule]
+        for side in sides
+    }
+    accepting = {
+        name: max(decisions, key=lambda decision: decision.match) for name, decisions in by_side.items() if decisions
+    }
     if not accepting:
         return NO_POLICY
-    why = _join([(*_by_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
-    return _with_deciders(Verdict(allowed=True, clause=why), list(accepting.values()))
+    clause = _join([(*_by_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
+    return _with_deciders(Verdict(allowed=True, clause=clause), list(accepting.values()))
 
 
 def _refusal(side: Side, ports: PortSet) -> Verdict:
+    """Explain which policy or rule on *side* denies *ports*."""
     denials = [decision for decision in _about(side, ports) if decision.action == DENY]
-    denials = [one for one in denials if one.policies[0].tier != OF_PLUGIN]
-    denial = next((one for one in denials if one.match != MAYBE), denials[0])
+    denials = [decision for decision in denials if decision.policies[0].tier != OF_PLUGIN]
+    denial = next((decision for decision in denials if decision.match != MAYBE), denials[0])
     verdict = _with_deciders(Verdict(allowed=False, side=side.name, clause=()), [denial])
     if denial.rule:
         return replace(verdict, clause=(*_by_rule(denial), f" denies {TO_IT[side.name]}"))
-    why = (*_titles(denial.policies), f" {'does' if len(denial.policies) == 1 else 'do'} not allow {TO_IT[side.name]}")
+    clause = (
+        *_titles(denial.policies),
+        f" {'does' if len(denial.policies) == 1 else 'do'} not allow {TO_IT[side.name]}",
+    )
     if not any(policy.rules(side.name) for policy in denial.policies):
-        return replace(verdict, clause=why)
+        return replace(verdict, clause=clause)
     if (near_miss := _near_miss(side, denial.policies)) is None:
-        return replace(verdict, clause=(*why, " from this source") if side.name == INGRESS else why)
+        return replace(verdict, clause=(*clause, " from this source") if side.name == INGRESS else clause)
     policy, rule = near_miss
-    place: Clause = (rule.path,) if len(denial.policies) == 1 else (f"{rule.path} of ", policy)
+    location: Clause = (rule.path,) if len(denial.policies) == 1 else (f"{rule.path} of ", policy)
     return replace(
-        verdict, near_miss=near_miss, clause=(*why, " on this port (", *place, f" allows {_ports_text(rule, side)})")
+        verdict,
+        near_miss=near_miss,
+        clause=(*clause, " on this port (", *location, f" allows {_ports_text(rule, side)})"),
     )
 
 
 def _near_miss(side: Side, policies: Sequence[NetworkPolicy]) -> tuple[NetworkPolicy, PolicyRule] | None:
-    """The rule of *policies* that matches the peer; one that selects pods rather than one for many peers."""
-    rules = [(one, rule) for one in policies for rule in one.rules(side.name) or () if side.match(rule.peers) != NO]
+    """Return a rule of *policies* that matches the peer on other ports, preferring one with a pod selector."""
+    rules = [
+        (policy, rule) for policy in policies for rule in policy.rules(side.name) or () if side.match(rule.peers) != NO
+    ]
     return min(rules, key=lambda pair: not (pair[1].peers and pair[1].peers.pods), default=None)
 
 
@@ -129,46 +143,50 @@ def _ports_text(rule: PolicyRule, side: Side) -> str:
 
 
 def _doubt(side: Side, port: PortSet) -> Verdict:
+    """Explain why it is uncertain whether *side* allows *port*."""
     decisions = [decision for decision in _about(side, port) if decision.policies]
-    unread = [one for one in decisions if one.policies[0].tier == OF_PLUGIN]
-    unmatched = [one for one in decisions if one.match == MAYBE]
-    why: Clause
-    if unread:
-        why = *_titles(unread[0].policies[:1]), f" (rules not simulated) may allow or deny {TO_IT[side.name]}"
+    unsupported = [decision for decision in decisions if decision.policies[0].tier == OF_PLUGIN]
+    unmatched = [decision for decision in decisions if decision.match == MAYBE]
+    clause: Clause
+    if unsupported:
+        clause = *_titles(unsupported[0].policies[:1]), f" (rules not simulated) may allow or deny {TO_IT[side.name]}"
     elif unmatched:
-        why = *_by_rule(unmatched[0]), f" depends on {_unknown(unmatched[0], side)}"
+        clause = *_by_rule(unmatched[0]), f" depends on {_unknown(unmatched[0], side)}"
     else:
-        ruled = [one.policies[0] for one in decisions if one.rule]
+        ruled = [decision.policies[0] for decision in decisions if decision.rule]
         tied = [a for a in ruled if any(a is not b and (a.tier, a.priority) == (b.tier, b.priority) for b in ruled)]
-        why = *_titles(tied), f" have the same priority and disagree on {TO_IT[side.name]}"
-    verdict = Verdict(allowed=True, is_certain=False, side=side.name, clause=why)
-    return _with_deciders(verdict, [*unread, *unmatched, *decisions])
+        clause = *_titles(tied), f" have the same priority and disagree on {TO_IT[side.name]}"
+    verdict = Verdict(allowed=True, is_certain=False, side=side.name, clause=clause)
+    return _with_deciders(verdict, [*unsupported, *unmatched, *decisions])
 
 
 def _unknown(decision: Decision, side: Side) -> str:
-    """What the input would have to say for the rule of *decision* to match or not."""
+    """Describe the missing information that would decide whether the rule of *decision* matches."""
     peers = decision.rule.peers if decision.rule else None
     assert peers is not None
     kinds = {"address": peers.blocks, "node": peers.nodes, "domain name": peers.domain_names}
-    what = [name for name, given in kinds.items() if given] or ["namespace labels"]
-    return f"the {' or '.join(what)} of the {'source' if side.name == INGRESS else 'target'}, which is not in the input"
+    missing = [name for name, given in kinds.items() if given] or ["namespace labels"]
+    return (
+        f"the {' or '.join(missing)} of the {'source' if side.name == INGRESS else 'target'}, which is not in the input"
+    )
 
 
 def _with_deciders(verdict: Verdict, decisions: Sequence[Decision]) -> Verdict:
+    """Return *verdict* with the policies and rules of *decisions*."""
     policies = dict.fromkeys(policy for decision in decisions for policy in decision.policies)
     rules = dict.fromkeys((decision.policies[0], decision.rule) for decision in decisions if decision.rule)
     return replace(verdict, policies=tuple(policies), rules=tuple(rules))
 
 
 def _by_rule(decision: Decision) -> Clause:
-    """Such as ``ingress[0] of NetworkPolicy shop/cart``."""
+    """Describe the rule of *decision*, as in ``ingress[0] of NetworkPolicy shop/cart``."""
     assert decision.rule is not None
     name = f" ({decision.rule.name})" if decision.rule.name else ""
     return f"{decision.rule.path}{name} of ", *_titles(decision.policies[:1])
 
 
 def _titles(policies: Iterable[NetworkPolicy]) -> Clause:
-    """Such as ``NetworkPolicies shop/a and shop/b``."""
+    """List *policies*, as in ``NetworkPolicies shop/a and shop/b``."""
     first, *others = dict.fromkeys(policies)
     if not others:
         return f"{first.kind} ", first
