@@ -1,6 +1,6 @@
-"""Datastores, known by the images of their pods: what each does on a full disk, and whether it needs a majority.
+"""The catalog of datastores, recognized by image: their behavior on a full disk and their quorum rules.
 
-``DATASTORES`` is the only list of them. Programs that keep data beside their main work, such as Prometheus, are in it.
+``DATASTORES`` is the only such list. It includes programs that store data incidentally, such as Prometheus.
 """
 
 import re
@@ -12,24 +12,23 @@ from typing import Literal
 
 from gxsim.model.k8s.pod import PodTemplate
 
-# ends: the process exits, and exits again at each start until there is room. refuses: it runs and answers reads, writes
-# fail. drops: it runs, and what it is sent is lost. runs: nothing it must write.
+# Behavior on a full disk. ends: the process exits, and again at each start until space is freed. refuses: reads work
+# and writes fail. drops: it keeps running but loses incoming data. runs: it has nothing that it must write.
 AtFull = Literal["ends", "refuses", "drops", "runs"]
 Labels = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quorum:
-    """What happens without a majority of the members that vote, and which members do.
+    """Which pods of a datastore vote, and the ``effect`` of losing a majority of them.
 
-    All vote, unless only those do that have one of *labels*, or a volume, or others have one of *other_labels*, or an
-    environment variable, the first of *role*, that does not name the second. Members are the pods of a StatefulSet, or
-    of all Deployments of a namespace that are called *deployments* and a suffix. With *needs_log*, a member that starts
-    without its data cannot vote, unless its image is one of Bitnami's, whose script adds it again.
+    Members are the pods of a StatefulSet, or of all Deployments in a namespace whose names start with ``deployments``.
+    All members vote by default. If set, a voter must have one of ``labels``, none of ``other_labels``, and a volume
+    (``has_volume``). ``role`` is an environment variable and the value that it must include if it is defined. With
+    ``needs_log``, a member that starts without its data cannot vote, except in Bitnami images, whose script re-adds it.
 
-    Members connect to each other on all *peer_ports*, the defaults of the program's documentation, or on
-    *operator_peer_port* where they declare it. With *one_way_is_enough* two of them exchange messages as long as
-    either may connect to the other.
+    Members connect on all ``peer_ports``, the documented defaults, or on ``operator_peer_port`` if they declare it.
+    With ``one_way_is_enough``, two members communicate as long as either can connect to the other.
     """
 
     effect: str
@@ -46,11 +45,11 @@ class Quorum:
 
     @property
     def stops_all(self) -> bool:
-        """Whether nothing is served without a majority; else reads, or some of the data, go on."""
+        """True if nothing is served without a quorum. Otherwise reads, or part of the data, remain available."""
         return self.effect in ("reads and writes fail", "its volumes hang")
 
     def has_member(self, template: PodTemplate, *, has_volume: bool) -> bool:
-        """Whether pods of *template*, each with a volume or without, vote."""
+        """Return True if pods of *template* are voting members. *has_volume* says whether they have a PVC."""
         name, role = self.role
         values = [value for key, value in _variables(template) if key == name]
         return (
@@ -62,13 +61,14 @@ class Quorum:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Datastore:
-    """A program that keeps data, what it does when a write fails with ENOSPC, and the quorum that it needs, if any.
+    """A program that stores data, with its reaction to ENOSPC and its quorum rules, if any.
 
-    Where others have the same image, pods of this program have one of *labels*, none of *other_labels*, or a volume.
+    If other programs share its image, ``labels``, ``other_labels`` (which exclude a pod) and ``has_volume`` identify
+    it.
     """
 
     name: str
-    images: tuple[str, ...]  # shell patterns of the image's last path component, without tag
+    images: tuple[str, ...]  # Glob patterns for the image's last path component, without the tag.
     labels: Labels = ()
     other_labels: Labels = ()
     has_volume: bool = False
@@ -81,7 +81,7 @@ class Datastore:
         return any(fnmatchcase(image_name, pattern) for pattern in self.images)
 
     def runs_in(self, template: PodTemplate, image_name: str, *, has_volume: bool) -> bool:
-        """Whether a container with this image in pods of *template*, each with a volume or without, is this program."""
+        """Return True if the container with *image_name* in pods of *template* is this program."""
         return (
             self.has_image(image_name)
             and _has_labels(template, self.labels, self.other_labels)
@@ -94,7 +94,7 @@ FULL_MYSQL = "MySQL Reference Manual, 'How MySQL Handles a Full Disk'"
 ZOOKEEPER = Quorum(
     effect="reads and writes fail",
     source="ZooKeeper Administrator's Guide: 'For the ZooKeeper service to be active, there must be a majority'",
-    peer_ports=(2888, 3888),  # to the leader, and for elections
+    peer_ports=(2888, 3888),  # Follower connections to the leader, and elections.
 )
 
 DATASTORES = (
@@ -180,7 +180,7 @@ DATASTORES = (
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
             peer_ports=(2380,),  # DefaultListenPeerURLs in server/embed/config.go
-            one_way_is_enough=True,  # by the other's stream, else by its own pipeline: pick in rafthttp/peer.go
+            one_way_is_enough=True,  # It uses the other member's stream or its own pipeline: pick in rafthttp/peer.go.
         ),
     ),
     Datastore(
@@ -211,7 +211,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="writes fail",
             source="MongoDB manual, 'Replica Set Elections': without a majority of votes the primary steps down",
-            has_volume=True,  # routers (mongos) have none
+            has_volume=True,  # Routers (mongos) have no volume.
             peer_ports=(27017,),
         ),
     ),
@@ -237,7 +237,7 @@ DATASTORES = (
             effect="writes fail",
             source="Elasticsearch reference, 'Quorum-based decision making', and 'Node settings': a node has all roles "
             "unless node.roles names some; labels of ECK and Bitnami",
-            peer_ports=(9300,),  # the first of transport.port, 'Networking settings'
+            peer_ports=(9300,),  # The first value of transport.port, 'Networking settings'.
             role=("node.roles", "master"),
             other_labels=(
                 ("elasticsearch.k8s.elastic.co/node-master", "false"),
@@ -251,14 +251,14 @@ DATASTORES = (
     Datastore(name="ZooKeeper", images=("zookeeper", "kubernetes-zookeeper"), quorum=ZOOKEEPER),
     Datastore(
         name="ZooKeeper",
-        images=("kafka",),  # that of Strimzi, up to release 0.45
+        images=("kafka",),  # Strimzi uses this image up to release 0.45.
         labels=(("strimzi.io/component-type", "zookeeper"),),
         quorum=ZOOKEEPER,
     ),
     Datastore(
         name="Kafka",
         images=("kafka", "cp-kafka", "cp-server"),
-        other_labels=tuple(  # COMPONENT_TYPE of what Strimzi runs from the same image
+        other_labels=tuple(  # COMPONENT_TYPE of the other programs that Strimzi runs from this image.
             ("strimzi.io/component-type", name)
             for name in (
                 "cruise-control",
@@ -277,7 +277,7 @@ DATASTORES = (
     Datastore(
         name="Consul",
         images=("consul", "consul-enterprise"),
-        has_volume=True,  # clients have none
+        has_volume=True,  # Clients have no volume.
         quorum=Quorum(
             effect="reads and writes fail",
             source="Consul documentation, 'Consensus protocol': without a quorum no new logs can be committed",
@@ -287,7 +287,7 @@ DATASTORES = (
     Datastore(
         name="Vault",
         images=("vault", "vault-enterprise", "openbao"),
-        has_volume=True,  # other storage backends need none
+        has_volume=True,  # Other storage backends need no volume.
         quorum=Quorum(
             effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)
         ),
@@ -305,7 +305,7 @@ DATASTORES = (
     Datastore(
         name="NATS JetStream",
         images=("nats",),
-        has_volume=True,  # servers without JetStream have none
+        has_volume=True,  # Servers without JetStream have no volume.
         quorum=Quorum(
             effect="streams stop",
             source="NATS documentation, 'JetStream Clustering': a quorum is half the cluster size + 1",
@@ -316,7 +316,7 @@ DATASTORES = (
         name="Ceph",
         images=("*ceph*",),
         labels=(("app", "rook-ceph-mon"),),  # rook pkg/operator/ceph/cluster/mon/mon.go: AppName
-        other_labels=(("mon_canary", "true"),),  # which only finds out where a monitor fits
+        other_labels=(("mon_canary", "true"),),  # A canary only probes where a monitor fits.
         what="a monitor shuts down at 5% free disk space",
         source="Ceph Monitor Config Reference: mon_data_avail_crit",
         quorum=Quorum(
@@ -339,7 +339,7 @@ DATASTORES = (
     ),
 )
 UNKNOWN = Datastore(name="unknown", images=())
-NO_SAVE = re.compile(r"--save\s+(\"\"|''|(?=--)|$)")  # of redis-server: keep nothing on disk
+NO_SAVE = re.compile(r"--save\s+(\"\"|''|(?=--)|$)")  # The redis-server option that disables snapshots.
 STATELESS = Datastore(
     name="stateless",
     images=(),
@@ -350,9 +350,10 @@ STATELESS = Datastore(
 
 
 def datastores_of(template: PodTemplate, *, has_volume: bool) -> Iterator[Datastore]:
-    """The datastores in pods of *template*, each with a volume or without, in the order of their containers."""
+    """Yield the datastores that pods of *template* run, in container order. *has_volume* means they have a PVC."""
     for container in template.containers:
-        if not container.name.endswith("-agent"):  # such as vault-agent, which has the image of the store it asks
+        # Agents such as vault-agent use the image of the datastore they call.
+        if not container.name.endswith("-agent"):
             for datastore in _with_image(container.image_name):
                 if datastore.runs_in(template, container.image_name, has_volume=has_volume):
                     yield datastore
@@ -371,41 +372,41 @@ def _any_image() -> re.Pattern[str]:
 
 
 def software_of(template: PodTemplate) -> Datastore:
-    """What a pod runs: by its images; else unknown with a claim, stateless without."""
+    """Return the datastore that pods of *template* run, else UNKNOWN if they have a PVC and STATELESS if not."""
     unlisted = UNKNOWN if template.lasting_claims else STATELESS
     return next(datastores_of(template, has_volume=bool(template.lasting_claims)), unlisted)
 
 
 def keeps_data(template: PodTemplate) -> bool:
-    """Whether a pod runs a program that is known to keep data on disk, and is not set to keep none."""
+    """Return True if pods of *template* run a known datastore that is configured to persist data."""
     datastore = software_of(template)
     return datastore is not UNKNOWN and datastore.at_full != "runs" and not _is_cache(template)
 
 
 def _is_cache(template: PodTemplate) -> bool:
-    """Whether Redis is set to save nothing, as that of Argo CD: ``--save "" --appendonly no`` (redis.conf)."""
+    """Return True if Redis persistence is off, as in Argo CD's ``--save "" --appendonly no`` (redis.conf)."""
     return bool(NO_SAVE.search(command_line(template)))
 
 
 def saves_on_sigterm(template: PodTemplate) -> bool:
-    """Whether a pod writes a last snapshot on SIGTERM: Redis with save points (7.2 server.c, finishShutdown)."""
+    """Return True if the pod is a Redis that saves a snapshot on SIGTERM (finishShutdown in 7.2 server.c)."""
     return software_of(template).name == "Redis" and not _is_cache(template)
 
 
 def command_line(template: PodTemplate) -> str:
-    """The commands and arguments of all containers of a pod."""
+    """Join the commands and arguments of all containers in *template* into one string."""
     containers = (template.manifest.get("spec") or {}).get("containers") or ()
     return " ".join(str(word) for c in containers for word in (*(c.get("command") or ()), *(c.get("args") or ())))
 
 
 def _has_labels(template: PodTemplate, labels: Labels, other_labels: Labels) -> bool:
-    """Whether pods of *template* have one of *labels*, if there are any, and none of *other_labels*."""
-    own = template.labels.items()
-    return (not labels or bool(own & {*labels})) and not own & {*other_labels}
+    """Return True if *template* has one of *labels* (if any are given) and none of *other_labels*."""
+    pod_labels = template.labels.items()
+    return (not labels or bool(pod_labels & {*labels})) and not pod_labels & {*other_labels}
 
 
 def _variables(template: PodTemplate) -> Iterator[tuple[str, str]]:
-    """The environment variables of its containers with a value of their own."""
+    """Yield the (name, literal value) of each container's environment variables."""
     for container in template.manifest.get("spec", {}).get("containers", ()):
         for variable in container.get("env") or ():
             yield variable["name"], str(variable.get("value") or "")

@@ -1,4 +1,4 @@
-"""How many connections a database accepts from ordinary clients, idle ones included."""
+"""Determine a database's limit on client connections, including idle ones."""
 
 import re
 from collections.abc import Mapping
@@ -8,11 +8,12 @@ from gxsim.kube.datastores.catalog import datastores_of
 from gxsim.model.k8s.pod import PodTemplate
 
 _SETTING = re.compile(r"(?<![a-z])(max_connections|superuser_reserved_connections|reserved_connections)[=\s]+(\d+)")
-_VARIABLE = re.compile(r"(?:POSTGRESQL|POSTGRES|MYSQL|MARIADB)_MAX_CONNECTIONS")  # of images that set it so
+# Images that take the limit from an environment variable.
+_VARIABLE = re.compile(r"(?:POSTGRESQL|POSTGRES|MYSQL|MARIADB)_MAX_CONNECTIONS")
 
 
 class Accepted(NamedTuple):
-    """*most* connections for ordinary clients, and whether the pod says so or the database does by default."""
+    """The connection limit for regular clients, and whether the pod configures it or it is the default."""
 
     most: int
     stated: bool
@@ -21,28 +22,28 @@ class Accepted(NamedTuple):
 # PostgreSQL manual, 'Connection Settings'; MySQL Reference Manual, 'Server System Variables'
 DEFAULTS: Mapping[str, Mapping[str, int]] = {
     "PostgreSQL": {"max_connections": 100, "superuser_reserved_connections": 3, "reserved_connections": 0},
-    "MySQL": {"max_connections": 151},  # one more is for an administrator
+    "MySQL": {"max_connections": 151},  # One more is reserved for an administrator.
 }
 
 
 def accepted_connections(template: PodTemplate) -> Accepted | None:
-    """What a pod of *template* accepts; None where it runs no database whose limit is known."""
+    """Return the connection limit of pods of *template*, or None unless they run PostgreSQL or MySQL."""
     names = (datastore.name for datastore in datastores_of(template, has_volume=bool(template.lasting_claims)))
     defaults = next((DEFAULTS[name] for name in names if name in DEFAULTS), None)
     if defaults is None:
         return None
-    stated = _settings((template.manifest.get("spec") or {}).get("containers") or ())
-    settings = {name: stated.get(name, default) for name, default in defaults.items()}
+    configured = _settings((template.manifest.get("spec") or {}).get("containers") or ())
+    settings = {name: configured.get(name, default) for name, default in defaults.items()}
     reserved = sum(amount for name, amount in settings.items() if name != "max_connections")
-    return Accepted(max(0, settings["max_connections"] - reserved), "max_connections" in stated)
+    return Accepted(max(0, settings["max_connections"] - reserved), "max_connections" in configured)
 
 
 def _settings(containers: Any) -> dict[str, int]:
-    """Settings about connections in the command lines and environment variables of *containers*."""
+    """Parse the connection settings from the command lines and environment variables of *containers*."""
     settings = {}
     for container in containers:
         words = [str(word) for part in ("command", "args") for word in container.get(part) or ()]
-        line = " ".join(words).replace("-connections", "_connections")  # mysqld takes both
+        line = " ".join(words).replace("-connections", "_connections")  # mysqld accepts both spellings.
         settings.update({name: int(value) for name, value in _SETTING.findall(line)})
         for variable in container.get("env") or ():
             value = str(variable.get("value") or "")

@@ -1,4 +1,4 @@
-"""Whether a template runs a database as its public image does by itself: alone, without any replication."""
+"""Heuristics for whether a pod template runs a standalone database or sets up replication."""
 
 import json
 import re
@@ -10,41 +10,44 @@ from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.model.k8s.pod import Container, PodTemplate
 
 PLAIN_IMAGES = ("postgres", "postgis", "mysql", "mariadb", "redis", "valkey", "mongo")
-CLIENT_PORTS = frozenset({5432, 3306, 6379, 27017})  # the defaults of these programs
+CLIENT_PORTS = frozenset({5432, 3306, 6379, 27017})  # Default ports of these programs.
 PROGRAMS = ("docker-entrypoint.sh", "postgres", "mysqld", "mariadbd", "redis-server", "valkey-server", "mongod")
-# Parts of the options and variables by which they replicate or shard, or read further settings; chosen to be many.
+# Hints in options and variables at replication, sharding or a config file. This pattern is deliberately broad.
 HINTS = re.compile(
     r"repl|slave|master|primary|standby|sentinel|cluster|shard|configsvr|galera|wsrep|patroni|server.id|\.c(o?nf)\b",
     re.IGNORECASE,
 )
-# Those of them that mean nothing else; chosen to be few.
+# Terms that certainly mean replication. This pattern is deliberately narrow.
 SETS_UP = re.compile(r"replicaof|slaveof|replset|replication|basebackup|primary.conninfo|standby", re.IGNORECASE)
-OF_OTHERS = re.compile(r"bitnami|operator", re.IGNORECASE)  # images and labels of those with scripts of their own
-OF_FILES = ("configMap", "secret", "projected")  # kinds of volumes that may hold settings or scripts
-TOKEN_VOLUME = "kube-api-access-"  # how the name of the volume begins that admission gives every pod
+# Images and labels of distributions with their own startup scripts.
+OF_OTHERS = re.compile(r"bitnami|operator", re.IGNORECASE)
+OF_FILES = ("configMap", "secret", "projected")  # Volume types that may hold configuration or scripts.
+TOKEN_VOLUME = "kube-api-access-"  # Name prefix of the token volume that admission adds to every pod.
 
 
 def is_exporter(container: Container) -> bool:
-    """Whether its image is that of an exporter of metrics."""
+    """Return True if the container's image is a metrics exporter."""
     return fnmatchcase(container.image_name, "*[-_]exporter")
 
 
 def runs_alone(template: PodTemplate) -> bool:
-    """Whether its pods keep data with a plain image, and no script, file, option or helper might replicate it."""
+    """Return True if *template* runs a stock database image with nothing that could configure replication."""
     spec = template.manifest.get("spec") or {}
-    programs = [one for one in template.containers if not is_exporter(one)]
+    programs = [candidate for candidate in template.containers if not is_exporter(candidate)]
     if len(programs) != 1 or programs[0].image_name not in PLAIN_IMAGES or not keeps_data(template):
         return False
-    container = next((one for one in spec.get("containers") or () if one.get("name") == programs[0].name), None)
+    container = next(
+        (candidate for candidate in spec.get("containers") or () if candidate.get("name") == programs[0].name), None
+    )
     if container is None or template.init_containers or _may_replicate(container):
         return False
-    volumes = (one for one in spec.get("volumes") or () if not str(one.get("name")).startswith(TOKEN_VOLUME))
+    volumes = (volume for volume in spec.get("volumes") or () if not str(volume.get("name")).startswith(TOKEN_VOLUME))
     has_files = any(kind in volume for volume in volumes for kind in OF_FILES)
     return not (has_files or OF_OTHERS.search(json.dumps([programs[0].image, dict(template.labels)])))
 
 
 def sets_up_replication(template: PodTemplate) -> bool:
-    """Whether a command, option or variable of one of its containers names replication."""
+    """Return True if any container's command, arguments or environment mention replication."""
     spec = template.manifest.get("spec") or {}
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     return any(SETS_UP.search(_settings(container)) for container in containers)
@@ -55,6 +58,7 @@ def _settings(container: Mapping[str, Any]) -> str:
 
 
 def _may_replicate(container: Mapping[str, Any]) -> bool:
+    """Return True if *container* has a custom script, a postStart hook or a setting that hints at replication."""
     first = str(next(iter((*(container.get("command") or ()), *(container.get("args") or ()))), "-"))
     is_script = not first.startswith("-") and first.rpartition("/")[2] not in PROGRAMS
     settings = _settings(container)
