@@ -1,4 +1,4 @@
-"""How many minutes a year each Service is down, and why: the function behind ``gxsim availability``."""
+"""Compute the yearly downtime of each Service and its causes, for ``gxsim availability``."""
 
 import shlex
 import sys
@@ -17,11 +17,18 @@ from gxsim.analysis.availability.fault_tree.rare_events import Approximation, ap
 from gxsim.analysis.availability.fault_tree.sampled import estimate
 from gxsim.analysis.availability.fault_tree.system import System
 from gxsim.analysis.availability.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
-from gxsim.analysis.availability.recovery_times import recovery_rows
 from gxsim.analysis.availability.replay import AND, scenario_of
 from gxsim.analysis.availability.structure import Structure, structure_of
 from gxsim.analysis.availability.subjects import PRODUCT, Subject
-from gxsim.analysis.availability.tables import AVAILABILITY, CUT_SETS, FAILURE_RATES, FIX_FIRST, IMPORTANCE, RECOVERIES
+from gxsim.analysis.availability.tables import (
+    AVAILABILITY,
+    CUT_SETS,
+    FAILURE_RATES,
+    FIX_FIRST,
+    IMPORTANCE,
+    RECOVERIES,
+    recovery_rows,
+)
 from gxsim.analysis.core.case import Input, case_of
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import Beginning, beginning
@@ -40,25 +47,46 @@ from gxsim.util.units import human_duration, listed
 
 Row = dict[str, Any]
 EXACT, BOUNDS = "exact", "bounds"
-ORDER = 3  # most parts of a cut set
-MOST_CUT_SETS = 1000  # rows of one subject
+ORDER = 3  # maximum number of parts in a cut set
+MOST_CUT_SETS = 1000  # table rows per subject
 MOST_FIXES, MOST_SCENARIOS = 5, 10
-PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # of sampled figures, as a share of their value
-EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # that are sampled at most; fewer where no figure rests on them
+PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # relative half-width of the 95% interval
+EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # sampling budget; smaller if sampling only checks analytic results
 YEAR_MINUTES = YEAR_S / 60
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Availability(Answer):
-    """The long run of ``case`` at its ``failure_rates``; what is sampled comes from ``seed``.
+    """Long-run availability of a cluster: the result of ``gxsim.availability``.
 
-    ``failing`` are the subjects that are down without any failure, and have no rows. ``scenarios`` are the documents
-    that play the likeliest cut sets of the product, by the names of their files. ``product`` names what that
-    consists of, and ``doubts`` say why it may be down for longer. The ``lost_nodes`` are down in the input, and stay
-    so. ``options`` give another command the same input. ``restores`` says of each workload whose data a failed disk
-    erases whether the time of its restore is known. ``shut_out`` says why users cannot reach subjects whose pods
-    work; ``unneeded`` are the workloads that the product is not known to need. ``lose_arguments`` make
-    ``gxsim lose`` simulate the first part of ``fix_first``; they are empty where it cannot.
+    Attributes
+    ----------
+    availability, cut_sets, importance, fix_first, failure_rates, recovery_times : Table
+        The result tables.
+    product : tuple
+        Subjects that count toward overall availability.
+    not_in_product : tuple of str
+        Subjects that the caller excluded from overall availability.
+    shut_out : tuple of str
+        Reasons why users cannot reach subjects whose pods are healthy.
+    unneeded : tuple of str
+        Workloads that the product has no known dependency on.
+    doubts : tuple of str
+        Reasons why the real downtime may be longer.
+    restores : mapping of str to bool
+        For each workload whose data a disk failure erases, whether the restore time is known.
+    failing : tuple of str
+        Subjects that are down without any failure. They have no table rows.
+    lost_nodes : tuple of str
+        Nodes that are down in the input. They stay down.
+    options : tuple of str
+        Command-line options that give another command the same input.
+    lose_arguments : tuple of str
+        Arguments of ``gxsim lose`` that fail the first part of ``fix_first``. Empty if it cannot target that part.
+    scenarios : mapping
+        Scenario documents that simulate the most likely cut sets of the product, by file name.
+    seed : int
+        Seed of the sampled values.
     """
 
     availability: Table
@@ -84,7 +112,10 @@ class Availability(Answer):
 
     @property
     def unmeasured_rates(self) -> str:
-        """``default failure rates (zone) and assumed failure rates (node)``; empty if it uses neither."""
+        """A phrase that names the failure rates that are not measured, or an empty string if all are.
+
+        For example: ``default failure rates (zone) and assumed failure rates (node)``.
+        """
         used = [rate for rate in self.failure_rates.rows() if rate["parts"]]
         groups = []
         for origin, adjective in (("default", "default"), ("chosen", "assumed")):
@@ -106,19 +137,52 @@ def availability(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Availability:
-    """How much of the time the product and each Service, path, consensus group and channel of *paths* is down.
+    """Compute the yearly downtime of each Service, request path, consensus group and channel, and overall.
 
-    Parts fail at the ``failureRates`` of the Model, else at default rates. *seed* is that of the sampled figures;
-    without one the scenario's. Of each subject the likeliest 1000 cut sets are listed, or *all_cut_sets*.
-    With *namespace* the product consists of its paths or Services; what these need elsewhere still fails.
-    It does without the subjects *not_in_product*, such as ``["Service shop/admin"]``, unless it has no others.
-    The other arguments are as for ``place``. Raises ScenarioError.
+    Nodes, disks, zones, network links, pods and the control plane fail independently, at the ``failureRates`` of the
+    Model or at default rates. Overload, rollouts and human error are not counted, so a real year is usually worse.
+
+    Parameters
+    ----------
+    paths : str, Path, sequence of these, or Case
+        Snapshots, manifests and Models, or a Case from ``load``.
+    seed : int, optional
+        Seed of the sampled values. Defaults to the seed of the Scenario. Exact values do not depend on it.
+    all_cut_sets : bool, default False
+        List every minimal cut set instead of the 1000 most likely per subject.
+    namespace : str, optional
+        Count only the paths and Services of this namespace. Their dependencies in other namespaces still fail.
+    not_in_product : collection of str, optional
+        Subjects to exclude from overall availability, such as ``["Service shop/admin"]``. Ignored if it would
+        exclude all of them.
+    node_shapes, scheduler, variables, strict
+        See ``place``.
+
+    Returns
+    -------
+    Availability
+        Has the tables ``availability``, ``cut_sets``, ``importance``, ``fix_first``, ``failure_rates`` and
+        ``recovery_times``.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, has nothing that could go down, or has more than 200 nodes or 6000 pods.
+
+    Examples
+    --------
+    >>> result = gxsim.availability(["shop.yaml", "model.yaml"])
+    >>> overall = next(iter(result.availability.rows()))
+    >>> overall["subject"], overall["method"], round(overall["available_percent"], 1)
+    ('product', 'exact', 99.8)
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
     structure = structure_of(case, rates, namespace, not_in_product=not_in_product)
     options = _options(paths, node_shapes, scheduler, variables or {})
-    solved = _Solved(structure, rates, seed=seed, options=options, most=sys.maxsize if all_cut_sets else MOST_CUT_SETS)
+    solved = _Solved(
+        structure, rates, seed=seed, options=options, max_cut_sets=sys.maxsize if all_cut_sets else MOST_CUT_SETS
+    )
     state = structure.rest.start.state
     start = beginning(case, state).with_needs(graph_of(state, case.model))
     start = start.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
@@ -156,28 +220,34 @@ def availability(
 
 
 def exact_results(system: System) -> dict[str, Exact]:
-    """Those of the subjects of *system* that are not too large."""
+    """Solve each subject of *system* exactly, and return the results by subject. Oversized subjects are omitted."""
     return {key: result for key, result in solve_each(system, ORDER).items() if isinstance(result, Exact)}
 
 
 def _causes_of(system: System) -> dict[str, Exact | Approximation]:
+    """Solve each subject exactly, or else by the rare-event approximation. Omit those for which both fail."""
     exact = exact_results(system)
     solved = {gate: exact.get(key) for key, gate in system.subjects.items()}
     causes = {key: exact.get(key) or approximate(system, key, ORDER, solved=solved) for key in system.subjects}
     return {key: result for key, result in causes.items() if result}
 
 
-def _between_bounds(causes: Exact | Approximation, seed: int) -> Sample:
-    if isinstance(causes, Exact):
-        return Sample(causes.unavailability, *causes.bounds)
-    return causes.any_of.sample(Streams(seed).generator("availability/overlaps"))
+def _between_bounds(solution: Exact | Approximation, seed: int) -> Sample:
+    """Return the unavailability with its interval: the exact value, or an estimate within the analytic bounds."""
+    if isinstance(solution, Exact):
+        return Sample(solution.unavailability, *solution.bounds)
+    return solution.any_of.sample(Streams(seed).generator("availability/overlaps"))
 
 
 def _options(
     paths: Input, node_shapes: str | Sequence[str], scheduler: str | Path | None, variables: Mapping[str, str]
 ) -> list[str]:
-    """The words that give another command the same input; a Case has none."""
-    files = [paths] if isinstance(paths, str | Path) else paths if isinstance(paths, Sequence) else []
+    """Build the command-line options that give another command the same input. A loaded Case adds no ``-f``."""
+    files: Sequence[object] = []
+    if isinstance(paths, str | Path):
+        files = [paths]
+    elif isinstance(paths, Sequence):
+        files = paths
     values: dict[str, Iterable[object]] = {
         "-f": files,
         "--node-shape": [node_shapes] if isinstance(node_shapes, str) else node_shapes,
@@ -188,36 +258,44 @@ def _options(
 
 
 def _rate_rows(system: System, rates: Mapping[str, Rate]) -> Iterator[Row]:
+    """Yield the rows of the ``failure_rates`` table, one per kind of part."""
     counts = Counter(system.parts[part].kind for part in parts_below(system, system.subjects.values()))
     for kind, rate in rates.items():
+        if rate.is_default:
+            origin = "default"
+        else:
+            origin = "chosen" if rate.is_chosen else "stated"
         yield {
             "kind": kind,
             "parts": counts[kind],
             "mtbf_s": rate.mtbf_s,
             "shortest_repair_s": rate.repair_s[0],
             "longest_repair_s": rate.repair_s[1],
-            "origin": "default" if rate.is_default else "chosen" if rate.is_chosen else "stated",
+            "origin": origin,
             "source": rate.source,
         }
 
 
 def parts_below(system: System, gates: Iterable[int]) -> set[int]:
-    """The parts that *gates* depend on."""
+    """Return the indices of the parts that *gates* depend on."""
     return {system.effects[event].part for event in system.formula.events_of(gates)}
 
 
 class _Solved:
-    """The subjects of *structure*, solved and sampled, as rows; ``keys`` has the product first, then the worst."""
+    """Solves and samples every subject of a fault tree, and turns the results into table rows.
+
+    ``keys`` lists the subjects in table order: the product first, then by decreasing unavailability.
+    """
 
     def __init__(
-        self, structure: Structure, rates: Mapping[str, Rate], *, seed: int, options: Sequence[str], most: int
+        self, structure: Structure, rates: Mapping[str, Rate], *, seed: int, options: Sequence[str], max_cut_sets: int
     ):
-        self.most_cut_sets = most
+        self.most_cut_sets = max_cut_sets
         self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
         self.causes = _causes_of(self.system)
-        self.exact = {key: causes for key, causes in self.causes.items() if isinstance(causes, Exact)}
+        self.exact = {key: solution for key, solution in self.causes.items() if isinstance(solution, Exact)}
         inferred = _causes_of(replace(self.system, subjects=structure.may_fail))
-        self.if_inferred = {key: _between_bounds(causes, seed).unavailability for key, causes in inferred.items()}
+        self.if_inferred = {key: _between_bounds(solution, seed).unavailability for key, solution in inferred.items()}
         only_checks = len(self.causes) == len(structure.subjects)
         precision, events = (PRECISION_TO_CHECK, EVENTS_TO_CHECK) if only_checks else (PRECISION, EVENTS)
         self.sampled = estimate(self.system, seed=seed, precision=precision, events=events)
@@ -225,18 +303,23 @@ class _Solved:
             self.sampled[key] = replace(self.sampled[key], **_between_bounds(self.causes[key], seed)._asdict())
         self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -rounded(self._best(key)), key))
         likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
-        self.files = {one.parts: f"cut-set-{rank}.yaml" for rank, one in enumerate(likeliest, 1)}
+        self.files = {cut_set.parts: f"cut-set-{rank}.yaml" for rank, cut_set in enumerate(likeliest, 1)}
         self.targets = _targets_of(structure)
 
     def figures(self, key: str) -> Row:
+        """Build the row of the ``availability`` table for the subject *key*."""
         sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.if_inferred.get(key)
         unavailability, members = self._best(key), self.structure.product if key == PRODUCT else ()
         bounds = [share * YEAR_MINUTES for share in self.causes[key].bounds] if key in self.causes else None
+        if exact:
+            method = EXACT
+        else:
+            method = BOUNDS if bounds else sampled.method
         return {
             **self._subject(key),
             "available_percent": 100 * (1 - unavailability),
             "down_minutes": unavailability * YEAR_MINUTES,
-            "method": EXACT if exact else BOUNDS if bounds else sampled.method,
+            "method": method,
             "sampled_low_minutes": sampled.low * YEAR_MINUTES,
             "sampled_high_minutes": sampled.high * YEAR_MINUTES,
             **{f"year_p{round(100 * share)}_minutes": minutes for share, minutes in sampled.year_minutes.items()},
@@ -246,27 +329,29 @@ class _Solved:
             "least_minutes": bounds and bounds[0],
             "most_minutes": bounds and bounds[1],
             "chosen_rates": self._chosen_of(key),
-            "left_out": tuple(one.key for one in members if one in self.structure.failing),
+            "left_out": tuple(member.key for member in members if member in self.structure.failing),
         }
 
     def cut_sets(self, key: str) -> Iterator[Row]:
-        causes = self.causes.get(key)
-        if causes is None or not causes.unavailability:
+        """Yield the rows of the ``cut_sets`` table for the subject *key*, most downtime first."""
+        solution = self.causes.get(key)
+        if solution is None or not solution.unavailability:
             return
-        for cut_set in causes.cut_sets.worst(self.most_cut_sets):
+        for cut_set in solution.cut_sets.worst(self.most_cut_sets):
             yield {
                 **self._subject(key),
                 "parts": AND.join(self.structure.failures[part].title for part in cut_set.parts),
                 "order": len(cut_set.parts),
                 "down_minutes": cut_set.unavailability * YEAR_MINUTES,
-                "share_percent": 100 * cut_set.unavailability / causes.unavailability,
+                "share_percent": 100 * cut_set.unavailability / solution.unavailability,
                 "chosen_rates": self._chosen(cut_set.parts),
                 "scenario": self.files.get(cut_set.parts, ""),
                 "command": self._command(cut_set.parts),
             }
 
     def importance(self, key: str) -> Iterator[Row]:
-        chosen = self._chosen_of(key)
+        """Yield the rows of the ``importance`` table for the subject *key*, most important part first."""
+        assumed_kinds = self._chosen_of(key)
         for part in self.by_gain(key):
             importance = self.causes[key].importance[part]
             yield {
@@ -274,10 +359,11 @@ class _Solved:
                 "part": self.structure.failures[part].title,
                 "birnbaum": importance.birnbaum,
                 "fussell_vesely": importance.fussell_vesely,
-                "chosen_rates": chosen,
+                "chosen_rates": assumed_kinds,
             }
 
     def fixes(self) -> Iterator[Row]:
+        """Yield the rows of the ``fix_first`` table: the parts that cause the most overall downtime."""
         stops = defaultdict[tuple[int, ...], list[str]](list)
         for key in (key for key in self.keys if key in self.exact and key != PRODUCT):
             for parts in (parts for parts in self.exact[key].cut_sets.unavailability if len(parts) == 1):
@@ -295,7 +381,7 @@ class _Solved:
             }
 
     def notes(self) -> Iterator[Note]:
-        """What the structure assumes, and what the tables lack."""
+        """Yield notes on assumptions, on Model fields without effect, and on results that the tables lack."""
         for subject, assumption in self.structure.notes:
             yield Note(category=ASSUMED, subject=subject, reason=assumption)
         for why in self.structure.shut_out:
@@ -315,14 +401,14 @@ class _Solved:
         if keys := [key for key in self.causes if key not in self.exact]:
             subject = f"cut sets of {listed(keys)} never overlap"
             yield Note(category=ASSUMED, subject=subject, reason="too large to solve analytically")
-        sets = {key: causes.cut_sets for key, causes in self.causes.items()}
-        lacking = {
+        sets = {key: solution.cut_sets for key, solution in self.causes.items()}
+        incomplete = {
             f"only the top {MOST_CUT_SETS} are listed; use --all-cut-sets": [
                 key for key in sets if len(sets[key]) > self.most_cut_sets
             ],
             f"too many sets of {ORDER} components to list": [key for key in sets if sets[key].order < ORDER],
         }
-        for reason, keys in lacking.items():
+        for reason, keys in incomplete.items():
             if keys:
                 yield Note(category=UNKNOWN, subject=f"more cut sets of {listed(keys)}", reason=reason)
         if keys := [key for key in self.structure.may_fail if key not in self.if_inferred]:
@@ -330,26 +416,29 @@ class _Solved:
             yield Note(category=UNKNOWN, subject=subject, reason="too large to solve analytically")
 
     def _best(self, key: str) -> float:
+        """Return the unavailability of the subject *key*: exact if available, otherwise sampled."""
         return (self.exact.get(key) or self.sampled[key]).unavailability
 
     def _subject(self, key: str) -> Row:
         return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
 
     def by_gain(self, key: str) -> list[int]:
-        """The parts whose failures cost the subject time, the most first."""
+        """Return the indices of the parts that cause downtime of the subject *key*, most downtime first."""
         importance = self.causes[key].importance if key in self.causes else {}
         return sorted(
-            (part for part in importance if importance[part].gain > 0), key=lambda p: -rounded(importance[p].gain)
+            (part for part in importance if importance[part].gain > 0), key=lambda part: -rounded(importance[part].gain)
         )
 
     def _chosen(self, parts: Iterable[int]) -> Joined:
+        """Return the kinds of *parts* whose failure rates are defaults or assumed, as a table cell."""
         return Joined(tuple(chosen_kinds(self.rates, (self.system.parts[part].kind for part in parts))))
 
     def _chosen_of(self, key: str) -> Joined:
+        """Return the kinds of parts with default or assumed failure rates that the subject *key* depends on."""
         return self._chosen(parts_below(self.system, [self.system.subjects[key]]))
 
     def _command(self, parts: Sequence[int]) -> str:
-        """The ``gxsim lose`` in which *parts* fail; empty where it cannot name one of them."""
+        """Build the ``gxsim lose`` command that fails *parts*. Return an empty string if it cannot target them all."""
         arguments = self.lose_arguments(parts)
         return shlex.join(["gxsim", "lose", *arguments, *self.options]) if arguments else ""
 
@@ -365,18 +454,18 @@ class _Solved:
 
 
 def _targets_of(structure: Structure) -> dict[int, str]:
-    """How ``gxsim lose`` names each part that it can let fail."""
-    state, written = structure.rest.start.state, dict[int, str]()
+    """Map the index of each part that ``gxsim lose`` can fail to its command-line target."""
+    state, target_by_part = structure.rest.start.state, dict[int, str]()
     areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
     for index, failure in enumerate(structure.failures):
         part, selector = failure.part, failure.fault.selector
         if part.kind == NODE:
-            written[index] = Target(kind="Node", name=part.name).written
+            target_by_part[index] = Target(kind="Node", name=part.name).written
         elif selector.pods:
             namespace, _, name = part.name.partition("/")
-            written[index] = Target(kind="Pod", name=name, namespace=namespace).written
+            target_by_part[index] = Target(kind="Pod", name=name, namespace=namespace).written
         elif part.kind == ZONE and selector.failure_domains:
-            written[index] = Target(kind=DOMAIN, name=part.name).written
+            target_by_part[index] = Target(kind=DOMAIN, name=part.name).written
         elif part.kind == ZONE and len(named := [area for area in areas if area.name == part.name]) == 1:
-            written[index] = named[0].written
-    return written
+            target_by_part[index] = named[0].written
+    return target_by_part

@@ -1,4 +1,4 @@
-"""Which replicas find room after each of several losses of nodes, but not after all: asked of the scheduler."""
+"""Find replicas that can be rescheduled after each of several node failures, but not after all of them together."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -20,26 +20,32 @@ from gxsim.kube.state import MEMORY, PENDING, ClusterState
 from gxsim.kube.state.usage import has_pod_usage, pod_usage
 from gxsim.model.k8s.pod import PodTemplate
 
-MOST_PLACED = 10_000  # pods, over all pairs; chosen
-MOST_FOR_THREE = 12  # nodes and areas, of which every three are tried; chosen
-PODS_FOR_A_LOSS = 10  # to prepare one takes about as long as to place so many
+MOST_PLACED = 10_000  # pod placements, summed over all pairs of failures; a chosen limit
+MOST_FOR_THREE = 12  # triples are tested only with up to this many nodes and zones; a chosen limit
+PODS_FOR_A_LOSS = 10  # preparing one failure costs about as much as placing this many pods
 
 
 class Crowding:
-    """``pending`` has for a pod the pairs of *parts* after whose failures, in that order, no node takes it.
+    """Runs the scheduler after pairs and triples of failures, to find the pods that stay Pending.
 
-    *staying* are pods that are known to wait for their node. ``untried`` is the share of the time in which two parts
-    are down that may leave too little room, and were too many to try. After the loss of the parts ``overfilling``,
-    the pods of a node use more memory than it has. The pods that are ``preempted`` are Pending after some losses
-    that spare their node.
+    *staying* are the pods that are known to wait for their node. Parts are indices into *parts*, and pods are rows of
+    the state at *start*.
+
+    Attributes:
+        pending: For each pod, the ordered pairs of parts after whose failures no node can host it.
+        pending_after_three: The same for triples, if no two of the three leave the pod Pending.
+        untested_share: The fraction of time spent in pairs of failures that may lack capacity, but were too many
+            to test.
+        oom_parts: The first set of parts after whose failure the pods of a node use more memory than it has.
+        preempted: Pods that end up Pending although their own node did not fail.
     """
 
-    def __init__(self, start: Start, parts: Sequence[Part], refuges: Refuges, *, staying: Collection[int]):
-        self._state, self._profile, self._refuges = start.state, start.case.profile, refuges
+    def __init__(self, start: Start, parts: Sequence[Part], failover_nodes: Refuges, *, staying: Collection[int]):
+        self._state, self._profile, self._refuges = start.state, start.case.profile, failover_nodes
         self.stops_control_plane = cache(ControlPlaneLosses(start.state, start.case.model).cause)
         self.preempted = set[int]()
         self._parts, self._shares = defaultdict[Nodes, list[int]](list), defaultdict[Nodes, float](float)
-        for part, nodes in refuges.lost.items():
+        for part, nodes in failover_nodes.lost.items():
             self._parts[nodes].append(part)
             self._shares[nodes] += parts[part].mean_repair_s / (parts[part].mtbf_s + parts[part].mean_repair_s)
         self._leaving = {
@@ -56,38 +62,43 @@ class Crowding:
         self._try_three()
 
     def _try_three(self) -> None:
-        """Fill ``pending_after_three`` with the parts that leave a pod no room at once, while no two of them do."""
-        tries = dict[tuple[Nodes, Nodes, Nodes], tuple[Nodes, list[int]]]()
-        for three in combinations(self._parts, 3) if len(self._parts) <= MOST_FOR_THREE else ():
-            nodes = tuple(sorted(set().union(*three)))
-            is_new = len(nodes) == sum(map(len, three)) < len(self._state.nodes)
-            if is_new and not self.stops_control_plane(nodes) and not self._has_ample_room(*three):
-                tries[three] = nodes, [pod for one in three for pod in self._leaving[one]]
-        if sum(len(moving) + PODS_FOR_A_LOSS for _, moving in tries.values()) > MOST_PLACED / 2:
+        """Fill ``pending_after_three`` with the triples of parts that leave a pod Pending although no pair does."""
+        if len(self._parts) > MOST_FOR_THREE:
             return
-        for three, (nodes, moving) in tries.items():
-            sets = list(product(*(self._parts[one] for one in three)))
-            for pod in self._left_out(self._lose(self._state, nodes, moving), sets[0]):
-                if not any({*pair} < {*sets[0]} for pair in self.pending.get(pod, ())):
-                    self.pending_after_three[pod] += sets
+        trials = dict[tuple[Nodes, Nodes, Nodes], tuple[Nodes, list[int]]]()
+        for triple in combinations(self._parts, 3):
+            nodes = tuple(sorted(set().union(*triple)))
+            is_disjoint = len(nodes) == sum(map(len, triple))
+            if not is_disjoint or len(nodes) >= len(self._state.nodes):
+                continue
+            if not self.stops_control_plane(nodes) and not self._has_ample_room(*triple):
+                trials[triple] = nodes, [pod for node_set in triple for pod in self._leaving[node_set]]
+        if sum(len(moving) + PODS_FOR_A_LOSS for _, moving in trials.values()) > MOST_PLACED / 2:
+            return
+        for triple, (nodes, moving) in trials.items():
+            part_sets = list(product(*(self._parts[node_set] for node_set in triple)))
+            for pod in self._left_out(self._lose(self._state, nodes, moving), part_sets[0]):
+                if not any({*pair} < {*part_sets[0]} for pair in self.pending.get(pod, ())):
+                    self.pending_after_three[pod] += part_sets
 
     def _lose(self, state: ClusterState, nodes: Sequence[int], moving: Sequence[int]) -> Rescheduling:
         return simulate_rescheduling(state, nodes, self._profile, moving=moving)
 
-    def _left_out(self, loss: Rescheduling, parts: tuple[int, ...]) -> list[int]:
-        """The pods that are Pending after the *loss* of *parts*, which are noted if they overfill a node.
+    def _left_out(self, rescheduling: Rescheduling, parts: tuple[int, ...]) -> list[int]:
+        """Record what *rescheduling* after the failure of *parts* shows, and return the pods that stay Pending.
 
-        Where a pod that can preempt or that follows others has gone is a refuge of it, though it is none today.
+        This updates ``oom_parts`` and ``preempted``. A pod that can preempt, or that has a required pod affinity, may
+        land on a node that rejects it today. That node is added to its failover nodes.
         """
-        for row in range(len(self._state.pod_names), len(loss.state.pod_names)):
-            template = loss.state.templates[loss.state.pod_template[row]]
+        for row in range(len(self._state.pod_names), len(rescheduling.state.pod_names)):
+            template = rescheduling.state.templates[rescheduling.state.pod_template[row]]
             if template.priority > self._lowest_priority or template.pod_affinity.required:
-                self._refuges.add(self._rows[loss.state.pod_key(row)], int(loss.state.pod_node[row]))
-        if not self.overfilling and self._memory.is_short(loss.state):
+                self._refuges.add(self._rows[rescheduling.state.pod_key(row)], int(rescheduling.state.pod_node[row]))
+        if not self.overfilling and self._memory.is_short(rescheduling.state):
             self.overfilling = parts
-        pods = [self._rows[loss.state.pod_key(refusal.pod)] for refusal in loss.pending]
-        victims = {pod for pod in pods if self._state.pod_node[pod] not in loss.nodes}
-        if self.stops_control_plane(loss.nodes):  # nothing preempts then
+        pods = [self._rows[rescheduling.state.pod_key(unschedulable.pod)] for unschedulable in rescheduling.pending]
+        victims = {pod for pod in pods if self._state.pod_node[pod] not in rescheduling.nodes}
+        if self.stops_control_plane(rescheduling.nodes):  # no scheduler runs, so nothing is preempted
             return [pod for pod in pods if pod not in victims]
         self.preempted |= victims
         return pods
@@ -96,23 +107,30 @@ class Crowding:
         return is_reschedulable(self._state, pod, nodes, Disruption.FAILURE)
 
     def _pairs_to_try(self) -> Iterator[tuple[Nodes, Nodes]]:
-        """Those that may lack room, in both orders; the likeliest for their cost first."""
+        """Yield the pairs of failed node sets that may lack capacity, each in both orders.
+
+        Pairs with the highest probability per scheduling cost come first. Those beyond the budget add to
+        ``untested_share``.
+        """
         costs = {
-            (one, other): len(self._leaving[one]) + len(self._leaving[other]) + 2 * PODS_FOR_A_LOSS
-            for one, other in combinations(self._parts, 2)
-            if len({*one, *other}) > max(len(one), len(other)) and not self._has_ample_room(one, other)
+            (first, second): len(self._leaving[first]) + len(self._leaving[second]) + 2 * PODS_FOR_A_LOSS
+            for first, second in combinations(self._parts, 2)
+            if len({*first, *second}) > max(len(first), len(second)) and not self._has_ample_room(first, second)
         }
         shares, placed = {pair: self._shares[pair[0]] * self._shares[pair[1]] for pair in costs}, 0
-        for one, other in sorted(costs, key=lambda pair: -shares[pair] / costs[pair]):
-            placed += costs[one, other]
+        for first, second in sorted(costs, key=lambda pair: -shares[pair] / costs[pair]):
+            placed += costs[first, second]
             if placed <= MOST_PLACED:
-                yield from ((one, other), (other, one))
+                yield from ((first, second), (second, first))
             else:
-                self.untried += shares[one, other]
+                self.untried += shares[first, second]
 
-    def _has_ample_room(self, *losses: Nodes) -> bool:
-        """Whether the nodes that are left for each pod would hold all that leave, were each as large as the largest."""
-        state, pods = self._state, [pod for nodes in losses for pod in self._leaving[nodes]]
+    def _has_ample_room(self, *failed_sets: Nodes) -> bool:
+        """Return True if the pods displaced from all *failed_sets* are guaranteed to fit. False is inconclusive.
+
+        The test treats every displaced pod as if it were as large as the largest one.
+        """
+        state, pods = self._state, [pod for nodes in failed_sets for pod in self._leaving[nodes]]
         if not pods:
             return True
         templates = state.pod_template[pods]
@@ -120,28 +138,33 @@ class Crowding:
         free = (state.allocatable - state.requested)[:, largest > 0]
         slots = (free // largest[largest > 0]).min(axis=1, initial=len(pods)).clip(min=1)
         fitting = np.array([self._refuges.fitting(pod) for pod in pods])
-        fitting[:, [node for nodes in losses for node in nodes]] = False
+        fitting[:, [node for nodes in failed_sets for node in nodes]] = False
         if self._memory.may_be_short(pods, fitting):
             return False
-        is_apart = self._is_apart[templates]
-        return bool((np.where(is_apart, fitting.sum(axis=1), fitting @ slots) >= len(pods)).all())
+        has_exclusion = self._is_apart[templates]
+        return bool((np.where(has_exclusion, fitting.sum(axis=1), fitting @ slots) >= len(pods)).all())
 
     @cached_property
     def _is_apart(self) -> NDArray[np.bool_]:
+        """A mask of the pod templates that another pod can exclude from a node that has capacity."""
         return np.array([_keeps_apart(template) for template in self._state.templates], bool)
 
     def _try(self, first: Nodes, seconds: Sequence[Nodes]) -> None:
+        """Fail the nodes *first*, then each node set of *seconds* in turn, and add the Pending pods to ``pending``."""
         before = self._lose(self._state, first, self._leaving[first]).state
         for second in seconds:
-            leaving = {*self._leaving[first], *self._leaving[second]}
-            moving = [pod for pod in pods_on(before, second) if self._rows[before.pod_key(pod)] in leaving]
+            displaced = {*self._leaving[first], *self._leaving[second]}
+            moving = [pod for pod in pods_on(before, second) if self._rows[before.pod_key(pod)] in displaced]
             after = self._lose(before, sorted({*first, *second}), moving)
             for pod in self._left_out(after, (self._parts[first][0], self._parts[second][0])):
                 self.pending[pod] += product(self._parts[first], self._parts[second])
 
 
 class _Memory:
-    """What the pods at *start* use, which the scheduler does not look at: as stated or measured, else as requested."""
+    """Detects nodes whose pods use more memory than the node has, which the scheduler does not check.
+
+    A pod's usage is its configured or measured usage, or else its request.
+    """
 
     def __init__(self, start: Start, rows: Mapping[str, int]):
         state, model = start.state, start.case.model
@@ -156,25 +179,29 @@ class _Memory:
         self._unrequested_bytes = (state.allocatable - state.requested)[:, MEMORY]
 
     def may_be_short(self, pods: list[int], fitting: NDArray[np.bool_]) -> bool:
-        """Whether *pods* could overfill a node on which they are *fitting*, (pods, nodes)."""
+        """Return True if moving *pods* could exhaust the memory of a node.
+
+        *fitting* has the shape (pods, nodes) and marks the nodes that can host each pod.
+        """
         if not self._is_known:
             return False
         admitted_bytes = self._unrequested_bytes + self._excess_bytes[pods] @ fitting
         return bool((np.minimum(self._used_bytes[pods] @ fitting, admitted_bytes) > self._free_bytes).any())
 
     def is_short(self, state: ClusterState) -> bool:
-        """Whether a node is overfilled in *state* that was not at the start."""
+        """Return True if a node is out of memory in *state* that was not at the start."""
         return self._is_known and bool(((self._left_bytes(state) < 0) & (self._free_bytes >= 0)).any())
 
     def _left_bytes(self, state: ClusterState) -> NDArray[np.float64]:
-        known = len(self._used_bytes)
-        made_anew = [self._rows[state.pod_key(pod)] for pod in range(known, len(state.pod_names))]
-        used_bytes = np.append(self._used_bytes, self._used_bytes[made_anew])
+        """Return the unused memory of each node in *state*. A replacement pod uses as much as the pod it replaces."""
+        original_count = len(self._used_bytes)
+        replaced = [self._rows[state.pod_key(pod)] for pod in range(original_count, len(state.pod_names))]
+        used_bytes = np.append(self._used_bytes, self._used_bytes[replaced])
         bound = state.pod_active & (state.pod_node != PENDING)
         return self._room_bytes - np.bincount(state.pod_node[bound], used_bytes[bound], len(state.nodes))
 
 
 def _keeps_apart(template: PodTemplate) -> bool:
-    """Whether one pod more on a node can close it to a pod of *template*, however much room it has."""
+    """Return True if anti-affinity, host ports or topology spread can keep this pod off a node that has capacity."""
     spreads = (spread.when_unsatisfiable == "DoNotSchedule" for spread in template.topology_spread_constraints)
     return bool(template.pod_anti_affinity.required or template.host_ports or any(spreads))

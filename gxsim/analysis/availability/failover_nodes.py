@@ -1,4 +1,4 @@
-"""Where a replica could go when its node fails, and the gate that is true while all those nodes are away, too."""
+"""Find the nodes that can host a replica's replacement, and the gate that is true while all of them are down."""
 
 from collections import defaultdict
 from collections.abc import Collection, Sequence
@@ -17,13 +17,15 @@ from gxsim.kube.state import PENDING
 from gxsim.simulation.faults.common_causes import by_cause
 from gxsim.simulation.faults.targets import nodes_of
 
-MOST_ALIKE = 3  # more nodes of one zone, or nodes of more zones, are taken to be away at once only with their zones
+# With more failover nodes in one zone, or with more zones, only zone failures are assumed to take them all down.
+MOST_ALIKE = 3
 
 
 class Refuges:
-    """Those of the pods at *start*, by the scheduler's filters and by where the played *recoveries* moved them.
+    """Nodes that can host each pod's replacement.
 
-    ``lost`` has the nodes that go with each part that has any.
+    They are the nodes that pass the scheduler's filters at *start*, and those that the pod moved to in *recoveries*.
+    ``failed_nodes`` maps the index of each node, disk, zone or link part to the nodes that go down with it.
     """
 
     def __init__(self, start: Start, events: Events, failures: Sequence[Failure], recoveries: Sequence[Recovery]):
@@ -44,35 +46,43 @@ class Refuges:
                 self.add(pod, node)
 
     def add(self, pod: int, node: int) -> None:
-        """Take note that *node* took a successor of *pod*, as by preemption; before any gate is asked for."""
+        """Record that *node* hosted a replacement of *pod*, for example by preemption.
+
+        Call this before any gate is built.
+        """
         self._seen[pod].add(node)
 
     def parts_of(self, node: int) -> list[int]:
-        """The parts with which *node* is lost."""
+        """Return the indices of the parts whose failure takes *node* down."""
         return [effect.part for effect in (*self._alone[node], *self._together[node])]
 
     def fitting(self, pod: int) -> NDArray[np.bool_]:
-        """(nodes,) True where one more pod like *pod* would be taken today."""
+        """Return a mask over nodes that is True where another pod like *pod* could be scheduled today."""
         key = self.state.pod_owner.item(pod), self.state.pod_template.item(pod)
         if key not in self._fitting:
             self._fitting[key] = self._places.fitting(pod) & (self.state.node_down == 0)
         return self._fitting[key]
 
     def all_away(self, pod: int) -> int:
-        """The gate that is true while no other node that would take a successor of *pod* is there."""
-        fitting = np.flatnonzero(self.fitting(pod)).tolist()
-        nodes = frozenset({*fitting, *self._seen[pod]} - {int(self.state.pod_node[pod]), PENDING})
+        """Return the gate that is true while every other node that could host a replacement of *pod* is down."""
+        feasible = np.flatnonzero(self.fitting(pod)).tolist()
+        nodes = frozenset({*feasible, *self._seen[pod]} - {int(self.state.pod_node[pod]), PENDING})
         if nodes not in self._gates:
             self._gates[nodes] = self._of(nodes)
         return self._gates[nodes]
 
     def _of(self, nodes: Collection[int]) -> int:
-        formula, event, by_areas = self.events.formula, self.events.event, defaultdict[tuple, list[int]](list)
+        """Build the gate that is true while all *nodes* are down."""
+        formula, event, nodes_by_zone = self.events.formula, self.events.event, defaultdict[tuple, list[int]](list)
         for node in sorted(nodes):
-            by_areas[tuple(self._together[node])].append(node)
+            nodes_by_zone[tuple(self._together[node])].append(node)
         gates = []
-        for areas, alike in by_areas.items():
-            each = (formula.any_of(map(event, self._alone[node])) for node in alike)
-            one_by_one = [formula.all_of(each)] if len(alike) <= MOST_ALIKE and len(by_areas) <= MOST_ALIKE else []
-            gates.append(formula.any_of([*map(event, areas), *one_by_one]))
+        for zone_effects, zone_nodes in nodes_by_zone.items():
+            node_gates = (formula.any_of(map(event, self._alone[node])) for node in zone_nodes)
+            one_by_one = (
+                [formula.all_of(node_gates)]
+                if len(zone_nodes) <= MOST_ALIKE and len(nodes_by_zone) <= MOST_ALIKE
+                else []
+            )
+            gates.append(formula.any_of([*map(event, zone_effects), *one_by_one]))
         return formula.all_of(gates)

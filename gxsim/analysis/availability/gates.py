@@ -1,4 +1,4 @@
-"""The rules of ``dependencies.states`` as gates of a formula: when each vertex fails, given what fails by itself."""
+"""Express the failure propagation rules of the dependency graph as fault tree gates."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -13,27 +13,27 @@ from gxsim.simulation.dependencies.states import is_selector
 
 
 class ProbeGates(Protocol):
-    """What ``probes.Probes`` makes of the gates of what probes ask for."""
+    """The interface through which ``probes`` adjusts the gates of dependencies that probes check."""
 
-    def delayed(self, need: Dependency, gate: int) -> int: ...
+    def delayed(self, dependency: Dependency, gate: int) -> int: ...
 
     def confirmed(self, workload: Vertex, gate: int) -> int: ...
 
 
 class Gates:
-    """The gate in *formula* that is true while a vertex of *graph* fails.
+    """Builds, in *formula*, the gate that is true while a vertex of *graph* is down.
 
-    *own* gives the gate of what it does by itself, *cut* the one that is true while the source of a dependency lacks
-    a target that works. Only certain needs count, unless *counts_uncertain*. A cycle does not fail by itself.
-    The Services in *unready_too* also lead to pods that are not Ready. No pod is withdrawn for its readiness while the
-    gate *frozen* is true.
+    *direct_gate* gives the gate of a vertex's own failure. *cut* gives the gate that is true while the source of a
+    dependency cannot use a working target. Uncertain dependencies count only with *counts_uncertain*. A dependency
+    cycle does not fail by itself. The Services in *publish_not_ready* also route to pods that are not Ready. While the
+    gate *frozen* is true, no pod is removed from endpoints for failing readiness.
     """
 
     def __init__(
         self,
         formula: Formula,
         graph: Graph,
-        own: Callable[[Vertex], int],
+        direct_gate: Callable[[Vertex], int],
         *,
         cut: Callable[[Dependency], int],
         probes: ProbeGates,
@@ -41,35 +41,45 @@ class Gates:
         frozen: int = FALSE,
         counts_uncertain: bool = False,
     ):
-        self.formula, self.graph, self.own, self.cut = formula, graph, own, cut
+        self.formula, self.graph, self.own, self.cut = formula, graph, direct_gate, cut
         self.probes, self.unready_too, self.counts_uncertain = probes, unready_too, counts_uncertain
         self._withdraws = formula.negated(frozen)
         self._by_needs, self._beside_readiness = dict[Vertex, int](), dict[Vertex, int]()
         self._lasting = dict[Vertex, dict[Dependency, Dependency]]()
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
-        """The gates of *vertices*. A cycle is unrolled from "nothing fails" as often as it has vertices."""
-        for component in strong_components(self._unsolved(vertices), lambda one: self._unsolved(self._targets(one))):
+        """Return the gate of each of *vertices*. A cycle is unrolled from "nothing fails", once per vertex in it."""
+        for component in strong_components(
+            self._unsolved(vertices), lambda vertex: self._unsolved(self._targets(vertex))
+        ):
             for _ in component:
                 for vertex in component:
                     self._follow_needs(vertex)
         return {vertex: self._of(vertex) for vertex in vertices}
 
-    def of_start(self, needs: Iterable[Dependency]) -> int:
-        """The gate that is true while pods cannot start for want of *needs*; what fails anyway holds none."""
+    def of_start(self, dependencies: Iterable[Dependency]) -> int:
+        """Return the gate that is true while *dependencies* keep pods from starting.
+
+        Those that always fail are ignored.
+        """
         gates = []
-        for group in grouped(filter(self._counts, needs)):
-            targets = [*self.solve([need.target for need in group]).values()]
+        for group in grouped(filter(self._counts, dependencies)):
+            targets = [*self.solve([dependency.target for dependency in group]).values()]
             enough = min(group[0].enough if group[0].group else 1, len(targets))
             gates.append(self.formula.at_least(len(targets) - enough + 1, targets))
         return self.formula.any_of(gate for gate in gates if gate != TRUE)
 
     def _follow_needs(self, vertex: Vertex) -> None:
-        needs, unready, others = self._needs(vertex), list[int](), list[int]()
-        for group in grouped(needs):
-            gate, kind = self._of_group(group), needs[group[0]].kind
-            is_played = kind in (READY, ALIVE) and group[0].is_certain
-            (unready if kind == READY else others).append(self.probes.confirmed(vertex, gate) if is_played else gate)
+        """Update the gate that is true while *vertex* is down because of its dependencies."""
+        dependencies, unready, others = self._needs(vertex), list[int](), list[int]()
+        for group in grouped(dependencies):
+            gate, kind = self._of_group(group), dependencies[group[0]].kind
+            if kind in (READY, ALIVE) and group[0].is_certain:
+                gate = self.probes.confirmed(vertex, gate)
+            if kind == READY:
+                unready.append(gate)
+            else:
+                others.append(gate)
         self._beside_readiness[vertex] = self.formula.any_of(others)
         withdrawn = self.formula.all_of([self.formula.any_of(unready), self._withdraws])
         self._by_needs[vertex] = self.formula.any_of([*others, withdrawn])
@@ -78,91 +88,117 @@ class Gates:
         return (vertex for vertex in vertices if vertex not in self._by_needs)
 
     def _of(self, vertex: Vertex) -> int:
+        """Return the gate that is true while *vertex* is down, by itself or through its dependencies."""
         return self.formula.any_of([self.own(vertex), self._by_needs.get(vertex, FALSE)])
 
     def _needs(self, vertex: Vertex) -> Mapping[Dependency, Dependency]:
-        """Those that can make *vertex* fail, as they act once probes have had their time, each with its original."""
+        """Return the dependencies that can take *vertex* down, each mapped from its long-term form to the original."""
         if vertex not in self._lasting:
-            needs = {_lasting(need): need for need in self.graph.needs(vertex)}
+            dependencies = {_lasting(dependency): dependency for dependency in self.graph.needs(vertex)}
             self._lasting[vertex] = {
-                need: original
-                for need, original in needs.items()
-                if need.kind == ANSWER or (need.group and need.kind in (DEGRADES, ASYNCHRONOUS))
+                dependency: original
+                for dependency, original in dependencies.items()
+                if dependency.kind == ANSWER or (dependency.group and dependency.kind in (DEGRADES, ASYNCHRONOUS))
             }
         return self._lasting[vertex]
 
     def _targets(self, vertex: Vertex) -> Iterator[Vertex]:
-        for need in filter(self._counts, self._needs(vertex)):
-            yield need.target
-            yield from self._reached(self._needs(vertex)[need])
+        """Yield the vertices whose gates the gate of *vertex* is built from."""
+        for dependency in filter(self._counts, self._needs(vertex)):
+            yield dependency.target
+            yield from self._reached(self._needs(vertex)[dependency])
 
-    def _counts(self, need: Dependency) -> bool:
-        return need.is_certain or self.counts_uncertain
+    def _counts(self, dependency: Dependency) -> bool:
+        return dependency.is_certain or self.counts_uncertain
 
-    def _reached(self, need: Dependency) -> Collection[Vertex]:
-        """The workloads behind its target that policies leave to *need*; none where they refuse nothing."""
-        refused = self.graph.restrictions.refused.get(need)
-        return refused.reached if refused else ()
+    def _reached(self, dependency: Dependency) -> Collection[Vertex]:
+        """Return the workloads behind the target that NetworkPolicies allow *dependency* to reach.
+
+        Empty if none is denied.
+        """
+        denied = self.graph.restrictions.refused.get(dependency)
+        return denied.reached if denied else ()
 
     def _of_group(self, group: Sequence[Dependency]) -> int:
+        """Return the gate that is true while too few of the alternative dependencies in *group* work."""
         first = group[0]
         if is_selector(first):
-            return self._of_backends(first.source, [need.target for need in group])
+            return self._of_backends(first.source, [dependency.target for dependency in group])
         if first.kind == ASYNCHRONOUS:
             return FALSE
         enough = min(first.enough if first.group else 1, len(group))
         return self.formula.at_least(len(group) - enough + 1, map(self._of_target, group))
 
-    def _of_target(self, need: Dependency) -> int:
-        if not self._counts(need):
+    def _of_target(self, dependency: Dependency) -> int:
+        """Return the gate that is true while the source of *dependency* cannot use its target."""
+        if not self._counts(dependency):
             return FALSE
-        original = self._needs(need.source)[need]
-        gates = [self._of(need.target), self.cut(original)]
+        original = self._needs(dependency.source)[dependency]
+        gates = [self._of(dependency.target), self.cut(original)]
         if reached := self._reached(original):
             gates.append(self.formula.all_of(map(self._of, reached)))
         gate = self.probes.delayed(original, self.formula.any_of(gates))
-        return FALSE if gate == TRUE and need.origin == INFERRED else gate  # it runs without its target
+        # the source works without it, so the inference was wrong
+        return FALSE if gate == TRUE and dependency.origin == INFERRED else gate
 
     def _of_backends(self, service: Vertex, workloads: Sequence[Vertex]) -> int:
-        """What the needs of its *workloads* make of *service*; its own gate says whether it has endpoints."""
-        lacking = self._beside_readiness if service in self.unready_too else self._by_needs
-        by_needs = self.formula.any_of(lacking.get(workload, FALSE) for workload in workloads)
-        return by_needs if len(workloads) == 1 else self.formula.all_of([by_needs, *map(self._of, workloads)])
+        """Return the gate that is true while *service* is down because of the dependencies of its *workloads*.
+
+        A lack of endpoints is covered by the Service's own gate.
+        """
+        workload_gates = self._beside_readiness if service in self.unready_too else self._by_needs
+        by_dependencies = self.formula.any_of(workload_gates.get(workload, FALSE) for workload in workloads)
+        return (
+            by_dependencies
+            if len(workloads) == 1
+            else self.formula.all_of([by_dependencies, *map(self._of, workloads)])
+        )
 
 
-def _lasting(need: Dependency) -> Dependency:
-    """*need* once probes have had their time, and containers that end without its target have ended."""
-    if need.kind in (READY, ALIVE) or need.ends_after_s is not None:
-        return replace(need, kind=ANSWER, why=f"{need.kind}: {need.why}")  # apart from other needs for that target
-    return need
+def _lasting(dependency: Dependency) -> Dependency:
+    """Return *dependency* as it acts in the long term, once probes have failed and dependent containers have exited."""
+    if dependency.kind in (READY, ALIVE) or dependency.ends_after_s is not None:
+        # keeps it distinct from others with that target
+        return replace(dependency, kind=ANSWER, why=f"{dependency.kind}: {dependency.why}")
+    return dependency
 
 
-def waiting_in_cycles(graph: Graph, further: Iterable[Dependency]) -> list[Vertex]:
-    """The workloads whose start or probe waits for something that needs them in turn, also by *further* needs."""
-    holding = {
-        vertex: [need for need in graph.needs(vertex) if need.is_certain and (need.kind == ANSWER or need.acts_on_pods)]
+def waiting_in_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Vertex]:
+    """Return the workloads whose startup or probes wait for something that depends on them in turn.
+
+    The *extra* dependencies count in addition to those of *graph*.
+    """
+    blocking = {
+        vertex: [
+            dependency
+            for dependency in graph.needs(vertex)
+            if dependency.is_certain and (dependency.kind == ANSWER or dependency.acts_on_pods)
+        ]
         for vertex in graph.vertices
     }
-    for need in further:
-        holding[need.source].append(need)
-    components = map(set, strong_components(holding, lambda vertex: (need.target for need in holding[vertex])))
+    for dependency in extra:
+        blocking[dependency.source].append(dependency)
+    components = map(
+        set, strong_components(blocking, lambda vertex: (dependency.target for dependency in blocking[vertex]))
+    )
     return sorted(
         vertex
         for component in components
         for vertex in component
-        if any(need.acts_on_pods and need.target in component for need in holding[vertex])
+        if any(dependency.acts_on_pods and dependency.target in component for dependency in blocking[vertex])
     )
 
 
 def strong_components(roots: Iterable[Vertex], targets: Callable[[Vertex], Iterator[Vertex]]) -> Iterator[list[Vertex]]:
-    """The strongly connected components of what *roots* reach, each after all that it reaches."""
-    found = list(dict.fromkeys(roots))
+    """Yield the strongly connected components that are reachable from *roots*, each after all that it reaches."""
+    visited = list(dict.fromkeys(roots))
     graph = nx.DiGraph()
-    graph.add_nodes_from(found)
-    for vertex in found:
+    graph.add_nodes_from(visited)
+    for vertex in visited:
         for target in targets(vertex):
-            found += [target] * (target not in graph)
+            if target not in graph:
+                visited.append(target)
             graph.add_edge(vertex, target)
-    components, places = nx.condensation(graph), {vertex: place for place, vertex in enumerate(found)}
+    components, positions = nx.condensation(graph), {vertex: position for position, vertex in enumerate(visited)}
     for component in reversed([*nx.topological_sort(components)]):
-        yield sorted(components.nodes[component]["members"], key=places.__getitem__)
+        yield sorted(components.nodes[component]["members"], key=positions.__getitem__)

@@ -1,4 +1,4 @@
-"""How often each kind of part fails and how long its repair takes: from the Model's ``failureRates``, else defaults."""
+"""Resolve the MTBF and repair time of each kind of part from the Model's ``failureRates``, or from defaults."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -22,9 +22,9 @@ MINUTE_S, HOUR_S, DAY_S = 60.0, 3600.0, 86400.0
 
 @dataclass(frozen=True, slots=True)
 class Rate:
-    """Mean time between the failures of one part, and its shortest and longest repair.
+    """The mean time between failures of one part, and its shortest and longest repair time.
 
-    ``is_default`` says that the Model does not give both.
+    ``is_default`` is True unless the Model gives both.
     """
 
     mtbf_s: float
@@ -34,7 +34,7 @@ class Rate:
 
     @property
     def is_chosen(self) -> bool:
-        """Whether a value is not measured or documented: a default, or one whose source says ``chosen``."""
+        """Whether the rate is assumed rather than measured: a default, or one whose source contains ``chosen``."""
         return self.is_default or "chosen" in self.source.lower()
 
 
@@ -49,21 +49,22 @@ DEFAULTS = {
 
 
 def rates_of(case: Case) -> dict[str, Rate]:
-    """The rate of each of KINDS: the first that the Model of *case* has for its target, else the default."""
-    stated = {rate.target: rate for rate in reversed(case.model.failure_rates)}
-    return {kind: _completed(stated.get(TARGETS[kind]), DEFAULTS[kind]) for kind in KINDS}
+    """Return the rate for each kind of part: the first entry of the Model for that target, or else the default."""
+    configured = {rate.target: rate for rate in reversed(case.model.failure_rates)}
+    return {kind: _completed(configured.get(TARGETS[kind]), DEFAULTS[kind]) for kind in KINDS}
 
 
 def chosen_kinds(rates: Mapping[str, Rate], kinds: Iterable[str]) -> list[str]:
-    """Those of *kinds* whose *rates* are chosen, each once and in the order of the rates."""
+    """Return the distinct *kinds* whose rates are defaults or assumed, in the order of *rates*."""
     used = set(kinds)
     return [kind for kind, rate in rates.items() if kind in used and rate.is_chosen]
 
 
-def _completed(stated: FailureRate | None, default: Rate) -> Rate:
-    if stated is None:
+def _completed(configured: FailureRate | None, default: Rate) -> Rate:
+    """Convert a *configured* failure rate, filling in what it lacks from *default*."""
+    if configured is None:
         return default
-    repair_s = min(stated.mttr_s), max(stated.mttr_s)  # stored Models may have the longer one first
-    if stated.mtbf_s is None:
-        return Rate(default.mtbf_s, repair_s, f"mtbf: {default.source}; mttr: {stated.source}", True)
-    return Rate(stated.mtbf_s, repair_s, stated.source)
+    repair_s = min(configured.mttr_s), max(configured.mttr_s)  # stored Models may list the longer time first
+    if configured.mtbf_s is None:
+        return Rate(default.mtbf_s, repair_s, f"mtbf: {default.source}; mttr: {configured.source}", True)
+    return Rate(configured.mtbf_s, repair_s, configured.source)

@@ -1,4 +1,4 @@
-"""Each part's failure on the clock, once: from when to when which replica and which object does not answer."""
+"""Simulate the failure of a part, and read from the run when each replica and each vertex of the graph is down."""
 
 import math
 from collections import defaultdict
@@ -25,14 +25,17 @@ from gxsim.util.kernels.intervals import count, runs, steps
 
 
 class Place(NamedTuple):
-    """A *pod* at rest and its successors. Where it *needs_readiness* it is down while none of them is Ready."""
+    """One replica: a *pod* of the steady state together with its replacements.
+
+    It is down while none of these pods serves. With *needs_readiness*, a pod must also be Ready.
+    """
 
     pod: int
     needs_readiness: bool
 
 
 class Gap(NamedTuple):
-    """Whole seconds after the failure from when and until when something is down; it may never end."""
+    """An interval of downtime, in whole seconds after the failure. *to_s* is infinite if it never ends."""
 
     from_s: float
     to_s: float
@@ -40,11 +43,11 @@ class Gap(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recovery:
-    """The gaps of the *places* and *vertices* that are down at some time of one run.
+    """The downtime intervals of the *replicas* and *vertices* that go down in one run.
 
-    *start_s* is the median time that a replica took to answer after the repair, else after it had another node.
-    *moved* are the pods whose place another has taken, each with the node of the first that did.
-    *shrunk* are the consensus groups of which a member has come back without its log.
+    *start_s* is the median time that a replica took to serve after the repair, or else after it was bound to another
+    node. *moved* maps each replaced pod to the node of its first replacement. *shrunk* names the consensus groups in
+    which a member restarted without its log.
     """
 
     places: Mapping[Place, Sequence[Gap]] = field(default_factory=dict)
@@ -55,110 +58,117 @@ class Recovery:
 
 
 class Recoveries:
-    """Plays faults on the cluster at *rest*, and reads what becomes of *places* and *vertices*."""
+    """Simulates faults on the *steady* cluster, and reads the downtime of the given *replicas* and *vertices*."""
 
-    def __init__(self, rest: Rest, places: Iterable[Place], vertices: Iterable[Vertex]):
-        self.sweep, self.at_s = FailureSweep(rest.start), rest.at_s
-        self.places, self.vertices = frozenset(places), tuple(vertices)
-        state = rest.then.state
+    def __init__(self, steady: Rest, replicas: Iterable[Place], vertices: Iterable[Vertex]):
+        self.sweep, self.at_s = FailureSweep(steady.start), steady.at_s
+        self.places, self.vertices = frozenset(replicas), tuple(vertices)
+        state = steady.then.state
         self._silent, self._pending = np.flatnonzero(~state.pod_serving).tolist(), state.pending_pods()
 
     def health(self, faults: Sequence[Fault], duration_s: float) -> Health:
-        """That of the run with *faults*, until the cluster has had time to recover from them."""
+        """Simulate *faults* that last *duration_s*, plus time to recover, and return the health of the run."""
         return self.sweep.run(faults, self.at_s + duration_s + RECOVERY_S)
 
     def of(self, failures: Sequence[Failure]) -> Recovery:
-        """What follows from *failures* at once, which last equally long."""
+        """Simulate *failures* together and return the resulting downtime. They must all have the same duration."""
         duration_s = failures[0].duration_s
         return self.read(
             self.health([failure.fault for failure in failures], duration_s + failures[0].starts_s), duration_s
         )
 
     def read(self, health: Health, duration_s: float) -> Recovery:
-        """The gaps of a run whose faults lasted *duration_s*."""
+        """Extract the downtime of replicas and vertices from a run whose faults lasted *duration_s*."""
         serving = health.timeline.changes("pod_serving")
         times_s, rows, _ = health.own.answering
         changed = {*rows[times_s > 0].tolist(), *serving.rows[serving.times_s > 0].tolist(), *self._silent}
-        lines = _successions(health, sorted(changed & {place.pod for place in self.places}))
-        _let_stand_in(health, lines, self._pending)
-        concerned = (place for pod in lines for place in (Place(pod, True), Place(pod, False)) if place in self.places)
-        voteless, places = _without_log(health, self.at_s + duration_s), dict[Place, Sequence[Gap]]()
-        for place in concerned:
-            successors = (pod for pod in lines[place.pod][1:] if place.needs_readiness or pod not in voteless)
-            if gaps := _of_place(health, place, [place.pod, *successors], at_s=self.at_s):
-                places[place] = gaps
+        chains = _successions(health, sorted(changed & {replica.pod for replica in self.places}))
+        _let_stand_in(health, chains, self._pending)
+        affected = (
+            replica for pod in chains for replica in (Place(pod, True), Place(pod, False)) if replica in self.places
+        )
+        voteless, replicas = _without_log(health, self.at_s + duration_s), dict[Place, Sequence[Gap]]()
+        for replica in affected:
+            replacements = (pod for pod in chains[replica.pod][1:] if replica.needs_readiness or pod not in voteless)
+            if gaps := _of_place(health, replica, [replica.pod, *replacements], at_s=self.at_s):
+                replicas[replica] = gaps
         vertices = {
             vertex: gaps for vertex in self.vertices if (gaps := _of_steps(health.states.of(vertex), self.at_s))
         }
         returns_s = [
             gap.to_s - duration_s
-            for gaps in places.values()
+            for gaps in replicas.values()
             for gap in gaps
             if gap.from_s < duration_s <= gap.to_s < math.inf
         ]
-        moved = {pod: _first_node(health, line[1]) for pod, line in lines.items() if len(line) > 1}
-        starts_s = returns_s or list(_start_times_s(health, [lines[pod][-1] for pod in moved])) or [0.0]
+        moved = {pod: _first_node(health, chain[1]) for pod, chain in chains.items() if len(chain) > 1}
+        starts_s = returns_s or list(_start_times_s(health, [chains[pod][-1] for pod in moved])) or [0.0]
         shrunk = frozenset(event.related for event in health.timeline.events if event.reason == VOTER_LOST)
-        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=moved, shrunk=shrunk)
+        return Recovery(places=replicas, vertices=vertices, start_s=round(median(starts_s)), moved=moved, shrunk=shrunk)
 
 
 def _without_log(health: Health, before_s: float) -> set[int]:
-    """The pods that have started before then without the log of their voter, and so do not replace it."""
+    """Return the pods that started before *before_s* without their voter's log, and so do not replace that voter."""
     logs = (voter_logs(health.timeline.state, group) for group in health.own.groups.values())
     return {pod for log in logs for pod, lost_s in log.lost_s.items() if lost_s < before_s}
 
 
 def _first_node(health: Health, pod: int) -> int:
+    """Return the first node that *pod* was bound to, or PENDING if it never was."""
     nodes = health.timeline.changes("pod_node").of(pod)[1]
     return int(next((node for node in nodes if node != PENDING), PENDING))
 
 
-def of_one_pod(recovery: Recovery, played: int, pod: int) -> Recovery:
-    """What the failure of the pod *played* did to its own place in *recovery*, for *pod* of the same workload."""
-    places = [Place(played, True), Place(played, False)]
-    gaps = {place._replace(pod=pod): recovery.places[place] for place in places if place in recovery.places}
+def of_one_pod(recovery: Recovery, simulated_pod: int, pod: int) -> Recovery:
+    """Copy the downtime that the failure of *simulated_pod* caused for itself to *pod* of the same workload."""
+    replicas = [Place(simulated_pod, True), Place(simulated_pod, False)]
+    gaps = {replica._replace(pod=pod): recovery.places[replica] for replica in replicas if replica in recovery.places}
     return Recovery(places=gaps, start_s=recovery.start_s, shrunk=recovery.shrunk)
 
 
 def independent_sets(graph: Graph, workloads: Iterable[Vertex]) -> list[list[Vertex]]:
-    """*workloads* in sets that can fail in one run: no start or probe of one waits for another of its set."""
-    sets = list[tuple[list[Vertex], set[Vertex]]]()
+    """Group *workloads* that can fail in one run, because no member's startup or probe waits for another."""
+    groups = list[tuple[list[Vertex], set[Vertex]]]()  # the members, and everything that they wait for
     for workload in workloads:
-        awaited = set(graph.with_dependencies([need.target for need in graph.needs(workload) if need.acts_on_pods]))
-        fitting = (one for one in sets if workload not in one[1] and awaited.isdisjoint(one[0]))
-        if (chosen := next(fitting, None)) is None:
-            sets.append(chosen := ([], set()))
-        chosen[0].append(workload)
-        chosen[1].update(awaited)
-    return [members for members, _ in sets]
+        targets = [dependency.target for dependency in graph.needs(workload) if dependency.acts_on_pods]
+        awaited = set(graph.with_dependencies(targets))
+        for members, awaited_by_members in groups:
+            if workload not in awaited_by_members and awaited.isdisjoint(members):
+                members.append(workload)
+                awaited_by_members.update(awaited)
+                break
+        else:
+            groups.append(([workload], awaited))
+    return [members for members, _ in groups]
 
 
 def _successions(health: Health, pods: Sequence[int]) -> dict[int, list[int]]:
-    """Each of *pods* with those that took its place, one after the other."""
-    state, lines = health.timeline.state, defaultdict[int, list[int]](list)
-    successors, is_over = Successors(state), state.pod_terminating | ~state.pod_active
+    """Map each of *pods* to a list of itself and its successive replacements."""
+    state, chains = health.timeline.state, defaultdict[int, list[int]](list)
+    replacements, is_over = Successors(state), state.pod_terminating | ~state.pod_active
     for first in pods:
         pod = first
         while pod != PENDING:
-            lines[first].append(pod)
+            chains[first].append(pod)
             stops_s = health.own.answering_of([pod])[0]
             lost_s = float(stops_s[-1] if len(stops_s) else state.pod_created_s[pod])
-            pod = successors.take(pod, lost_s) if is_over[pod] else PENDING
-    return lines
+            pod = replacements.take(pod, lost_s) if is_over[pod] else PENDING
+    return chains
 
 
-def _let_stand_in(health: Health, lines: Mapping[int, list[int]], pending: Iterable[int]) -> None:
-    """A pod that was *pending* before takes the place of one of its workload that has no successor on a node."""
+def _let_stand_in(health: Health, chains: Mapping[int, list[int]], pending: Iterable[int]) -> None:
+    """Extend *chains* in place: a formerly *pending* pod that got a node replaces an unreplaced pod of its workload."""
     state, workloads = health.timeline.state, health.own.pod_workloads
-    unplaced = [line for line in lines.values() if len(line) == 1 or state.pod_node[line[-1]] == PENDING]
+    unplaced = [chain for chain in chains.values() if len(chain) == 1 or state.pod_node[chain[-1]] == PENDING]
     for pod in (pod for pod in pending if state.pod_active[pod] and state.pod_node[pod] != PENDING):
-        if line := next((line for line in unplaced if workloads[line[0]] == workloads[pod]), None):
-            unplaced.remove(line)
-            line[1:] = [*line[1:-1], pod]
+        if chain := next((chain for chain in unplaced if workloads[chain[0]] == workloads[pod]), None):
+            unplaced.remove(chain)
+            chain[1:] = [*chain[1:-1], pod]
 
 
-def _of_place(health: Health, place: Place, pods: Sequence[int], *, at_s: float) -> list[Gap]:
-    if place.needs_readiness:
+def _of_place(health: Health, replica: Place, pods: Sequence[int], *, at_s: float) -> list[Gap]:
+    """Return the intervals, relative to *at_s*, during which none of the *pods* of *replica* serves."""
+    if replica.needs_readiness:
         times_s, _, step = health.own.answering_of(pods)
     else:
         serving = [health.timeline.changes("pod_serving").of(pod) for pod in pods]
@@ -170,17 +180,19 @@ def _of_place(health: Health, place: Place, pods: Sequence[int], *, at_s: float)
 
 
 def _of_steps(states: Steps, at_s: float) -> list[Gap]:
+    """Return the intervals, relative to *at_s*, during which a vertex with these *states* is down."""
     return [] if states is WORKING else _gaps(states.times_s - at_s, states.states == FAILS)
 
 
 def _gaps(times_s: NDArray, is_down: NDArray[np.bool_]) -> list[Gap]:
+    """Convert a step function to its nonempty down intervals, rounded to whole seconds and clipped at zero."""
     after_s = np.append(np.round(times_s).clip(min=0), np.inf).tolist()
     gaps = (Gap(after_s[first], after_s[past]) for first, past in zip(*runs(is_down), strict=True))
     return [gap for gap in gaps if gap.from_s < gap.to_s]
 
 
 def _start_times_s(health: Health, pods: Sequence[int]) -> Iterator[float]:
-    """How long each of *pods* that came to answer took to, once it had a node."""
+    """Yield the time from binding to serving for each of *pods* that began to serve."""
     for pod in pods:
         bound_s, answers_s = health.timeline.changes("pod_node").of(pod)[0], health.own.answering_of([pod])[0]
         if len(answers_s):

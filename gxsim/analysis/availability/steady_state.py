@@ -1,4 +1,4 @@
-"""The cluster once what is under way at its start has ended: starts, rollouts, scaling and moves from lost nodes."""
+"""Find the steady state of a cluster, after pod starts, rollouts, scaling and evictions have finished."""
 
 import math
 from typing import NamedTuple
@@ -17,10 +17,11 @@ MARGIN_S = 60.0  # between the last change of the baseline and a failure
 
 
 class Rest(NamedTuple):
-    """Every failure is played from *start*, and begins *at_s* later, when the cluster is as in *then*.
+    """The steady state in which failures begin.
 
-    Runs are equal until their first fault, so that the rows of *then* are those of each. *changed* are the workloads
-    that were not at rest.
+    Every run begins at *start*. Its failure comes *at_s* later, when the cluster is as in *settled*. Runs are identical
+    until their first fault, so the rows of *settled* are valid in all of them. *changed* names the workloads that had
+    to settle.
     """
 
     start: Start
@@ -30,19 +31,22 @@ class Rest(NamedTuple):
 
 
 def at_rest(start: Start) -> Rest:
-    """The cluster after the last change of a replica that comes by itself, as far as the timers of *start* reach."""
+    """Simulate *start* without faults until its replicas stop changing, at most until all its timers have fired."""
     sweep = FailureSweep(start, horizon_s=Timers(start).settled_s)
     changes_s = _last_changes_s(start, sweep.baseline)
     if not changes_s:
         return Rest(start, start)
     at_s = math.ceil(max(changes_s.values())) + MARGIN_S
-    at_s += -(round(start.case.began_unix_s) + at_s) % 60  # so that ``lose --at`` can name it
-    then = Start(start.case, start.seed, state=sweep.run((), at_s).timeline.state)
-    return Rest(start, then, at_s, tuple(sorted(changes_s)))
+    at_s += -(round(start.case.began_unix_s) + at_s) % 60  # a whole minute, so that ``lose --at`` can name it
+    settled = Start(start.case, start.seed, state=sweep.run((), at_s).timeline.state)
+    return Rest(start, settled, at_s, tuple(sorted(changes_s)))
 
 
 def _last_changes_s(start: Start, health: Health) -> dict[str, float]:
-    """By lasting workload, when the last of its pods went for good, or came to answer; crash loops never end."""
+    """Return, by long-running workload, the last time that one of its pods stopped or began to serve.
+
+    Crash-looping pods never settle, so they are ignored.
+    """
     first, last, changes_s = start.state, health.timeline.state, dict[str, float]()
     before, after = (state.pod_active & state.pod_ready & state.pod_serving for state in (first, last))
     changed = np.pad(before, (0, len(after) - len(before))) != after

@@ -1,4 +1,4 @@
-"""What has an availability, and what of that makes the product."""
+"""Select the subjects that get an availability, and those among them that count toward overall availability."""
 
 from collections.abc import Collection
 from functools import cached_property
@@ -18,24 +18,30 @@ SUBJECT_KINDS = {PATH: "path", ENTRY: "entry", SERVICE: "Service", GROUP: "conse
 
 
 class Subject(NamedTuple):
-    """What has an availability: its *kind* is ``PRODUCT`` or one of ``SUBJECT_KINDS``, its *name* ``shop/cart``."""
+    """Something that has an availability.
+
+    *kind* is ``PRODUCT`` or a value of ``SUBJECT_KINDS``; *name* is like ``shop/cart``.
+    """
 
     kind: str
     name: str
 
     @property
     def key(self) -> str:
-        """Its name in a System: ``Service shop/cart``, ``product``."""
+        """The subject's name in the fault tree, such as ``Service shop/cart`` or ``product``."""
         return PRODUCT if self.kind == PRODUCT else f"{self.kind} {self.name}"
 
 
 class Subjects:
-    """``all`` of a cluster, those that are ``asked`` for by *scope*, and the members of the ``product``.
+    """The subjects of a cluster. Raises ScenarioError if nothing in *scope* could go down.
 
-    These are the request paths that users take, or without any the Services outside kube-system; with the entries
-    of users, and the ingress controllers and authenticating Services of the ``routes`` that lead there. ``served``
-    are the members without these. ``not_in_product`` has the keys of the members that are *left out*.
-    Raises ScenarioError where nothing could be down.
+    Attributes:
+        all: Every subject, by vertex.
+        reported: The subjects in *scope*, and the members of the product.
+        product: The request paths that users take or, if there are none, the Services outside kube-system. It also
+            has the users' entry points, and the ingress controllers and authentication Services of the ``routes``.
+        served: The members of the product without entry points, ingress controllers and authentication Services.
+        not_in_product: The keys of the members that *excluded* removed.
     """
 
     def __init__(self, points: SinglePoints, ways: WaysIn, scope: Scope, *, left_out: Collection[str] = ()):
@@ -47,63 +53,89 @@ class Subjects:
             for vertex in sorted(points.graph.of_kind(vertex_kind))
             if self._has_availability(vertex)
         }
-        own = [vertex for vertex in self.all if vertex.kind != ENTRY and scope.has(vertex.key, vertex.kind)]
-        if not own:
+        in_scope = [vertex for vertex in self.all if vertex.kind != ENTRY and scope.has(vertex.key, vertex.kind)]
+        if not in_scope:
             where = scope.namespace or "the input"
             raise ScenarioError("", f"{where} has no Services with pods, request paths or consensus groups")
-        paths = {vertex for vertex in own if vertex.kind == PATH and vertex.name in self._taken}
-        served = paths or {one for one in own if one.kind == SERVICE and one.namespace != "kube-system"} or {*own}
+        paths = {vertex for vertex in in_scope if vertex.kind == PATH and vertex.name in self._taken}
+        served = (
+            paths
+            or {vertex for vertex in in_scope if vertex.kind == SERVICE and vertex.namespace != "kube-system"}
+            or {*in_scope}
+        )
         self._firsts = {Vertex(PATH, "", path.name): path.steps[0] for path in points.model.paths}
-        firsts = {self._firsts[path] for path in paths}
-        inner = {key for key, service in entries.services.items() if key in firsts and service.type not in EXPOSED}
-        self.routes = [one for one in entries.routed() if one.service in inner or service_vertex(one.service) in served]
-        on_the_way = {service_vertex(route.proxy) for route in self.routes if route.proxy}
-        on_the_way.update(filter(None, map(entries.authenticating, self.routes)))
-        self.served, whole = served - on_the_way or served, {*served, *points.graph.of_kind(ENTRY), *on_the_way}
-        out = {vertex for vertex, one in self.all.items() if vertex in whole and one.key in left_out}
-        kept, asked = whole if self.served <= out else whole - out, whole.union(own)
-        self.asked = {vertex: one for vertex, one in self.all.items() if vertex in asked}
+        first_steps = {self._firsts[path] for path in paths}
+        internal_first_steps = {
+            key for key, service in entries.services.items() if key in first_steps and service.type not in EXPOSED
+        }
+        self.routes = [
+            route
+            for route in entries.routed()
+            if route.service in internal_first_steps or service_vertex(route.service) in served
+        ]
+        ingress_services = {service_vertex(route.proxy) for route in self.routes if route.proxy}
+        ingress_services.update(filter(None, map(entries.authenticating, self.routes)))
+        self.served = served - ingress_services or served
+        whole = {*served, *points.graph.of_kind(ENTRY), *ingress_services}
+        removed = {vertex for vertex, subject in self.all.items() if vertex in whole and subject.key in left_out}
+        kept = whole if self.served <= removed else whole - removed
+        reported = whole.union(in_scope)
+        self.asked = {vertex: subject for vertex, subject in self.all.items() if vertex in reported}
         self.product = [vertex for vertex in self.all if vertex in kept]
         self.not_in_product = tuple(self.all[vertex].key for vertex in sorted(whole - kept))
 
     @cached_property
     def below_product(self) -> Collection[Vertex]:
-        """The members of the product, and all that they need in any way."""
+        """The members of the product and all their direct and indirect dependencies."""
         return dict.fromkeys(self._points.graph.with_dependencies(self.product))
 
     @cached_property
     def closed(self) -> list[Closed]:
-        """The closed ways to the members of the product, and to Services of the scope that the input lacks."""
+        """The blocked entry points of the product's members, and of Services in scope that the input lacks."""
         called, present = set(map(self._called, self.product)), self.ways.entries.services
         closed = self.ways.closed.items()
-        return [one for key, one in closed if key in called or (key not in present and self._scope.has(key, SERVICE))]
+        return [
+            blocked
+            for key, blocked in closed
+            if key in called or (key not in present and self._scope.has(key, SERVICE))
+        ]
 
     @cached_property
     def shut_out(self) -> dict[Vertex, Closed]:
-        """The members that no user reaches; not Services that have callers in the cluster."""
-        certain = {one.service: one for one in self.closed if one.is_certain}
-        for_users = (one for one in self.product if one.kind == PATH or not self._points.graph.needed_by(one))
-        return {one: certain[key] for one in for_users if (key := self._called(one)) in certain}
+        """The members of the product that no user can reach. Services with callers inside the cluster do not count."""
+        certain = {blocked.service: blocked for blocked in self.closed if blocked.is_certain}
+        for_users = (
+            member for member in self.product if member.kind == PATH or not self._points.graph.needed_by(member)
+        )
+        return {member: certain[key] for member in for_users if (key := self._called(member)) in certain}
 
     def unneeded(self) -> list[str]:
-        """The lasting workloads outside kube-system that the product is not known to need, those of the scope first."""
+        """List the long-running workloads outside kube-system that the product has no known dependency on.
+
+        Those in scope come first.
+        """
         running = {self._points.workloads[pod] for pod in self.ways.state.pod_active.nonzero()[0]}
-        own = (one for one in running if one.kind not in TO_AN_END and one.namespace != "kube-system")
-        names = {one.key for one in own if one not in self.below_product}
+        long_running = (
+            workload for workload in running if workload.kind not in TO_AN_END and workload.namespace != "kube-system"
+        )
+        names = {workload.key for workload in long_running if workload not in self.below_product}
         return sorted(names, key=lambda name: (not self._scope.has(name, SERVICE), name))
 
     def _called(self, member: Vertex) -> str:
-        """The Service that users call for *member*; empty for one that is no path or Service."""
+        """Return the Service that users call for *member*, or an empty string if it is neither a path nor a Service."""
         return member.key if member.kind == SERVICE else self._firsts.get(member, "")
 
     def _has_availability(self, vertex: Vertex) -> bool:
-        """Not a Service that is only a name for something outside, or whose pods run to an end.
+        """Return True if *vertex* gets an availability of its own.
 
-        Nor the entry of all users, where the paths fail with it.
+        A Service does not if it only names something external, or if its pods run to completion. The only entry point
+        of all users does not if the request paths already fail with it.
         """
         members, graph = self._points.members, self._points.graph
         if vertex.kind == ENTRY:
             return len(senders(self._points.model)) > 1 or not self._taken
         if vertex.kind != SERVICE or vertex in members:
             return True
-        return any(need.target.kind == SERVICE and need.target in members for need in graph.needs(vertex))
+        return any(
+            dependency.target.kind == SERVICE and dependency.target in members for dependency in graph.needs(vertex)
+        )

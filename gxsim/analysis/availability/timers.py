@@ -1,4 +1,4 @@
-"""How late the timers of an input can act, and so for how long a failure has to be played."""
+"""Work out how late the timers of an input can fire, and therefore how long a failure must be simulated."""
 
 import math
 from collections import defaultdict
@@ -18,15 +18,18 @@ from gxsim.simulation.dependencies.graph import Dependency, Vertex
 from gxsim.simulation.dependencies.workloads import workloads_of_pods
 from gxsim.simulation.storage.recovery import played_recoveries_s
 
-MOVES_WITHIN_S = 1800.0  # beyond all timers; chosen
+MOVES_WITHIN_S = 1800.0  # margin beyond all timers; chosen
 
 
 class Timers:
-    """Those of the cluster at *start*, beyond the defaults of kubelets and control plane.
+    """The delays in the cluster at *start*, beyond the defaults of the kubelet and the control plane.
 
-    After ``toleration_s`` every pod that is ever evicted from a lost node has been. ``probes_s`` is the longest chain
-    of probes that fail one after the other, ``starts_s`` that of pods that start so. No pod starts in less than its
-    ``least_start_s``. After ``settled_s`` all that follows from one cause has happened.
+    Attributes:
+        toleration_s: The time after which every evictable pod has been evicted from a failed node.
+        probes_s: The longest chain of probes that fail one after another.
+        starts_s: The longest chain of pods that start one after another.
+        min_start_s: The shortest possible startup time of each pod.
+        settled_s: The time after which all consequences of one failure have happened.
     """
 
     def __init__(self, start: Start):
@@ -43,45 +46,78 @@ class Timers:
         }
         tolerations = (toleration for template in state.templates for toleration in template.tolerations)
         self.toleration_s = max((float(toleration.toleration_s or 0) for toleration in tolerations), default=0.0)
-        self.probes_s = self._longest_chain_s(lambda one: max(map(self.delay_s, self._graph.needs(one)), default=0.0))
+        self.probes_s = self._longest_chain_s(
+            lambda vertex: max(map(self.delay_s, self._graph.needs(vertex)), default=0.0)
+        )
         self.starts_s = self._longest_chain_s(self._start_s) + _raised_s(model.kubelet) + _raised_s(model.control_plane)
         self.settled_s = MOVES_WITHIN_S + self.toleration_s + self.probes_s + self.starts_s
 
-    def delay_s(self, need: Dependency) -> float:
-        """For how long the target of *need* is down until a probe of its source has failed often enough, on average."""
-        if need.kind not in (READY, ALIVE):
+    def delay_s(self, dependency: Dependency) -> float:
+        """Return the mean time that the target of *dependency* must be down before its source's probe fails.
+
+        Return 0 if no probe checks the dependency.
+        """
+        if dependency.kind not in (READY, ALIVE):
             return 0.0
-        timings = (self._timings[pod] for pod in self._pods[need.source])
-        probes = [probe for one in timings for probe in (one.readiness if need.kind == READY else one.liveness)]
+        timings = (self._timings[pod] for pod in self._pods[dependency.source])
+        probes = [
+            probe for timing in timings for probe in (timing.readiness if dependency.kind == READY else timing.liveness)
+        ]
         probe_s = min(probe.period_s * (probe.failure_threshold - 0.5) for probe in probes or [Probe()])
-        return float(round((need.older_than_s or 0.0) + probe_s))
+        return float(round((dependency.older_than_s or 0.0) + probe_s))
 
     def _start_s(self, workload: Vertex) -> float:
-        """Until its pods have ended and answer again, at most; those of a StatefulSet may go one by one."""
+        """Return the longest time for the pods of *workload* to stop and serve again.
+
+        StatefulSet pods may go one by one.
+        """
         recovery_s, times_s = self._recoveries_s.get((workload.namespace, workload.name), 0.0), [0.0]
-        for one in (self._timings[pod] for pod in self._pods[workload]):
-            steps_s = [one.pre_stop_s, one.stop_s, one.pull_s, one.start_s, one.ready_s, one.least_ready_s, recovery_s]
-            steps_s += ((most_s - least_s) / 2 for least_s, most_s in one.ranges_s.values())
-            steps_s += (p.initial_delay_s + p.period_s * p.success_threshold for p in (*one.startup, *one.readiness))
+        for timing in (self._timings[pod] for pod in self._pods[workload]):
+            steps_s = [
+                timing.pre_stop_s,
+                timing.stop_s,
+                timing.pull_s,
+                timing.start_s,
+                timing.ready_s,
+                timing.least_ready_s,
+                recovery_s,
+            ]
+            steps_s += ((max_s - min_s) / 2 for min_s, max_s in timing.ranges_s.values())
+            steps_s += (
+                probe.initial_delay_s + probe.period_s * probe.success_threshold
+                for probe in (*timing.startup, *timing.readiness)
+            )
             times_s.append(_finite_sum(steps_s))
         return sum(times_s) if workload.kind == "StatefulSet" else max(times_s)
 
-    def _longest_chain_s(self, own_s: Callable[[Vertex], float]) -> float:
-        """The largest sum of *own_s* along needs; only one that acts on pods puts one time after the other."""
+    def _longest_chain_s(self, vertex_time_s: Callable[[Vertex], float]) -> float:
+        """Return the largest sum of *vertex_time_s* along a dependency chain.
+
+        Times add up only across dependencies that affect pod startup or probes.
+        """
         graph, ends_s = self._graph, defaultdict[Vertex, float](float)
-        for cycle in strong_components(graph.vertices, lambda one: (need.target for need in graph.needs(one))):
-            waiting = {one: any(need.acts_on_pods for need in graph.needs(one)) for one in cycle}
-            before_s = [ends_s[need.target] for one in cycle for need in graph.needs(one)]
-            first_s = max([0.0, *before_s, *(own_s(one) for one in cycle if not waiting[one])])
-            ends_s.update(dict.fromkeys(cycle, first_s + sum(own_s(one) for one in cycle if waiting[one])))
+        for cycle in strong_components(
+            graph.vertices, lambda vertex: (dependency.target for dependency in graph.needs(vertex))
+        ):
+            waiting = {vertex: any(dependency.acts_on_pods for dependency in graph.needs(vertex)) for vertex in cycle}
+            before_s = [ends_s[dependency.target] for vertex in cycle for dependency in graph.needs(vertex)]
+            first_s = max([0.0, *before_s, *(vertex_time_s(vertex) for vertex in cycle if not waiting[vertex])])
+            ends_s.update(
+                dict.fromkeys(cycle, first_s + sum(vertex_time_s(vertex) for vertex in cycle if waiting[vertex]))
+            )
         return max(ends_s.values(), default=0.0)
 
 
 def _raised_s(parameters: Kubelet | ControlPlane) -> float:
-    """By how much its durations are longer than their defaults, in sum; the run of a Job holds nothing up."""
+    """Return the total by which the durations in *parameters* exceed their defaults.
+
+    A Job's run time does not count.
+    """
     durations = (field for field in fields(parameters) if field.name.endswith("_s") and field.name != "run_s")
     return _finite_sum(
-        max(getattr(parameters, one.name) - one.default, 0.0) for one in durations if isinstance(one.default, float)
+        max(getattr(parameters, field.name) - field.default, 0.0)
+        for field in durations
+        if isinstance(field.default, float)
     )
 
 

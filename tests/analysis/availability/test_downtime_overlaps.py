@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.availability import capacity_conflicts as crowding
-from gxsim.analysis.availability.doubts import DoubtCode
+from gxsim.analysis.availability.caveats import DoubtCode
 from gxsim.analysis.availability.fault_tree.exact import solve
 from gxsim.analysis.availability.structure import Structure
 from tests.support.cases.downtime import HOST, LOCAL, built, cost_of_overlap, need, parts_of, stateful

@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from gxsim.analysis.availability import structure as module
-from gxsim.analysis.availability.doubts import DoubtCode
+from gxsim.analysis.availability.caveats import DoubtCode
 from gxsim.analysis.availability.fault_tree.system import Effect
 from gxsim.analysis.availability.gates import strong_components
 from gxsim.analysis.availability.replay import named_scenario

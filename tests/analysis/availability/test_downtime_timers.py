@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.availability.doubts import DoubtCode
+from gxsim.analysis.availability.caveats import DoubtCode
 from tests.support.cases.downtime import (
     HOST,
     INGRESS,

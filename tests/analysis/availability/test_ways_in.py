@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.availability.doubts import DoubtCode
+from gxsim.analysis.availability.caveats import DoubtCode
 from gxsim.analysis.core.runner import Start
 from gxsim.analysis.outage.ingress_paths import WaysIn
 from tests.support.cases.downtime import INGRESS, NODES, THREE_WEBS, TRAEFIK, annotated, built, entering, need, web_with

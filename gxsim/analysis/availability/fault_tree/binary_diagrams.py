@@ -1,4 +1,4 @@
-"""The gates of a formula as binary decision diagrams, made by the library dd and handed over as arrays."""
+"""Compile formula gates to binary decision diagrams (BDDs) with the ``dd`` library, and export them as arrays."""
 
 import sys
 from collections.abc import Iterator, Mapping
@@ -11,17 +11,17 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, Formula
 
-Function = Any  # of dd.cudd or of dd.autoref
+Function = Any  # a BDD of dd.cudd or dd.autoref
 Manager = Any
-_PAIRS_PER_NODE = 5_000  # a step may cost the product of two sizes, and cannot be stopped once it has begun
+_PAIRS_PER_NODE = 5_000  # a BDD operation can cost the product of two sizes and cannot be interrupted
 
 
 @dataclass(frozen=True)
 class BinaryDiagram:
-    """Nodes that ask for the bit *level* and lead to *low* or *high*; the first two are FALSE and TRUE.
+    """A BDD as arrays. Each node tests the bit *level* and leads to *low* or *high*. Nodes 0 and 1 are FALSE and TRUE.
 
-    No edge is complemented, so a small probability is never computed as one minus a large one. The numbers of the
-    nodes follow from the function alone.
+    No edge is complemented, so a small probability is never computed as one minus a large one. The node numbering
+    depends only on the Boolean function.
     """
 
     level: NDArray[np.int64]
@@ -32,7 +32,7 @@ class BinaryDiagram:
 
 @dataclass(frozen=True)
 class Coded:
-    """An event that holds where the bits *levels*, the highest first, spell one of *codes*."""
+    """An event that holds when the bits *levels*, most significant first, encode one of *codes*."""
 
     levels: range
     codes: frozenset[int]
@@ -41,7 +41,7 @@ class Coded:
 def binary_diagram(
     manager: Manager, formula: Formula, root: int, *, events: Mapping[int, Coded], most_nodes: int
 ) -> BinaryDiagram | None:
-    """The diagram of the gate *root*; None if one on the way to it has more than *most_nodes* nodes."""
+    """Compile the gate *root* to a BDD. Return None if an intermediate diagram exceeds the node limit."""
     bits = max((event.levels.stop for event in events.values()), default=0)
     manager.configure(reordering=False)
     manager.declare(*(f"x{level}" for level in range(len(manager.vars), bits)))
@@ -58,7 +58,7 @@ class _TooManyNodes(Exception):
 
 @dataclass
 class _Functions:
-    """The gates of *formula* in *manager*. Raises _TooManyNodes."""
+    """Builds the BDDs of the gates of *formula* in *manager*. Raises _TooManyNodes beyond the node limit."""
 
     manager: Manager
     formula: Formula
@@ -68,7 +68,7 @@ class _Functions:
     _first_bits: dict[int, int] = field(default_factory=dict)
 
     def of_root(self, root: int) -> Function:
-        """An input of *root* is made only when its turn comes, so that a root that is too large shows it early."""
+        """Build the BDD of the gate *root*. Inputs are built on demand, so that an oversized root fails early."""
         self._made = {FALSE: self.manager.false, TRUE: self.manager.true}
         if root <= TRUE:
             return self._made[root]
@@ -79,9 +79,11 @@ class _Functions:
         return self._make(root)
 
     def _of(self, gate: int) -> Function:
-        for index in () if gate in self._made else self.formula.below([gate]):
-            if index not in self._made:
-                self._made[index] = self._make(index)
+        """Return the BDD of *gate*, building it and its inputs if necessary."""
+        if gate not in self._made:
+            for index in self.formula.below([gate]):
+                if index not in self._made:
+                    self._made[index] = self._make(index)
         return self._made[gate]
 
     def _make(self, gate: int) -> Function:
@@ -93,29 +95,35 @@ class _Functions:
         if kind == "xor":
             self._size(function := self.manager.apply("xor", *map(self._of, inputs)))
             return function
-        # From the last bit upwards, so that each step adds to the top of what is there.
+        # Go from the last bit upward, so that each step adds nodes on top of the existing diagram.
         return self._at_least(number, sorted(inputs, key=self._first_bits.__getitem__, reverse=True))
 
-    def _at_least(self, least: int, inputs: list[int]) -> Function:
-        reached = [self.manager.true] + [self.manager.false] * least  # at least so many of the inputs so far
+    def _at_least(self, threshold: int, inputs: list[int]) -> Function:
+        # reached[k]: at least k of the inputs so far are true
+        """Build the BDD that is true while at least *threshold* of the gates *inputs* are true."""
+        reached = [self.manager.true] + [self.manager.false] * threshold
         size = 1
         for done, function in enumerate(map(self._of, inputs), 1):
             if size > _PAIRS_PER_NODE and size * function.dag_size > self.most_nodes * _PAIRS_PER_NODE:
                 raise _TooManyNodes
-            needed = range(max(1, least - len(inputs) + done), min(done, least) + 1)
+            needed = range(max(1, threshold - len(inputs) + done), min(done, threshold) + 1)
             for count in reversed(needed):
                 reached[count] = self.manager.ite(function, reached[count - 1], reached[count])
             size = self._size(reached[needed[len(needed) // 2]])
-        return reached[least]
+        return reached[threshold]
 
     def _size(self, function: Function) -> int:
+        """Return the node count of *function*, or raise _TooManyNodes if it exceeds the limit."""
         if (size := int(function.dag_size)) > self.most_nodes:
             raise _TooManyNodes
         return size
 
 
 def new_manager() -> Any:
-    """A manager of CUDD where dd comes with it, else dd's own in Python. Imported here for the start-up time."""
+    """Create a BDD manager: CUDD if ``dd`` was built with it, otherwise its slower pure-Python implementation.
+
+    Both give the same results. ``dd`` is imported here to keep startup fast.
+    """
     try:
         from dd import cudd
     except ImportError:
@@ -127,7 +135,7 @@ def new_manager() -> Any:
 
 @contextmanager
 def _deeper_recursion(bits: int) -> Iterator[None]:
-    """dd.autoref calls itself once for each bit."""
+    """Raise the recursion limit temporarily, because ``dd.autoref`` recurses once per bit."""
     before = sys.getrecursionlimit()
     sys.setrecursionlimit(before + 2 * bits)
     try:
@@ -137,6 +145,7 @@ def _deeper_recursion(bits: int) -> Iterator[None]:
 
 
 def _event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
+    """Build the BDD that is true when the bits *levels* encode one of *codes*."""
     functions = [manager.true if code in codes else manager.false for code in range(1 << len(levels))]
     for level in reversed(levels):
         bit = manager.var(f"x{level}")
@@ -145,20 +154,21 @@ def _event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
 
 
 def _as_arrays(manager: Manager, root: Function, bits: int) -> BinaryDiagram:
+    """Export the BDD *root* as arrays, numbering nodes breadth first and resolving complemented edges."""
     functions = [manager.false, manager.true]
     numbers = {int(function): number for number, function in enumerate(functions)}
 
-    def number_of(function: Function) -> int:
+    def node_number(function: Function) -> int:
         number = numbers.setdefault(int(function), len(functions))
         if number == len(functions):
             functions.append(function)
         return number
 
-    first = number_of(root)
+    first = node_number(root)
     rows = [(bits, FALSE, FALSE), (bits, TRUE, TRUE)]
     while len(rows) < len(functions):
         function = functions[len(rows)]
         low, high = (~function.low, ~function.high) if function.negated else (function.low, function.high)
-        rows.append((function.level, number_of(low), number_of(high)))
+        rows.append((function.level, node_number(low), node_number(high)))
     level, low, high = np.array(rows, dtype=np.int64).T.copy()
     return BinaryDiagram(level, low, high, first)

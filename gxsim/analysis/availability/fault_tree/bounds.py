@@ -1,8 +1,9 @@
-"""The unavailability of a subject that is down when any of some solved gates is: certain bounds, and where between.
+"""Bound and estimate the unavailability of a subject that is down when any of several solved gates is true.
 
-The states in which one part alone takes it down are counted exactly. While no part is in such a state the parts are
-still independent, and the subject is down at least as much as its worst gate, and at most as all of them in sum.
-The sum counts a moment once for each gate that is down in it; only that number is sampled (Karp and Luby's estimator).
+States in which one part alone takes the subject down are counted exactly. Outside those states the parts are still
+independent, and the subject is down at least as much as its worst gate and at most as much as all gates in sum. The
+sum counts a moment once for each gate that is true in it. Only that multiplicity is sampled (the Karp-Luby
+estimator), so the precision does not depend on how rare outages are.
 """
 
 import math
@@ -18,13 +19,13 @@ from gxsim.analysis.availability.fault_tree.histories import Floats
 from gxsim.analysis.availability.fault_tree.renewal import UNSEEN
 from gxsim.analysis.availability.fault_tree.system import TRUE
 
-DRAWS = 10_000  # give ± 1 % of the sum at worst
+DRAWS = 10_000  # at worst ±1% of the sum
 Z_975 = 1.96
-States = dict[int, NDArray[np.int16]]  # of each part, the place of its state among its shares at each moment
+States = dict[int, NDArray[np.int16]]  # for each part, its state at each moment, as a position in its shares
 
 
 class Sample(NamedTuple):
-    """A sampled share of the time, and its 95 % interval."""
+    """A sampled unavailability with its 95% confidence interval."""
 
     unavailability: float
     low: float
@@ -32,10 +33,13 @@ class Sample(NamedTuple):
 
 
 class AnyOf:
-    """The share of the time in which any of *diagrams*, all of one system, is true; it lies within ``bounds``."""
+    """The fraction of time during which any of *diagrams* is true. It is guaranteed to lie within ``bounds``.
+
+    All diagrams must belong to one fault tree.
+    """
 
     def __init__(self, diagrams: Sequence[Diagram]):
-        fatal = defaultdict[int, dict[int, float]](dict)  # by part and state, the share of the time
+        fatal = defaultdict[int, dict[int, float]](dict)  # fraction of time, by part and state
         for diagram in (diagram for diagram in diagrams if diagram.is_monotone):
             for layer, state in _fatal_states(diagram):
                 fatal[layer.part][state] = layer.states.shares.of_state[state]
@@ -47,7 +51,10 @@ class AnyOf:
         self.bounds = self._whole(0.0), self._whole(1.0)
 
     def sample(self, generator: np.random.Generator, draws: int = DRAWS) -> Sample:
-        """The estimate from *draws* moments, in each of which a diagram is true that is chosen by its share."""
+        """Estimate the unavailability from *draws* moments.
+
+        Each moment is conditioned on one diagram being true, which is picked in proportion to its probability.
+        """
         if self.bounds[0] == self.bounds[1]:
             return Sample(self.bounds[0], *self.bounds)
         states = {
@@ -61,46 +68,51 @@ class AnyOf:
         mean, half = float(weights.mean()), Z_975 * float(weights.std()) / math.sqrt(draws) + UNSEEN / draws
         return Sample(*map(self._whole, (mean, mean - half, min(mean + half, 1.0))))
 
-    def _whole(self, of_sum: float) -> float:
-        """The unavailability if that share of the sum is left once no moment counts twice."""
-        others = min(max(of_sum * math.fsum(self._others), float(self._others.max())), 1.0)
-        return self._alone + (1 - self._alone) * others
+    def _whole(self, distinct_fraction: float) -> float:
+        """Return the unavailability if *distinct_fraction* of the sum over gates remains without overlaps."""
+        multi_part_share = min(max(distinct_fraction * math.fsum(self._others), float(self._others.max())), 1.0)
+        return self._alone + (1 - self._alone) * multi_part_share
 
     def _chances(self, diagram: Diagram) -> Floats:
-        shares = (np.bincount(_columns(one), self._shares[one.part], len(one.columns)) for one in diagram.layers)
-        return diagram.chances([one.astype(np.float64) for one in shares])
+        """Return the probability of TRUE below each node of *diagram*, given that no part is in a fatal state."""
+        shares = (
+            np.bincount(_columns(layer), self._shares[layer.part], len(layer.columns)) for layer in diagram.layers
+        )
+        return diagram.chances([column_shares.astype(np.float64) for column_shares in shares])
 
     def _make_true(
         self, diagram: Diagram, states: States, *, moments: NDArray[np.int64], generator: np.random.Generator
     ) -> None:
-        """Draw the *states* at *moments* anew, given that *diagram* is true."""
-        chances, nodes = self._chances(diagram), np.full(len(moments), diagram.root)
+        """Redraw the part *states* at *moments* in place, conditioned on *diagram* being true."""
+        probabilities, nodes = self._chances(diagram), np.full(len(moments), diagram.root)
         for layer in diagram.layers:
             here = np.flatnonzero((nodes >= layer.nodes.start) & (nodes < layer.nodes.stop))
             children = layer.children[nodes[here] - layer.nodes.start][:, _columns(layer)]
-            sums = np.cumsum(chances[children] * self._shares[layer.part], axis=1)
+            sums = np.cumsum(probabilities[children] * self._shares[layer.part], axis=1)
             drawn = (sums > generator.random((len(here), 1)) * sums[:, -1:]).argmax(axis=1)
             states[layer.part][moments[here]], nodes[here] = drawn, children[np.arange(len(here)), drawn]
 
 
-def _is_true(diagram: Diagram, states: States, moments: int) -> NDArray[np.bool_]:
-    nodes, following = np.full(moments, diagram.root), np.arange(diagram.size)
-    for layer in diagram.layers:  # at nearly every moment its part is in one and the same state
-        columns, of_part = _columns(layer), states[layer.part]
-        others = np.flatnonzero(of_part != of_part[0])
+def _is_true(diagram: Diagram, states: States, moment_count: int) -> NDArray[np.bool_]:
+    """Evaluate *diagram* at each of the sampled moments."""
+    nodes, following = np.full(moment_count, diagram.root), np.arange(diagram.size)
+    for layer in diagram.layers:  # a part is in the same state at nearly every moment
+        columns, part_states = _columns(layer), states[layer.part]
+        others = np.flatnonzero(part_states != part_states[0])
         others = others[(nodes[others] >= layer.nodes.start) & (nodes[others] < layer.nodes.stop)]
-        nodes[others] = layer.children[nodes[others] - layer.nodes.start, columns[of_part[others]]]
-        following[layer.nodes] = layer.children[:, columns[of_part[0]]]
+        nodes[others] = layer.children[nodes[others] - layer.nodes.start, columns[part_states[others]]]
+        following[layer.nodes] = layer.children[:, columns[part_states[0]]]
         nodes = following[nodes]
     return nodes == TRUE
 
 
 def _columns(layer: Layer) -> NDArray[np.int64]:
+    """Return the column of *layer* for each state of its part, in the order of the part's shares."""
     return np.array([layer.column_of(state) for state in layer.states.shares.of_state])
 
 
 def _fatal_states(diagram: Diagram) -> Iterator[tuple[Layer, int]]:
-    """The states that make *diagram* true while all other parts are up."""
+    """Yield each (layer, state) that makes *diagram* true while all other parts are up."""
     is_down = diagram.chances([np.eye(len(layer.columns))[0] for layer in diagram.layers]) > 0
     node = diagram.root
     for layer in diagram.layers:
@@ -111,9 +123,8 @@ def _fatal_states(diagram: Diagram) -> Iterator[tuple[Layer, int]]:
             node = children[0]
 
 
-def _without(layer: Layer, states: Collection[int]) -> Floats:
-    """The probability of each state of the part, given that it is in none of *states*."""
-    shares = np.array(
-        [max(share, 0.0) * (state not in states) for state, share in layer.states.shares.of_state.items()]
-    )
+def _without(layer: Layer, excluded: Collection[int]) -> Floats:
+    """Return the probability of each state of the layer's part, given that it is in none of the *excluded* states."""
+    share_by_state = layer.states.shares.of_state
+    shares = np.array([0.0 if state in excluded else max(share, 0.0) for state, share in share_by_state.items()])
     return shares / shares.sum()

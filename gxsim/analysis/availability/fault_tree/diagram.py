@@ -1,4 +1,4 @@
-"""The decision diagram of one gate, whose nodes each ask for the state of one part."""
+"""Build the multi-valued decision diagram of a gate, in which each node tests the state of one part."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -19,16 +19,16 @@ from gxsim.analysis.availability.fault_tree.part_order import as_given, depth_fi
 from gxsim.analysis.availability.fault_tree.part_states import PartStates, Shares, states_of
 from gxsim.analysis.availability.fault_tree.system import TRUE, Effect, System
 
-# Each order of the parts with its share of the limit. The first is low, because a bad order is dear.
+# Part orders to try, each with its share of the node limit. The first share is low, because a bad order is expensive.
 _TRIES = ((as_given, 0.1), (depth_first, 0.5), (as_given, 1.0))
 
 
 @dataclass(frozen=True)
 class Layer:
-    """The *nodes* that ask about one part, and their *children* as (nodes, states).
+    """The diagram *nodes* that test one part, and their *children* with the shape (nodes, columns).
 
-    States that differ only in effects outside of *mask*, on which the gate does not depend, are one. *columns* has
-    the column of each; UP has the first.
+    *mask* has the bits of the effects that the gate depends on. States that differ only in other bits share a column.
+    *columns* maps each masked state to its column; UP has the first.
     """
 
     part: int
@@ -42,7 +42,7 @@ class Layer:
         return self.columns[state & self.mask]
 
     def by_column(self, shares: Shares) -> NDArray[np.float64]:
-        """The share of the time of each column."""
+        """Sum the per-state *shares* of time into one value per column."""
         columns = [self.column_of(state) for state in shares.of_state]
         return np.bincount(columns, list(shares.of_state.values()), len(self.columns)).astype(np.float64)
 
@@ -53,9 +53,9 @@ class Layer:
 
 @dataclass(frozen=True)
 class Diagram:
-    """*size* nodes: FALSE, TRUE, and those of the *layers* from the *root* downwards.
+    """A decision diagram of *size* nodes: FALSE, TRUE, then the nodes of the *layers* from the *root* down.
 
-    *is_monotone* says that no further effect can make the gate false.
+    *is_monotone* is True if no additional effect can turn the gate false.
     """
 
     root: int
@@ -65,43 +65,49 @@ class Diagram:
 
     @cached_property
     def depth(self) -> NDArray[np.int64]:
-        """The index of each node's layer; FALSE and TRUE lie below the last."""
+        """The layer index of each node. FALSE and TRUE lie below the last layer."""
         counts = [2, *(len(layer.children) for layer in self.layers)]
         return np.repeat([len(self.layers), *range(len(self.layers))], counts)
 
     def chances(self, probabilities: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
-        """The probability of TRUE below each node, with *probabilities* for the columns of each layer."""
+        """Return the probability of reaching TRUE from each node, given the column *probabilities* of each layer."""
         down = np.zeros(self.size)
         down[TRUE] = 1.0
-        for layer, of_columns in zip(reversed(self.layers), reversed(probabilities), strict=True):
-            down[layer.nodes] = (down[layer.children] * of_columns).sum(axis=1)
+        for layer, column_probabilities in zip(reversed(self.layers), reversed(probabilities), strict=True):
+            down[layer.nodes] = (down[layer.children] * column_probabilities).sum(axis=1)
         return down
 
     def following(self, columns: Sequence[int]) -> NDArray[np.int64]:
-        """The child of each node, with one of *columns* for each layer; FALSE and TRUE stay."""
+        """Return the child of each node if each layer takes its entry of *columns*.
+
+        FALSE and TRUE map to themselves.
+        """
         children = (layer.children[:, column] for layer, column in zip(self.layers, columns, strict=True))
         return np.concatenate([np.arange(2), *children])
 
 
-def diagrams_of(system: System, roots: Sequence[int], most_nodes: int) -> dict[int, Diagram]:
-    """The diagram of each of the gates *roots* that is not too large in some order of the parts."""
+def diagrams_of(system: System, roots: Sequence[int], max_nodes: int) -> dict[int, Diagram]:
+    """Build the diagram of each gate in *roots*. Omit the gates that exceed *max_nodes* in every part order."""
     system = replace(system, order=system.order or interleaved(system, roots))
     coding, manager = _Coding(system), new_manager()
-    found: dict[int, Diagram] = {}
+    diagrams: dict[int, Diagram] = {}
     too_large = set[int]()
     for gate in sorted(set(roots)):
-        for order, share in _TRIES if too_large.isdisjoint(system.formula.below([gate])) else ():
+        if not too_large.isdisjoint(system.formula.below([gate])):
+            too_large.add(gate)
+            continue
+        for order, share in _TRIES:
             attempt = _Attempt(coding, gate, order(system, [gate]))
-            if diagram := attempt.diagram(manager, round(most_nodes * share)):
-                found[gate] = diagram
+            if diagram := attempt.diagram(manager, round(max_nodes * share)):
+                diagrams[gate] = diagram
                 break
         else:
             too_large.add(gate)
-    return found
+    return diagrams
 
 
 class _Coding:
-    """The states of the parts of *system*, and the bit that each event has in those of its part."""
+    """The states of each part of *system*, and the bit that each event occupies in the states of its part."""
 
     def __init__(self, system: System) -> None:
         self.system, self.bits = system, list[int]()
@@ -113,36 +119,41 @@ class _Coding:
 
 
 class _Attempt:
-    """One *gate* in one order of its *parts*. A few bits spell those states of a part that the gate tells apart."""
+    """Builds the diagram of *gate* for one order of its *parts*.
+
+    Each part gets just enough BDD bits to encode the states that the gate distinguishes.
+    """
 
     def __init__(self, coding: _Coding, gate: int, parts: list[int]) -> None:
         self._coding, self._gate, self._parts = coding, gate, parts
-        events_of = defaultdict(list)
+        events_by_part = defaultdict(list)
         for event in coding.system.formula.events_of([gate]):
-            events_of[coding.system.effects[event].part].append(event)
-        self._masks = [sum(coding.bits[event] for event in events_of[part]) for part in parts]
+            events_by_part[coding.system.effects[event].part].append(event)
+        self._masks = [sum(coding.bits[event] for event in events_by_part[part]) for part in parts]
         self._columns, self._levels, self._events = list[dict[int, int]](), list[range](), dict[int, Coded]()
         for part, mask in zip(parts, self._masks, strict=True):
-            states = sorted({state & mask for state in coding.states(part).states}, key=lambda s: (s.bit_count(), s))
+            states = sorted(
+                {state & mask for state in coding.states(part).states}, key=lambda state: (state.bit_count(), state)
+            )
             first = self._levels[-1].stop if self._levels else 0
             self._levels.append(range(first, first + (len(states) - 1).bit_length()))
             self._columns.append({state: column for column, state in enumerate(states)})
-            for event in events_of[part]:
+            for event in events_by_part[part]:
                 codes = frozenset(code for code, state in enumerate(states) if state & coding.bits[event])
                 self._events[event] = Coded(self._levels[-1], codes)
 
-    def diagram(self, manager: Manager, most_nodes: int) -> Diagram | None:
-        """None if it is too large."""
+    def diagram(self, manager: Manager, max_nodes: int) -> Diagram | None:
+        """Build the diagram, or return None if it exceeds *max_nodes*."""
         formula = self._coding.system.formula
-        binary = binary_diagram(manager, formula, self._gate, events=self._events, most_nodes=most_nodes)
+        binary = binary_diagram(manager, formula, self._gate, events=self._events, most_nodes=max_nodes)
         if binary is None:
             return None
         layers = self._layers(binary)
-        is_monotone = not any(formula.gates[one].kind in ("not", "xor") for one in formula.below([self._gate]))
+        is_monotone = not any(formula.gates[gate].kind in ("not", "xor") for gate in formula.below([self._gate]))
         return Diagram(min(binary.root, 2), layers[-1].nodes.stop if layers else 2, layers, is_monotone)
 
     def _layers(self, binary: BinaryDiagram) -> list[Layer]:
-        """Those of *binary*, with their nodes numbered anew."""
+        """Collapse the bits of each part in *binary* into one layer, and renumber the nodes."""
         positions = np.searchsorted([levels.stop for levels in self._levels], binary.level, side="right")
         numbers = np.arange(len(positions))
         is_reached = numbers == binary.root
@@ -161,6 +172,7 @@ class _Attempt:
 
 
 def _children(binary: BinaryDiagram, nodes: NDArray[np.int64], *, levels: range, states: int) -> NDArray[np.int64]:
+    """Return the BDD node that each of *nodes* reaches for each state code, with the shape (nodes, states)."""
     children = np.repeat(nodes[:, None], states, axis=1)
     for level in levels:
         chosen = np.where(np.arange(states) >> (levels[-1] - level) & 1, binary.high[children], binary.low[children])

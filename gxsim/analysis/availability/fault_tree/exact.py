@@ -1,4 +1,7 @@
-"""Exact unavailability, outages, importance and cut sets of the subjects of a system, by decision diagrams."""
+"""Compute exact unavailability, outage frequency, importance and cut sets with decision diagrams.
+
+Failure probabilities are only multiplied and added, so an unavailability of 1e-13 keeps its digits.
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -15,16 +18,16 @@ from gxsim.errors import GxsimError
 
 MOST_NODES = 200_000
 
-Pairs = tuple[NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]]  # node before, node after, per second
+Pairs = tuple[NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]]  # node before, node after, rate per second
 
 
 class TooLarge(GxsimError):
-    """The decision diagram of *subject* has more nodes than are allowed."""
+    """The decision diagram of *subject* exceeds the node limit."""
 
-    def __init__(self, subject: str, most_nodes: int) -> None:
-        super().__init__(subject, most_nodes)
+    def __init__(self, subject: str, max_nodes: int) -> None:
+        super().__init__(subject, max_nodes)
         self.subject = subject
-        self.most_nodes = most_nodes
+        self.most_nodes = max_nodes
 
     def __str__(self) -> str:
         return f"the decision diagram of {self.subject} has more than {self.most_nodes:,} nodes"
@@ -32,11 +35,11 @@ class TooLarge(GxsimError):
 
 @dataclass(frozen=True)
 class Importance:
-    """What one part means for one subject.
+    """Importance measures of one part for one subject.
 
-    *birnbaum* is the probability that the subject is down while the part is out, less that while it is up.
-    *gain* is the unavailability that goes if the part never fails, *fussell_vesely* that as a share of the whole,
-    and *gain_if_faster* what goes if it is repaired twice as fast.
+    *birnbaum* is the probability that the subject is down while the part is down, minus that while the part is up.
+    *gain* is the unavailability that disappears if the part never fails, and *fussell_vesely* is that gain as a
+    fraction of the total. *gain_if_faster* is the unavailability that disappears if the part is repaired twice as fast.
     """
 
     birnbaum: float
@@ -47,7 +50,7 @@ class Importance:
 
 @dataclass(frozen=True)
 class Exact:
-    """A subject in the long run. *importance* has the parts that it depends on, by their index."""
+    """The exact long-run result for one subject. *importance* is keyed by the index of each part that it depends on."""
 
     unavailability: float
     outages_per_s: float
@@ -57,17 +60,20 @@ class Exact:
 
     @property
     def bounds(self) -> tuple[float, float]:
-        """The least and the most that the unavailability can be."""
+        """The lower and upper bound of the unavailability, which are equal."""
         return self.unavailability, self.unavailability
 
     @cached_property
     def cut_sets(self) -> CutSets:
-        """The minimal cut sets; they are found when first asked for."""
+        """The minimal cut sets, computed on first access."""
         return minimal_cut_sets(self.diagram, self._order)
 
 
 def solve(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact]:
-    """The result of each subject, with cut sets of up to *order* parts. Raises TooLarge if any subject is."""
+    """Solve every subject of *system*, with cut sets of up to *order* parts.
+
+    Raise DiagramTooLarge if one is too large.
+    """
     results = {}
     for subject, result in solve_each(system, order, most_nodes=most_nodes).items():
         if isinstance(result, TooLarge):
@@ -77,14 +83,21 @@ def solve(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> di
 
 
 def solve_each(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact | TooLarge]:
-    """As ``solve``, but a subject that is too large has TooLarge as its result, and the others have theirs."""
+    """Solve every subject of *system*.
+
+    An oversized subject gets a DiagramTooLarge as its result instead of raising it.
+    """
     diagrams = diagrams_of(system, list(system.subjects.values()), most_nodes)
     solved = {gate: _exact(diagram, order) for gate, diagram in diagrams.items()}
     return {name: solved.get(gate) or TooLarge(name, most_nodes) for name, gate in system.subjects.items()}
 
 
 def _exact(diagram: Diagram, order: int) -> Exact:
-    """One pass upwards gives the probability of TRUE below each node, one downwards that of coming to it."""
+    """Compute unavailability, outage frequency and importance from *diagram*.
+
+    An upward pass gives the probability of TRUE below each node. A downward pass gives the probability of reaching each
+    node.
+    """
     down = diagram.chances([layer.probabilities for layer in diagram.layers])
     unavailability = float(down[diagram.root])
     reach = np.zeros(diagram.size)
@@ -94,7 +107,7 @@ def _exact(diagram: Diagram, order: int) -> Exact:
     for layer in diagram.layers:
         here, below = reach[layer.nodes], down[layer.children]
         np.add.at(reach, layer.children, here[:, None] * layer.probabilities)
-        excess = (here[:, None] * (below - below[:, :1])).sum(axis=0)  # of each state over UP
+        excess = (here[:, None] * (below - below[:, :1])).sum(axis=0)  # per state, relative to UP
         importance[layer.part] = _importance(layer, excess, unavailability)
         for (before, after), per_s in _changes(layer).items():
             old, new = layer.columns[before], layer.columns[after]
@@ -107,17 +120,20 @@ def _exact(diagram: Diagram, order: int) -> Exact:
 
 
 def _importance(layer: Layer, excess: NDArray[np.float64], unavailability: float) -> Importance:
-    """The unavailability is linear in the probabilities of one part's states, with the slopes *excess*."""
+    """Compute the importance of the layer's part.
+
+    The unavailability is linear in the probabilities of the part's states, and *excess* holds the slopes.
+    """
     gain = min(float((layer.probabilities * excess).sum()), unavailability)
     faster = float(((layer.probabilities - layer.by_column(layer.states.faster)) * excess).sum())
     shares = layer.states.shares
-    later = sum(share * float(excess[layer.column_of(state)]) for state, share in shares.of_aftermath.items())
-    birnbaum = (gain - later) / shares.out if shares.out else 0.0
+    aftermath_gain = sum(share * float(excess[layer.column_of(state)]) for state, share in shares.of_aftermath.items())
+    birnbaum = (gain - aftermath_gain) / shares.out if shares.out else 0.0
     return Importance(birnbaum, gain / unavailability if unavailability else 0.0, gain, faster)
 
 
 def _changes(layer: Layer) -> dict[tuple[int, int], float]:
-    """The changes per second between those states of a part that the diagram tells apart."""
+    """Return the transitions per second between those states of the layer's part that the diagram distinguishes."""
     changes: dict[tuple[int, int], float] = defaultdict(float)
     for (before, after), per_s in layer.states.shares.changes.items():
         if (before ^ after) & layer.mask:
@@ -125,10 +141,13 @@ def _changes(layer: Layer) -> dict[tuple[int, int], float]:
     return changes
 
 
-def _outages_per_s(diagram: Diagram, changes: list[Pairs], down: NDArray[np.float64]) -> float:
-    """How often *changes* that can end an outage as well begin one: both nodes are followed down side by side."""
+def _outages_per_s(diagram: Diagram, transitions: list[Pairs], down: NDArray[np.float64]) -> float:
+    """Return the rate at which *transitions* start an outage, for transitions that can also end one.
+
+    The nodes before and after each transition are followed down the diagram side by side.
+    """
     total = 0.0
-    waiting: dict[int, list[Pairs]] = defaultdict(list, {-1: changes} if changes else {})
+    waiting: dict[int, list[Pairs]] = defaultdict(list, {-1: transitions} if transitions else {})
     while waiting:
         depth = min(waiting)
         before, after, per_s = (np.concatenate(column) for column in zip(*waiting.pop(depth), strict=True))
@@ -141,14 +160,19 @@ def _outages_per_s(diagram: Diagram, changes: list[Pairs], down: NDArray[np.floa
         is_open = (before > TRUE) & (after != FALSE) & (before != after)
         before, after, per_s = before[is_open], after[is_open], per_s[is_open]
         depths = np.minimum(diagram.depth[before], diagram.depth[after])
-        for one in np.unique(depths).tolist():
-            waiting[one].append((before[depths == one], after[depths == one], per_s[depths == one]))
+        for next_depth in np.unique(depths).tolist():
+            waiting[next_depth].append(
+                (before[depths == next_depth], after[depths == next_depth], per_s[depths == next_depth])
+            )
     return total
 
 
 def _step(layer: Layer, nodes: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Where each of *nodes* leads in each state of the layer's part; one of a lower layer stays."""
+    """Return the child of each of *nodes* for each column of *layer*, flattened.
+
+    Nodes of lower layers map to themselves.
+    """
     children = np.repeat(nodes[:, None], len(layer.columns), axis=1)
-    is_asked = (nodes >= layer.nodes.start) & (nodes < layer.nodes.stop)
-    children[is_asked] = layer.children[nodes[is_asked] - layer.nodes.start]
+    is_in_layer = (nodes >= layer.nodes.start) & (nodes < layer.nodes.stop)
+    children[is_in_layer] = layer.children[nodes[is_in_layer] - layer.nodes.start]
     return children.ravel()

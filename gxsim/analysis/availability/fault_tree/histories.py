@@ -1,4 +1,4 @@
-"""From the failures of parts to the outages of one subject: what both Monte Carlo estimators have in common."""
+"""Turn sampled part failures into the outages of one subject. Both Monte Carlo estimators use this."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -17,11 +17,11 @@ Ints = NDArray[np.int64]
 Flags = NDArray[np.bool_]
 
 YEAR_S = 365 * 86_400.0
-CELLS = 1 << 24  # of the largest matrix of effects by cases
+CELLS = 1 << 24  # size limit of an (effects, cases) matrix
 
 
 class Failures(NamedTuple):
-    """Columns with one row for each failure; from *end_s* on, its part can fail again."""
+    """Sampled failures as columns, one row per failure. The part can fail again from *end_s* on."""
 
     part: Ints
     start_s: Floats
@@ -38,10 +38,10 @@ class Failures(NamedTuple):
 
 @dataclass(frozen=True)
 class Subject:
-    """One subject with only the parts that it depends on, in the order of their names.
+    """The fault tree of one subject, reduced to the parts that it depends on, which are sorted by name.
 
-    Event i of *formula* is ``effects[i]``; the effects are distinct and in the order of their parts. *all_effects*
-    has for each part also those that the subject does not notice: they delay the part's next failure.
+    Event i of *formula* is ``effects[i]``. The effects are distinct and sorted by part. *all_effects* also lists, for
+    each part, the effects that do not affect this subject, because they delay the part's next failure.
     """
 
     parts: Sequence[Part]
@@ -51,13 +51,13 @@ class Subject:
     gate: int
 
     def is_down(self, events: Flags) -> Flags:
-        """(cases,) whether the subject is down, for *events* of the shape (effects, cases)."""
+        """Return whether the subject is down in each case, given *events* with the shape (effects, cases)."""
         down: Flags = self.formula.evaluate([self.gate], events)[0]
         return down
 
     @cached_property
     def first_effect(self) -> Ints:
-        """(parts + 1,) where the effects of each part begin."""
+        """The index of each part's first effect, followed by the total number of effects."""
         return np.searchsorted([effect.part for effect in self.effects], np.arange(len(self.parts) + 1))
 
     @cached_property
@@ -66,27 +66,34 @@ class Subject:
 
     @cached_property
     def keys(self) -> Ints:
-        """(effects,) random bits. Their xor stands for a set: two sets share it with a chance of 2 ** -63."""
+        """A random 63-bit key per effect.
+
+        Their XOR identifies a set of effects, with a collision probability of 2**-63.
+        """
         return Streams(0).generator("availability/keys").integers(1, 1 << 63, len(self.effects))
 
     def busy_s(self, part: int, repair_s: Floats) -> Floats:
-        """The time from a failure until *part* can fail again, for each of the times of its repair."""
+        """Return the time from a failure until *part* can fail again, for each repair time in *repair_s*."""
         return busy_times_s(self.last_effects[part], repair_s)
 
     @cached_property
     def last_effects(self) -> list[list[Effect]]:
-        """Those of each part that can be the last to end, after the repair."""
-        of_parts = []
+        """The effects of each part that can be the last to end after a repair."""
+        effects_by_part = []
         for effects in self.all_effects:
-            whole = [one for one in effects if not one.from_s and one.until_s == np.inf and one.after_repair_s > 0]
-            last = sorted(whole, key=lambda one: one.after_repair_s)[-1:]
+            full_length = [
+                effect
+                for effect in effects
+                if not effect.from_s and effect.until_s == np.inf and effect.after_repair_s > 0
+            ]
+            last = sorted(full_length, key=lambda effect: effect.after_repair_s)[-1:]
             after_s = last[0].after_repair_s if last else 0.0
-            of_parts.append(last + [one for one in effects if one.after_repair_s > after_s])
-        return of_parts
+            effects_by_part.append(last + [effect for effect in effects if effect.after_repair_s > after_s])
+        return effects_by_part
 
 
 def busy_times_s(effects: Iterable[Effect], repair_s: Floats) -> Floats:
-    """The time from a failure until its repair and its *effects* have ended, for each of the times of the repair."""
+    """Return the time from a failure until both the repair and all *effects* have ended, for each repair time."""
     busy_s = repair_s
     for effect in effects:
         end_s = np.minimum(repair_s + effect.after_repair_s, effect.until_s)
@@ -95,22 +102,28 @@ def busy_times_s(effects: Iterable[Effect], repair_s: Floats) -> Floats:
 
 
 def times_of(effects: Iterable[Effect]) -> Floats:
-    """(3, effects): from_s, until_s and after_repair_s."""
-    return np.array([(one.from_s, one.until_s, one.after_repair_s) for one in effects], dtype=np.float64).T
+    """Return ``from_s``, ``until_s`` and ``after_repair_s`` of *effects* as an array with the shape (3, effects)."""
+    return np.array([(effect.from_s, effect.until_s, effect.after_repair_s) for effect in effects], dtype=np.float64).T
 
 
 def subjects_of(system: System) -> dict[int, Subject]:
-    """The subjects of *system* by their gates. A part whose time up is infinite is left out."""
-    effects_of: list[dict[Effect, None]] = [{} for _ in system.parts]
+    """Extract the fault tree of each subject of *system*, keyed by its gate.
+
+    Parts with an infinite MTBF are left out.
+    """
+    effects_by_part: list[dict[Effect, None]] = [{} for _ in system.parts]
     for effect in system.effects:
-        effects_of[effect.part][effect] = None
-    all_effects = [list(effects) for effects in effects_of]
+        effects_by_part[effect.part][effect] = None
+    all_effects = [list(effects) for effects in effects_by_part]
     system = replace(system, parts=list(_named_apart(system.parts)))
     return {gate: _subject(system, gate, all_effects) for gate in system.subjects.values()}
 
 
 def _named_apart(parts: Iterable[Part]) -> Iterator[Part]:
-    """A part's draws follow from its kind and name, so two that share both would always fail together."""
+    """Yield *parts* with unique names.
+
+    Random draws are keyed by kind and name, so two parts that share both would always fail together.
+    """
     taken = set[tuple[str, str]]()
     for part in parts:
         name = part.name
@@ -121,6 +134,7 @@ def _named_apart(parts: Iterable[Part]) -> Iterator[Part]:
 
 
 def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subject:
+    """Copy the gate *top* and everything below it into a tree of its own."""
     used = dict.fromkeys(system.effects[event] for event in system.formula.events_of([top]))
     effects = [effect for effect in used if np.isfinite(system.parts[effect.part].mtbf_s)]
     effects.sort(key=lambda effect: (system.parts[effect.part].name, effect.part))
@@ -137,16 +151,16 @@ def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subje
 
 
 def repair_times_s(part: Part, generator: np.random.Generator, count: int) -> Floats:
-    """The times of the next *count* repairs of *part*."""
+    """Draw the durations of the next *count* repairs of *part*."""
     if part.is_exponential:
         return generator.standard_exponential(count) * part.mean_repair_s
     return part.repair_s[0] + (part.repair_s[1] - part.repair_s[0]) * generator.random(count)
 
 
 def outages_of(subject: Subject, failures: Failures, window_s: tuple[float, float]) -> tuple[Floats, Floats]:
-    """Begin and end of the outages that *failures* cause, in order and cut to the window.
+    """Return the start and end times of the outages that *failures* cause, sorted and clipped to *window_s*.
 
-    The formula is evaluated once for each distinct set of effects that hold together.
+    The formula is evaluated once for each distinct set of simultaneous effects.
     """
     first = subject.first_effect
     row, effect = ranges(first[failures.part], first[failures.part + 1])
@@ -163,18 +177,19 @@ def outages_of(subject: Subject, failures: Failures, window_s: tuple[float, floa
     times_s = times_s[order]
     keys = subject.keys[effect]
     sets = np.bitwise_xor.accumulate(np.concatenate([[0], keys, keys, [0]])[order])
-    lasting = np.flatnonzero(times_s[1:] > times_s[:-1])
-    edges_s = np.append(times_s[lasting], window_s[1])
+    nonempty = np.flatnonzero(times_s[1:] > times_s[:-1])
+    edges_s = np.append(times_s[nonempty], window_s[1])
 
-    distinct, set_of = np.unique(sets[lasting], return_inverse=True)
+    distinct, set_index = np.unique(sets[nonempty], return_inverse=True)
     moments_s = np.empty(len(distinct))
-    moments_s[set_of] = edges_s[:-1]  # any moment of a set stands for all of them
-    down = _is_down_at(subject, moments_s, effect=effect, begin_s=begin_s, end_s=end_s)[set_of]
+    moments_s[set_index] = edges_s[:-1]  # any moment of a set represents all of them
+    down = _is_down_at(subject, moments_s, effect=effect, begin_s=begin_s, end_s=end_s)[set_index]
     starts, ends = runs(down)
     return edges_s[starts], edges_s[ends]
 
 
 def _is_down_at(subject: Subject, moments_s: Floats, *, effect: Ints, begin_s: Floats, end_s: Floats) -> Flags:
+    """Return whether the subject is down at each of *moments_s*, if each *effect* holds from *begin_s* to *end_s*."""
     order = np.argsort(moments_s)
     first, last = np.searchsorted(moments_s[order], begin_s), np.searchsorted(moments_s[order], end_s)
     down = np.empty(len(order), dtype=np.bool_)
@@ -190,7 +205,7 @@ def _is_down_at(subject: Subject, moments_s: Floats, *, effect: Ints, begin_s: F
 
 
 def ranges(starts: Ints, stops: Ints) -> tuple[Ints, Ints]:
-    """All numbers of the ranges from *starts* to *stops*: the row of each, and the number."""
+    """Expand the ranges from *starts* to *stops*. Return two arrays: the range index of each number, and the number."""
     counts = stops - starts
     row = np.repeat(np.arange(len(counts)), counts)
     return row, np.arange(len(row)) + (stops - np.cumsum(counts))[row]

@@ -1,7 +1,7 @@
-"""Importance sampling for rare outages: draw moments at which too many parts have failed, and weigh them back.
+"""Estimate rare outages by importance sampling: draw moments with too many failed parts, then reweight them.
 
-In the long run the parts are independent at any one moment, whatever the distribution of their repairs. So a moment
-is one state for each part, and its true probability is a product.
+In the long run the parts are independent at any one moment, whatever the distribution of their repair times. A moment
+is therefore one state per part, and its true probability is a product. More nines need no more draws.
 """
 
 import math
@@ -27,18 +27,19 @@ from gxsim.analysis.availability.fault_tree.histories import (
 from gxsim.analysis.availability.fault_tree.system import Effect, Part
 
 Z_975 = 1.96
-REPAIR_CELLS = 64  # the distribution of a repair is cut into so many cells, and more where effects change their order
+REPAIR_CELLS = 64  # bins of the repair time distribution; more are added where effects change order
 LEARNING_CASES = 2048
 LEARNING_ROUNDS = 2
 ROUND_CASES = 16384
-LEAST_EFFECTIVE_CASES = 100  # with fewer, the variance of the weights is not known
-MOST_FAILURES = 1 << 21  # around the moments whose outages are measured
+LEAST_EFFECTIVE_CASES = 100  # with fewer, the variance of the weights is unreliable
+MOST_FAILURES = 1 << 21  # drawn around the moments whose outage lengths are measured
 
 
 class Phases(NamedTuple):
-    """Stretches of time after the failure of one part in which no effect begins or ends, for all times of repair.
+    """Intervals after a part's failure in which no effect begins or ends, for all repair times.
 
-    *share* is the share of all time in a phase. *holds* is (states, effects of the part); in state 0 none holds.
+    *share* is the fraction of all time spent in each phase. *holds* has the shape (states, effects of the part). No
+    effect holds in state 0.
     """
 
     repair_s: Floats
@@ -51,9 +52,10 @@ class Phases(NamedTuple):
 
 @dataclass(frozen=True)
 class Weighed:
-    """The unavailability with half of its 95 % interval, and outages with the rate that each stands for.
+    """An importance sampling result: the unavailability, the half-width of its 95% interval, and sampled outages.
 
-    There are no outages if they last too long to be followed to their ends.
+    *rates* is the frequency per second that each outage in *lengths_s* represents. Both are empty if the outages are
+    too long to follow to their ends.
     """
 
     unavailability: float
@@ -67,7 +69,7 @@ class Weighed:
 
 
 class _Moments(NamedTuple):
-    """Moments at which the subject is down: their weights, and rows for the parts on which an effect holds."""
+    """Moments at which the subject is down: a *weight* per moment, and a (*case*, *state*) row per affected part."""
 
     weight: Floats
     case: Ints
@@ -75,9 +77,10 @@ class _Moments(NamedTuple):
 
 
 def weigh_outages(subject: Subject, generator: np.random.Generator, *, cases: int, precision: float) -> Weighed | None:
-    """Draw moments until the interval is within *precision* of the value, at most about *cases*.
+    """Estimate the unavailability of *subject* by importance sampling.
 
-    None if too few of them found the subject down for an interval to be trusted.
+    Draw moments until the interval is within *precision* of the value, or until about *cases* are drawn. Return None if
+    too few moments found the subject down for the interval to be trusted.
     """
     states = _States(subject)
     if not len(states.share):
@@ -87,44 +90,51 @@ def weigh_outages(subject: Subject, generator: np.random.Generator, *, cases: in
     for _ in range(LEARNING_ROUNDS):
         moments = states.draw(generator, proposals, min(LEARNING_CASES, step, cases))
         if moments.weight.any():
-            proposals = [(chances, share / 2) for chances, share in ladder] + [(states.learned(moments), 0.5)]
+            proposals = [(probabilities, share / 2) for probabilities, share in ladder] + [
+                (states.learned(moments), 0.5)
+            ]
     step = min(step, ROUND_CASES, cases)
     kept: list[_Moments] = []
-    total = squares = half = 0.0
+    total = squares = half_width = 0.0
     for drawn in range(step, cases + 1, step):
         moments = states.draw(generator, proposals, step)
         total, squares = total + float(moments.weight.sum()), squares + float((moments.weight**2).sum())
-        half = Z_975 * math.sqrt(max(squares - total**2 / drawn, 0.0) / (drawn - 1) / drawn)
-        if sum(len(one.case) for one in kept) < MOST_FAILURES // 8:
+        half_width = Z_975 * math.sqrt(max(squares - total**2 / drawn, 0.0) / (drawn - 1) / drawn)
+        if sum(len(batch.case) for batch in kept) < MOST_FAILURES // 8:
             kept.append(moments)
-        if total**2 > LEAST_EFFECTIVE_CASES * squares and half <= precision * total / drawn:
+        if total**2 > LEAST_EFFECTIVE_CASES * squares and half_width <= precision * total / drawn:
             break
     if not total**2 > LEAST_EFFECTIVE_CASES * squares > 0:
         return None
     lengths_s, rates = states.outages(
         generator, _joined(kept), min(max(step // 2, 1), CELLS // 8 // len(subject.parts))
     )
-    return Weighed(total / drawn, half, lengths_s, rates * total / drawn)
+    return Weighed(total / drawn, half_width, lengths_s, rates * total / drawn)
 
 
 def _joined(pieces: list[_Moments]) -> _Moments:
+    """Concatenate batches of moments and renumber their cases."""
     firsts = np.cumsum([0, *(len(piece.weight) for piece in pieces)])
     shifted = [piece._replace(case=piece.case + first) for piece, first in zip(pieces, firsts, strict=False)]
     return _Moments(*(np.concatenate(column) for column in zip(*shifted, strict=True)))
 
 
 def phases_of(subject: Subject, index: int) -> Phases:
-    """The phases of a part. Within a cell their lengths are linear in the repair, so the shares are exact."""
-    noticed = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
-    effects = (tuple(one._replace(part=0) for one in some) for some in (noticed, subject.last_effects[index]))
+    """Return the phases of the part *index* of *subject*."""
+    relevant = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
+    effects = (tuple(effect._replace(part=0) for effect in group) for group in (relevant, subject.last_effects[index]))
     return _phases(replace(subject.parts[index], name=""), *effects)
 
 
-@lru_cache(maxsize=256)  # many parts are alike, and many subjects notice the same of one
-def _phases(part: Part, noticed: tuple[Effect, ...], last: tuple[Effect, ...]) -> Phases:
-    repair_s, chance = _repair_cells(part, noticed + last)
+@lru_cache(maxsize=256)  # many parts are alike, and many subjects depend on the same effects
+def _phases(part: Part, relevant: tuple[Effect, ...], last: tuple[Effect, ...]) -> Phases:
+    """Compute the phases of *part* from the effects that are *relevant* to a subject and those that end *last*.
+
+    Within one bin of repair times, phase lengths are linear in the repair time, so the shares are exact.
+    """
+    repair_s, probability = _repair_cells(part, relevant + last)
     busy_s = busy_times_s(last, repair_s)[:, None]
-    from_s, until_s, after_s = times_of(noticed)
+    from_s, until_s, after_s = times_of(relevant)
     end_s = np.minimum(until_s, repair_s[:, None] + after_s)
     edges_s = np.sort(np.minimum(np.hstack([0 * busy_s, busy_s, 0 * busy_s + from_s, end_s]), busy_s))
     cell, phase = np.nonzero(np.diff(edges_s) > 0)
@@ -132,13 +142,13 @@ def _phases(part: Part, noticed: tuple[Effect, ...], last: tuple[Effect, ...]) -
     holds = (from_s <= low_s[:, None]) & (low_s[:, None] < end_s[cell])
     holds = np.vstack([np.zeros(len(from_s), dtype=np.bool_), holds])
     _, first, state = np.unique(holds.view(f"V{len(from_s)}").ravel(), return_index=True, return_inverse=True)
-    time_s = chance[cell] * (high_s - low_s)
+    time_s = probability[cell] * (high_s - low_s)
     share = time_s / (part.mtbf_s + time_s.sum())
     return Phases(repair_s[cell], low_s, high_s, share, state[1:], holds[first])
 
 
 def _repair_cells(part: Part, effects: tuple[Effect, ...]) -> tuple[Floats, Floats]:
-    """The mean time of repair in each cell, and the cell's probability."""
+    """Split the repair time distribution of *part* into bins. Return the mean and the probability of each bin."""
     (low_s, high_s), mean_s = part.repair_s, part.mean_repair_s
     if mean_s == 0 or (low_s == high_s and not part.is_exponential):
         return np.array([mean_s]), np.ones(1)
@@ -155,38 +165,45 @@ def _repair_cells(part: Part, effects: tuple[Effect, ...]) -> tuple[Floats, Floa
     return (edges_s[1:] + edges_s[:-1]) / 2, np.diff(edges_s) / (high_s - low_s)
 
 
-Proposals = list[tuple[Floats, float]]  # the chances of all states, and the share of the cases that are drawn by them
+Proposals = list[tuple[Floats, float]]  # the probability of each state, and the share of cases drawn from them
 
 
 class _States:
-    """The states of all parts in which an effect holds, in the order of the parts, with their shares of all time."""
+    """All part states in which some effect holds, sorted by part, with the fraction of time spent in each."""
 
     def __init__(self, subject: Subject):
         self.subject = subject
         self.phases = [phases_of(subject, index) for index in range(len(subject.parts))]
-        shares = [np.bincount(one.state, one.share, len(one.holds))[1:] for one in self.phases]
+        shares = [np.bincount(phases.state, phases.share, len(phases.holds))[1:] for phases in self.phases]
         self.first = np.cumsum([0, *map(len, shares)])
         self.part = np.repeat(np.arange(len(shares)), np.diff(self.first))
         self.share = np.concatenate(shares).astype(np.float64)
 
     def ladder(self) -> Proposals:
-        """The true chances, and chances by which 1, 2, 4, … parts have failed: in true proportion, and all alike."""
+        """Return the initial proposals: the true probabilities, and ones under which about 1, 2, 4, ... parts have
+        failed.
+
+        Each failure count has two proposals: one proportional to the true probabilities, and one uniform.
+        """
         parts = len(self.phases)
         rungs = [self.share]
         for failed in 2 ** np.arange(parts.bit_length() + 1):
             odds = self.share * max(failed / self.share.sum(), 1.0)
             rungs.append(odds / (1 + self._by_part(odds))[self.part])
             rungs.append(failed / (failed + parts) / np.diff(self.first)[self.part])
-        return [(chances, 1 / len(rungs)) for chances in rungs]
+        return [(probabilities, 1 / len(rungs)) for probabilities in rungs]
 
     def learned(self, moments: _Moments) -> Floats:
-        """Chances near those of the states while the subject is down (the cross-entropy method)."""
+        """Return state probabilities close to those seen while the subject is down (the cross-entropy method)."""
         seen = np.bincount(moments.state, moments.weight[moments.case], len(self.share)) / moments.weight.sum()
         return 0.9 * seen + 0.1 * self.share
 
     def draw(self, generator: np.random.Generator, proposals: Proposals, cases: int) -> _Moments:
-        """Those of *cases* moments at which the subject is down, weighed against the mixture of all proposals."""
-        table = np.array([chances for chances, _ in proposals]).T
+        """Draw *cases* moments from the mixture of *proposals*.
+
+        Return those at which the subject is down, with their weights.
+        """
+        table = np.array([probabilities for probabilities, _ in proposals]).T
         counts = generator.multinomial(cases, [share for _, share in proposals])
         proposal = np.repeat(np.arange(len(proposals)), counts)
         events = np.zeros((cases, len(self.subject.effects)), dtype=np.bool_)
@@ -202,74 +219,81 @@ class _States:
         down = self.subject.is_down(events.T)
         case, state = (np.concatenate(column) for column in zip(*rows, strict=True))
         case, state = (np.cumsum(down) - 1)[case[down[case]]], state[down[case]]
-        true_quiet, true_odds = self._logarithms(self.share)
+        true_all_up, true_odds = self._logarithms(self.share)
         mixture = np.zeros(np.count_nonzero(down))
-        for chances, share in proposals:
-            quiet, odds = self._logarithms(chances)
-            ratio = np.bincount(case, (odds - true_odds)[state], len(mixture)) + (quiet - true_quiet)
+        for probabilities, share in proposals:
+            all_up, odds = self._logarithms(probabilities)
+            ratio = np.bincount(case, (odds - true_odds)[state], len(mixture)) + (all_up - true_all_up)
             mixture += share * np.exp(np.minimum(ratio, 600.0))
         return _Moments(1 / mixture, case, state)
 
     def outages(self, generator: np.random.Generator, moments: _Moments, cases: int) -> tuple[Floats, Floats]:
-        """The lengths of the outages around *cases* of the moments, and their rates for an unavailability of 1.
+        """Sample the outages around *cases* of the *moments*.
 
-        An outage of length L is met by a moment in proportion to L, so it counts 1 / L. Moments in short states are
-        taken more often, as their outages count more.
+        Return their lengths, and their rates at an unavailability of 1.
+
+        A moment hits an outage of length L with a probability proportional to L, so the outage counts 1 / L. Moments in
+        short states are picked more often, because their outages count more.
         """
         turnover = [
-            np.bincount(one.state, one.share / (one.until_s - one.from_s), len(one.holds))[1:] for one in self.phases
+            np.bincount(phases.state, phases.share / (phases.until_s - phases.from_s), len(phases.holds))[1:]
+            for phases in self.phases
         ]
         pace = np.bincount(moments.case, (np.concatenate(turnover) / self.share)[moments.state], len(moments.weight))
         weight = moments.weight / moments.weight.sum()
         favour = 0.5 + 0.5 * pace / (weight * pace).sum() if pace.any() else np.ones(len(pace))
-        chosen = _chosen(weight * favour, (np.arange(cases) + generator.random()) / cases)
-        case, row = ranges(*(np.searchsorted(np.sort(moments.case), chosen + side) for side in (0, 1)))
+        picked = _chosen(weight * favour, (np.arange(cases) + generator.random()) / cases)
+        case, row = ranges(*(np.searchsorted(np.sort(moments.case), picked + side) for side in (0, 1)))
         state = moments.state[np.argsort(moments.case, kind="stable")[row]]
         local = np.zeros((len(self.phases), cases), dtype=np.int64)
         local[self.part[state], case] = state - self.first[self.part[state]] + 1
         lengths_s = _Surroundings(self.subject, generator, phases=self.phases, states=local).outage_lengths_s()
-        found = lengths_s > 0
-        return lengths_s[found], 1 / (lengths_s[found] * favour[chosen[found]] * cases)
+        has_outage = lengths_s > 0
+        return lengths_s[has_outage], 1 / (lengths_s[has_outage] * favour[picked[has_outage]] * cases)
 
-    def _by_part(self, chances: Floats) -> Floats:
-        return np.bincount(self.part, chances, len(self.phases)).astype(np.float64)
+    def _by_part(self, probabilities: Floats) -> Floats:
+        return np.bincount(self.part, probabilities, len(self.phases)).astype(np.float64)
 
-    def _logarithms(self, chances: Floats) -> tuple[float, Floats]:
-        """Of the chance that no effect holds, and of the factor by which each state changes it."""
-        quiet = np.log1p(-self._by_part(chances))
-        return float(quiet.sum()), np.log(chances) - quiet[self.part]
+    def _logarithms(self, probabilities: Floats) -> tuple[float, Floats]:
+        """Return the log probability that no effect holds, and the log of the factor by which each state changes it."""
+        log_up = np.log1p(-self._by_part(probabilities))
+        return float(log_up.sum()), np.log(probabilities) - log_up[self.part]
 
 
 def _chosen(weights: Floats, uniforms: Floats) -> Ints:
-    """For each uniform number an index, in proportion to *weights*."""
+    """Map each number in *uniforms* to an index, with probabilities proportional to *weights*."""
     sums = np.cumsum(weights)
     return np.searchsorted(sums[:-1], uniforms * sums[-1], side="right")
 
 
 class _Surroundings:
-    """Unbiased failures before and after time 0 of many cases, given the (parts, cases) *states* at that time."""
+    """Unbiased failure histories before and after time 0 for many cases.
+
+    They are conditioned on the part *states* at time 0, which have the shape (parts, cases).
+    """
 
     def __init__(self, subject: Subject, generator: np.random.Generator, *, phases: list[Phases], states: Ints):
         self._subject, self._generator = subject, generator
         self._cases: list[Ints] = []
         self._failures: list[Failures] = []
-        self._reached_s = np.zeros((len(phases), 2, states.shape[1]))  # how far ahead and back all failures are drawn
-        for index, one in enumerate(phases):
+        # how far forward and back failures have been drawn
+        self._reached_s = np.zeros((len(phases), 2, states.shape[1]))
+        for index, part_phases in enumerate(phases):
             for state in np.unique(states[index]):
-                case, rows = np.flatnonzero(states[index] == state), np.flatnonzero(one.state == state)
-                up_share = 1 - one.share.sum() if state == 0 else 0.0
-                chosen = _chosen(np.append(one.share[rows], up_share), generator.random(len(case)))
-                case, phase = case[chosen < len(rows)], rows[chosen[chosen < len(rows)]]
-                age_s = generator.uniform(one.from_s[phase], one.until_s[phase])
-                end_s = subject.busy_s(index, one.repair_s[phase]) - age_s
-                self._add(case, Failures(np.full(len(case), index), -age_s, one.repair_s[phase], end_s))
+                case, rows = np.flatnonzero(states[index] == state), np.flatnonzero(part_phases.state == state)
+                up_share = 1 - part_phases.share.sum() if state == 0 else 0.0
+                picked = _chosen(np.append(part_phases.share[rows], up_share), generator.random(len(case)))
+                case, phase = case[picked < len(rows)], rows[picked[picked < len(rows)]]
+                age_s = generator.uniform(part_phases.from_s[phase], part_phases.until_s[phase])
+                end_s = subject.busy_s(index, part_phases.repair_s[phase]) - age_s
+                self._add(case, Failures(np.full(len(case), index), -age_s, part_phases.repair_s[phase], end_s))
                 self._reached_s[index][:, case] = end_s, age_s
         mtbf_s = np.array([part.mtbf_s for part in subject.parts])
         self._horizon_s = 2 * float(self._reached_s.max(axis=(0, 1)).mean()) or float(mtbf_s.min())
         self._reached_s += generator.standard_exponential(self._reached_s.shape) * mtbf_s[:, None, None]
 
     def outage_lengths_s(self) -> Floats:
-        """(cases,) the length of the outage at time 0; all 0 if that takes more than MOST_FAILURES."""
+        """Return the length of the outage at time 0 in each case, or all zeros if that needs more than MAX_FAILURES."""
         lengths_s = np.zeros(self._reached_s.shape[2])
         is_open = np.ones(len(lengths_s), dtype=np.bool_)
         while is_open.any():
@@ -277,7 +301,7 @@ class _Surroundings:
                 return 0 * lengths_s
             case, failures = np.concatenate(self._cases), Failures.joined(self._failures)
             case, failures = case[is_open[case]], failures.rows(is_open[case])
-            # The cases lie one after the other on one axis of time.
+            # Lay the cases out one after another on a single time axis.
             reach_s = 2 * max(self._horizon_s, failures.end_s.max(initial=0), -failures.start_s.min(initial=0))
             zero_s = (2 * np.cumsum(is_open) - 1) * reach_s
             failures = failures._replace(start_s=failures.start_s + zero_s[case], end_s=failures.end_s + zero_s[case])
@@ -292,7 +316,7 @@ class _Surroundings:
         return lengths_s
 
     def _extend(self, is_open: Flags) -> bool:
-        """Draw the failures of the open cases up to the horizon; False if they are too many."""
+        """Draw the failures of the open cases up to the horizon. Return False if there are too many."""
         count = sum(map(len, self._cases))
         for index, part in enumerate(self._subject.parts):
             reached_s = self._reached_s[index]

@@ -1,4 +1,4 @@
-"""Orders in which a decision diagram asks about parts, on which its size depends."""
+"""Choose the order in which a decision diagram tests parts. The size of the diagram depends on it."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,20 +10,20 @@ _START = -1
 
 
 def as_given(system: System, roots: Sequence[int]) -> list[int]:
-    """The parts that the gates *roots* depend on, in the order of *system*."""
+    """Return the parts that the gates *roots* depend on, in the order of ``system.order``."""
     parts = {system.effects[event].part for event in system.formula.events_of(roots)}
     return [part for part in system.order if part in parts]
 
 
 def depth_first(system: System, roots: Sequence[int]) -> list[int]:
-    """The parts that the gates *roots* depend on, as they are first met. It suits a tree that was drawn by hand."""
+    """Return the parts that the gates *roots* depend on, in depth-first order. This suits hand-drawn trees."""
     return list(dict.fromkeys(_met(system, roots)))
 
 
 def interleaved(system: System, roots: Sequence[int]) -> list[int]:
-    """The same parts, each new one right after the part that was met before it.
+    """Return the parts that the gates *roots* depend on, inserting each right after the part visited before it.
 
-    So a zone is followed by its nodes, and a node by its pods, whichever subjects they belong to.
+    A zone is then followed by its nodes, and a node by its pods, whichever subjects they belong to.
     """
     following: dict[int, int | None] = {_START: None}
     for before, part in pairwise([_START, *_met(system, roots)]):
@@ -36,37 +36,37 @@ def interleaved(system: System, roots: Sequence[int]) -> list[int]:
 
 
 def _met(system: System, roots: Sequence[int]) -> Iterator[int]:
-    """The parts on a walk depth first, which takes the inputs of a gate from the most widely shared to the least.
+    """Yield parts in a depth-first walk that visits the inputs of a gate from the most widely shared to the least.
 
-    A gate that is done stands for its least shared part.
+    A gate that has already been visited yields its least shared part.
     """
     gates = system.formula.gates
     rarest = _rarest_parts(system, roots)
     visited = set()
-    waiting = list(reversed(roots))
-    while waiting:
-        gate = waiting.pop()
+    stack = list(reversed(roots))
+    while stack:
+        gate = stack.pop()
         if gates[gate].inputs and gate not in visited:
             visited.add(gate)
-            waiting += [gate, *sorted(gates[gate].inputs, key=lambda one: (rarest[one][0], -one))]
+            stack += [gate, *sorted(gates[gate].inputs, key=lambda child: (rarest[child][0], -child))]
         elif gate in rarest:
             yield rarest[gate][1]
 
 
 def _rarest_parts(system: System, roots: Sequence[int]) -> dict[int, tuple[int, int]]:
-    """For each gate, the fewest ways that lead from *roots* to a part below it, and that part."""
+    """Map each gate to its least shared part, as (number of paths from *roots* to the part, part index)."""
     gates = system.formula.gates
     below = system.formula.below(roots)
-    part_of = {gate: system.effects[gates[gate].number].part for gate in below if gates[gate].kind == "event"}
-    ways = defaultdict(int, dict.fromkeys(roots, 1))
-    ways_to_part: dict[int, int] = defaultdict(int)
+    part_by_gate = {gate: system.effects[gates[gate].number].part for gate in below if gates[gate].kind == "event"}
+    paths = defaultdict(int, dict.fromkeys(roots, 1))
+    paths_to_part: dict[int, int] = defaultdict(int)
     for gate in reversed(below):
-        for one in gates[gate].inputs:
-            ways[one] += ways[gate]
-        if gate in part_of:
-            ways_to_part[part_of[gate]] += ways[gate]
-    rarest = {gate: (ways_to_part[part], part) for gate, part in part_of.items()}
+        for child in gates[gate].inputs:
+            paths[child] += paths[gate]
+        if gate in part_by_gate:
+            paths_to_part[part_by_gate[gate]] += paths[gate]
+    rarest = {gate: (paths_to_part[part], part) for gate, part in part_by_gate.items()}
     for gate in below:
         if gates[gate].inputs:
-            rarest[gate] = min(rarest[one] for one in gates[gate].inputs)
+            rarest[gate] = min(rarest[child] for child in gates[gate].inputs)
     return rarest

@@ -1,4 +1,8 @@
-"""A part as one variable of several states: which of its effects hold together, how long, and what follows what."""
+"""Model a part as one multi-state variable, where a state is a set of effects that hold together.
+
+The effects of one failure are not independent: a pod that is rescheduled after six minutes and one that waits for its
+node go down together.
+"""
 
 import math
 from bisect import bisect_right
@@ -9,15 +13,15 @@ from itertools import pairwise
 
 from gxsim.analysis.availability.fault_tree.system import Effect, Part
 
-UP = 0  # the state in which no effect holds; in the others, bit i says that the part's i-th effect does
+UP = 0  # no effect holds; in other states, bit i is set while the part's i-th effect holds
 
 
 @dataclass(frozen=True)
 class Shares:
-    """A part in the long run: the share of the time in each state, and the changes per second between two.
+    """Long-run statistics of a part: the fraction of time in each state, and the transitions per second between states.
 
-    *out* is the share of the time from a failure until its repair and all effects but the aftermath have ended;
-    *of_aftermath* is that of each state after this.
+    *out* is the fraction of time between a failure and the end of its repair and of all effects except the aftermath.
+    *aftermath_by_state* is the fraction of time in each state after that.
     """
 
     of_state: dict[int, float]
@@ -28,9 +32,9 @@ class Shares:
 
 @dataclass(frozen=True)
 class PartStates:
-    """The *states* of a part, UP first, and their shares as it is and if it were repaired twice as fast.
+    """The *states* of a part, UP first, with their *shares*, and with the shares if repairs were twice as fast.
 
-    *longest* has the time and the state of each change after a failure whose repair takes as long as it can.
+    *longest* lists (time, state) for each transition after a failure with the longest possible repair.
     """
 
     states: list[int]
@@ -39,12 +43,12 @@ class PartStates:
     longest: list[tuple[float, int]]
 
     def state_at(self, time_s: float) -> int:
-        """The state *time_s* after a failure with the longest repair."""
+        """Return the state *time_s* after a failure that has the longest repair."""
         return self.longest[bisect_right(self.longest, (time_s, math.inf)) - 1][1]
 
 
 def states_of(part: Part, effects: Sequence[Effect]) -> PartStates:
-    """The states of *part*, all of whose *effects* are given."""
+    """Compute the states of *part* and their shares of time. *effects* must be all effects of the part."""
     if math.isinf(part.mtbf_s):
         never = Shares({UP: 1.0}, {}, 0.0, {})
         return PartStates([UP], never, never, [(0.0, UP)])
@@ -56,14 +60,14 @@ def states_of(part: Part, effects: Sequence[Effect]) -> PartStates:
 
 
 def making_up_for_aftermath(part: Part, effects: Sequence[Effect]) -> Part:
-    """*part* with so much less time up that it fails as often as it would without the aftermath among its *effects*."""
+    """Return *part* with its MTBF shortened, so that aftermath *effects* do not lower its failure frequency."""
     acute = [effect for effect in effects if not effect.is_aftermath]
     longer_s = _course(effects, part.mean_repair_s)[-1][0] - _course(acute, part.mean_repair_s)[-1][0]
     return replace(part, mtbf_s=part.mtbf_s - longer_s)
 
 
 def _course(effects: Sequence[Effect], repair_s: float) -> list[tuple[float, int]]:
-    """Each time after a failure at which the state may change, with the state from then on."""
+    """Return (time, new state) for each time after a failure at which the state may change, given one repair time."""
     flips = defaultdict(int, {0.0: 0, repair_s: 0})
     for bit, effect in enumerate(effects):
         end_s = min(effect.until_s, repair_s + effect.after_repair_s)
@@ -75,35 +79,35 @@ def _course(effects: Sequence[Effect], repair_s: float) -> list[tuple[float, int
 
 
 def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
-    """The mean of each quantity in one cycle over the mean length of a cycle: the renewal-reward theorem."""
+    """Compute the long-run shares by the renewal-reward theorem: mean per cycle over mean cycle length."""
     time_in: dict[int, float] = defaultdict(float)
-    changes: dict[tuple[int, int], float] = defaultdict(float)
+    transitions: dict[tuple[int, int], float] = defaultdict(float)
     aftermath: dict[int, float] = defaultdict(float)
     acute = sum(1 << bit for bit, effect in enumerate(effects) if not effect.is_aftermath)
     out_s = 0.0
     for probability, repair_s in _repairs(part, effects):
-        course = _course(effects, repair_s)
-        out_s += probability * course[-1][0]
-        for (start_s, state), (end_s, _) in pairwise(course):
+        sequence = _course(effects, repair_s)
+        out_s += probability * sequence[-1][0]
+        for (start_s, state), (end_s, _) in pairwise(sequence):
             time_in[state] += probability * (end_s - start_s)
             if state and not state & acute and start_s >= repair_s:
                 aftermath[state] += probability * (end_s - start_s)
-        for change in pairwise([UP, *(state for _, state in course)]):
-            changes[change] += probability
+        for transition in pairwise([UP, *(state for _, state in sequence)]):
+            transitions[transition] += probability
     time_in[UP] += part.mtbf_s
     cycle_s = part.mtbf_s + out_s
     return Shares(
         {state: time_s / cycle_s for state, time_s in time_in.items()},
-        {change: count / cycle_s for change, count in changes.items() if change[0] != change[1]},
+        {transition: count / cycle_s for transition, count in transitions.items() if transition[0] != transition[1]},
         (out_s - sum(aftermath.values())) / cycle_s,
         {state: time_s / cycle_s for state, time_s in aftermath.items()},
     )
 
 
 def _repairs(part: Part, effects: Sequence[Effect]) -> Iterator[tuple[float, float]]:
-    """Probability and mean of each range of repair times in which beginnings and ends keep their order.
+    """Yield (probability, mean) for each range of repair times within which effects begin and end in the same order.
 
-    Within such a range every duration is linear in the repair time, so its mean stands for all of it, exactly.
+    Within such a range every duration is linear in the repair time, so using the mean is exact.
     """
     mean_s = part.mean_repair_s
     low_s, high_s = (0.0, math.inf) if part.is_exponential and mean_s else part.repair_s

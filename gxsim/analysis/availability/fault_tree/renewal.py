@@ -1,4 +1,7 @@
-"""Renewal Monte Carlo: let parts fail and be repaired for many years, and count the time that a subject is down."""
+"""Estimate unavailability by renewal Monte Carlo: simulate failures and repairs for years, and count the downtime.
+
+A part's failures depend only on the seed and its name, so two variants of a cluster see the same failures.
+"""
 
 import itertools
 import math
@@ -20,16 +23,16 @@ from gxsim.util.rng import Streams, object_key
 
 BATCHES = 32
 T_975 = 2.0395  # Student's t for BATCHES - 1 degrees of freedom
-UNSEEN = -math.log(0.025)  # so many events of a kind can be expected although none is seen, one time in 40
-WINDOW_EFFECTS = 1 << 16  # about so many effects are in memory at once
-WINDOW_FAILURES_OF_A_PART = 64  # or so many for each part, if that is more
+UNSEEN = -math.log(0.025)  # 97.5% upper bound on the expected number of events if none was seen
+WINDOW_EFFECTS = 1 << 16  # about this many effects are in memory at once
+WINDOW_FAILURES_OF_A_PART = 64  # or this many failures per part, if that is more
 KEPT_LENGTHS = 1 << 18
-MOST_EFFECTS_TRIED = 6  # all sets of the effects of one part
+MOST_EFFECTS_TRIED = 6  # all subsets of a part's effects are tested up to this many effects
 
 
 @dataclass(frozen=True)
 class Count:
-    """What was seen in *duration_s*: the time down in each batch and each whole year, and the first outages."""
+    """Downtime counted over *duration_s*: per batch and per whole year, with the lengths of the first outages."""
 
     duration_s: float
     batch_down_s: Floats
@@ -44,19 +47,19 @@ class Count:
 
     @property
     def interval(self) -> tuple[float, float]:
-        """Student's t over the batches. The upper end has room for a kind of outage that is too rare to be seen."""
+        """The 95% interval from Student's t over the batches. The upper end allows for outages too rare to be seen."""
         half = T_975 * float(self.batch_down_s.std(ddof=1)) * math.sqrt(BATCHES) / self.duration_s
         unseen = UNSEEN * self.longest_busy_s / self.duration_s
         return max(self.unavailability - half, 0.0), min(self.unavailability + half + unseen, 1.0)
 
 
 def failure_rate(subject: Subject) -> float:
-    """Failures per second of all parts of *subject*, or a little more."""
+    """Return the failures per second of all parts of *subject*. This is a slight overestimate."""
     return sum(1 / (part.mtbf_s + part.mean_repair_s) for part in subject.parts)
 
 
 def count_outages(subject: Subject, streams: Streams, duration_s: float) -> Count:
-    """The outages of *subject* in *duration_s*. A part's failures depend on the seed and its name alone."""
+    """Simulate *subject* for *duration_s* and count its outages and downtime."""
     marks_s = np.linspace(0, duration_s, BATCHES + 1), np.arange(duration_s // YEAR_S + 1) * YEAR_S
     down_s = [np.zeros(len(marks) - 1) for marks in marks_s]
     lengths_s = []
@@ -73,7 +76,7 @@ def count_outages(subject: Subject, streams: Streams, duration_s: float) -> Coun
 
 
 def _add_by_period(sums: Floats, marks_s: Floats, *, begin_s: Floats, end_s: Floats) -> None:
-    """Add to *sums* the time that the outages take between each two of *marks_s*."""
+    """Add the downtime between each two consecutive *marks_s* to *sums*, in place."""
     if len(begin_s):
         first = max(int(np.searchsorted(marks_s, begin_s[0])) - 1, 0)
         near_s = marks_s[first : np.searchsorted(marks_s, end_s[-1]) + 1]
@@ -84,45 +87,45 @@ def _add_by_period(sums: Floats, marks_s: Floats, *, begin_s: Floats, end_s: Flo
 
 
 def _outages(subject: Subject, streams: Streams, duration_s: float) -> Iterator[tuple[Floats, Floats]]:
-    """Begin and end of whole outages, window by window."""
+    """Yield the start and end times of complete outages, one time window at a time."""
     size = max(
         WINDOW_EFFECTS * len(subject.parts) / len(subject.effects), WINDOW_FAILURES_OF_A_PART * len(subject.parts)
     )
     windows = math.ceil(duration_s * failure_rate(subject) / size)
     histories = [_History(subject, part, streams) for part in range(len(subject.parts))]
     harmless = _harmless_alone(subject)
-    lasting: list[Failures] = []
+    carried_over: list[Failures] = []
     open_since_s = np.empty(0)
     for from_s, until_s in itertools.pairwise(np.linspace(0, duration_s, windows + 1).tolist()):
-        failures = Failures.joined(lasting + [piece for history in histories for piece in history.take(until_s)])
-        lasting = [failures.rows(np.flatnonzero(failures.end_s > until_s))]
+        failures = Failures.joined(carried_over + [piece for history in histories for piece in history.take(until_s)])
+        carried_over = [failures.rows(np.flatnonzero(failures.end_s > until_s))]
         begin_s, end_s = outages_of(subject, _that_matter(failures, harmless), (from_s, until_s))
         if len(open_since_s) and len(begin_s) and begin_s[0] == from_s:
             begin_s[0] = open_since_s[0]
         elif len(open_since_s):
             begin_s, end_s = np.append(open_since_s, begin_s), np.append(from_s, end_s)
-        whole = len(end_s) - int(len(end_s) > 0 and end_s[-1] == until_s < duration_s)
-        open_since_s = begin_s[whole:]
-        yield begin_s[:whole], end_s[:whole]
+        complete = len(end_s) - int(len(end_s) > 0 and end_s[-1] == until_s < duration_s)
+        open_since_s = begin_s[complete:]
+        yield begin_s[:complete], end_s[:complete]
 
 
 def _harmless_alone(subject: Subject) -> Flags:
-    """(parts,) whether it is certain that no failure of the part takes the subject down while all others are up."""
+    """Return a mask of the parts whose failure is certain not to take the subject down while all others are up."""
     counts = np.diff(subject.first_effect)
-    tried = np.flatnonzero(counts <= MOST_EFFECTS_TRIED)
-    columns = np.append(0, np.cumsum(1 << counts[tried]))
+    tested = np.flatnonzero(counts <= MOST_EFFECTS_TRIED)
+    columns = np.append(0, np.cumsum(1 << counts[tested]))
     events = np.zeros((len(subject.effects), columns[-1]), dtype=np.bool_)
-    for part, column in zip(tried, columns, strict=False):
+    for part, column in zip(tested, columns, strict=False):
         first, count = subject.first_effect[part], counts[part]
         sets = np.arange(1 << count) >> np.arange(count)[:, None] & 1
         events[first : first + count, column : column + (1 << count)] = sets
     harmless = np.zeros(len(subject.parts), dtype=np.bool_)
-    harmless[tried] = np.diff(np.append(0, np.cumsum(subject.is_down(events)))[columns]) == 0
+    harmless[tested] = np.diff(np.append(0, np.cumsum(subject.is_down(events)))[columns]) == 0
     return harmless
 
 
 def _that_matter(failures: Failures, harmless: Flags) -> Failures:
-    """*failures* without those that overlap no other and are harmless alone."""
+    """Drop the *failures* that overlap no other failure and whose part is *harmless* alone."""
     if not harmless.any():
         return failures
     order = np.argsort(failures.start_s, kind="stable")
@@ -133,7 +136,7 @@ def _that_matter(failures: Failures, harmless: Flags) -> Failures:
 
 
 class _History:
-    """The failures of one part in order; they are the same however time is cut into windows."""
+    """The failures of one part in time order. They do not depend on how time is cut into windows."""
 
     def __init__(self, subject: Subject, index: int, streams: Streams):
         self._subject, self._index, self._part = subject, index, subject.parts[index]
@@ -144,7 +147,7 @@ class _History:
         self._waiting: list[Failures] = []
 
     def take(self, until_s: float) -> list[Failures]:
-        """The failures before *until_s* that were not taken yet, in pieces."""
+        """Return the failures before *until_s* that have not been returned yet, in batches."""
         while self._drawn_until_s < until_s:
             expected = (until_s - self._drawn_until_s) / (self._part.mtbf_s + self._part.mean_repair_s)
             self._waiting.append(self._draw(int(expected + 3 * math.sqrt(expected)) + 2))
@@ -154,6 +157,7 @@ class _History:
         return [*taken, last.rows(slice(count))]
 
     def _draw(self, count: int) -> Failures:
+        """Draw the next *count* failures of the part."""
         repair_s = repair_times_s(self._part, self._repairs, count)
         busy_s = self._subject.busy_s(self._index, repair_s)
         end_s = self._times_up.standard_exponential(count)

@@ -1,4 +1,7 @@
-"""The availability of the subjects of a system by Monte Carlo: which estimator is used, and what it found."""
+"""Estimate the availability of each subject by Monte Carlo, with the estimator that gives the narrowest interval.
+
+Subjects share their random numbers, so subjects with the same structure err in the same direction.
+"""
 
 from dataclasses import dataclass, field, replace
 from typing import Literal
@@ -15,23 +18,23 @@ Method = Literal["constant", "renewal Monte Carlo", "importance sampling"]
 Quantiles = dict[float, float | None]
 
 QUANTILES = (0.5, 0.9, 0.99)
-BEYOND_A_QUANTILE = 10  # so many samples must lie above a quantile for it to be known
+BEYOND_A_QUANTILE = 10  # a quantile is known only if this many samples lie above it
 EVENTS = 10_000_000
-LEAST_EVENTS = 4096  # of one subject, however many there are
-FIRST_EVENTS = 100_000  # of the first count of a subject
-FIRST_YEARS = 2000  # of it, if the events allow: enough for the quantiles of one year
-MOST_YEARS = 1_000_000  # time is a float: at its end it is exact to 4 ms
-ENOUGH_OUTAGES = 1000  # with so many counted, their rate and lengths are taken from the count
-PARTS_FOR_AN_EVENT = 8  # a drawn moment costs as much as a failure for each so many parts
+LEAST_EVENTS = 4096  # per subject, however many subjects there are
+FIRST_EVENTS = 100_000  # budget of a subject's first count
+FIRST_YEARS = 2000  # length of the first count if the budget allows; enough for yearly quantiles
+MOST_YEARS = 1_000_000  # a float time is still accurate to 4 ms after this long
+ENOUGH_OUTAGES = 1000  # from this many counted outages on, their rate and lengths come from the count
+PARTS_FOR_AN_EVENT = 8  # drawing a moment costs as much as one failure per this many parts
 
 
 @dataclass(frozen=True)
 class Estimate:
-    """The share of time that a subject is down, with its 95 % interval from *low* to *high*.
+    """The sampled unavailability of a subject, with its 95% interval from *low* to *high*.
 
-    If no outage was seen, *unavailability* is 0, *high* is an upper bound and *outages_per_year* is None.
-    *outage_s* has the quantiles of the length of an outage and *year_minutes* those of the minutes down in one year,
-    by their probabilities, None where there were too few samples. *years* were simulated and had *outages_seen*.
+    If no outage was seen, *unavailability* is 0, *high* is an upper bound and *outages_per_year* is None. *outage_s*
+    holds the quantiles of outage length and *year_minutes* those of yearly downtime. Both are keyed by probability,
+    with None if there were too few samples. *outages_seen* were counted in *years* of simulated time.
     """
 
     unavailability: float
@@ -45,18 +48,18 @@ class Estimate:
     outages_seen: int = 0
 
     def is_within(self, precision: float) -> bool:
-        """Whether both ends of the interval are within that share of the value."""
+        """Return True if both ends of the interval are within the fraction *precision* of the value."""
         return max(self.high - self.unavailability, self.unavailability - self.low) <= precision * self.unavailability
 
 
 def estimate(
     system: System, *, seed: int, precision: float = 0.01, events: int = EVENTS, years: float | None = None
 ) -> dict[str, Estimate]:
-    """An estimate for each subject of *system*, by the estimator that gives it the narrower interval.
+    """Estimate the unavailability of each subject of *system* by Monte Carlo.
 
-    The work on a subject ends when its interval is within *precision* of its value, or when its share of *events*
-    is used up: failures and drawn moments, shared by the number of parts. With *years*, so many are simulated and
-    counted, and nothing else.
+    Sampling of a subject stops when its interval is within *precision* of its value, or when its share of *events* is
+    used up. Events are failures and drawn moments, and subjects share them by their number of parts. If *years* is
+    given, simulate exactly that long and use only the renewal count.
     """
     streams = Streams(seed)
     subjects = subjects_of(system)
@@ -74,7 +77,11 @@ def estimate(
 
 
 def _best(subject: Subject, streams: Streams, *, precision: float, events: int) -> Estimate:
-    """A short count; if that is not precise, importance sampling; if a long count promises more, that too."""
+    """Estimate one subject with a short count, then importance sampling, then a long count, stopping when precise
+    enough.
+
+    The long count is skipped unless it is expected to narrow the interval.
+    """
     rate = failure_rate(subject)
     longest_s = min(events / 2 / rate, MOST_YEARS * YEAR_S)
     first_s = min(max(FIRST_EVENTS / rate, FIRST_YEARS * YEAR_S), events / 4 / rate, longest_s)
@@ -82,12 +89,12 @@ def _best(subject: Subject, streams: Streams, *, precision: float, events: int) 
     if counted.is_within(precision):
         return counted
     cases = max(events // 4 // -(-len(subject.parts) // PARTS_FOR_AN_EVENT), LEAST_EVENTS // 4)
-    weighed = weigh_outages(subject, streams.generator("availability/moments"), cases=cases, precision=precision)
-    best = _narrower(counted, weighed)
-    promised = (counted.high - counted.low) * (first_s / longest_s) ** (0.5 if counted.outages_seen else 1.0)
-    if best.is_within(precision) or longest_s == first_s or promised >= best.high - best.low:
+    weighted = weigh_outages(subject, streams.generator("availability/moments"), cases=cases, precision=precision)
+    best = _narrower(counted, weighted)
+    expected_width = (counted.high - counted.low) * (first_s / longest_s) ** (0.5 if counted.outages_seen else 1.0)
+    if best.is_within(precision) or longest_s == first_s or expected_width >= best.high - best.low:
         return best
-    return _narrower(_counted(count_outages(subject, streams, longest_s)), weighed)
+    return _narrower(_counted(count_outages(subject, streams, longest_s)), weighted)
 
 
 def _constant(unavailability: float) -> Estimate:
@@ -109,21 +116,22 @@ def _counted(count: Count) -> Estimate:
     )
 
 
-def _narrower(counted: Estimate, weighed: Weighed | None) -> Estimate:
-    """*counted*, with what *weighed* knows better."""
-    if weighed is None:
+def _narrower(counted: Estimate, weighted: Weighed | None) -> Estimate:
+    """Merge two estimates: take from *weighted* whatever it determines better than *counted*."""
+    if weighted is None:
         return counted
-    low, high = weighed.interval
+    low, high = weighted.interval
     best = counted
     if not counted.outages_seen or high - low < counted.high - counted.low:
-        best = replace(best, unavailability=weighed.unavailability, low=low, high=high, method="importance sampling")
-    if counted.outages_seen < ENOUGH_OUTAGES and len(weighed.rates):
-        outages_per_year = float(weighed.rates.sum()) * YEAR_S
-        best = replace(best, outages_per_year=outages_per_year, outage_s=_quantiles(weighed.lengths_s, weighed.rates))
+        best = replace(best, unavailability=weighted.unavailability, low=low, high=high, method="importance sampling")
+    if counted.outages_seen < ENOUGH_OUTAGES and len(weighted.rates):
+        outages_per_year = float(weighted.rates.sum()) * YEAR_S
+        best = replace(best, outages_per_year=outages_per_year, outage_s=_quantiles(weighted.lengths_s, weighted.rates))
     return best
 
 
 def _quantiles(values: Floats, weights: Floats | None = None) -> Quantiles:
+    """Return the QUANTILES of *values*, with None for those that have too few samples above them."""
     quantiles: Quantiles = dict.fromkeys(QUANTILES)
     if len(values):
         if weights is None:

@@ -1,4 +1,4 @@
-"""Parts that fail, the effects of their failures, and the formula that says which effects take a subject down."""
+"""Define a repairable fault tree: parts that fail, the effects of their failures, and gates over these effects."""
 
 import math
 from collections.abc import Callable, Container, Iterable, Sequence
@@ -18,10 +18,10 @@ TRUE = 1
 
 @dataclass(frozen=True)
 class Part:
-    """Something that fails and is repaired independently of all others.
+    """A component that fails and is repaired independently of all others.
 
-    It is up for an exponential time with the mean *mtbf_s*. Its repair takes a time that is uniform between the two
-    of *repair_s*, or exponential with their mean. It can fail again once it is repaired and its last effect has ended.
+    Its uptime is exponential with the mean *mtbf_s*. Its repair time is uniform between the two values of *repair_s*,
+    or exponential with their mean. It can fail again once it is repaired and its last effect has ended.
     """
 
     name: str
@@ -36,11 +36,11 @@ class Part:
 
 
 class Effect(NamedTuple):
-    """A basic event: what follows from the failure of the part with the index *part*, for some time.
+    """A basic event: a temporary consequence of the failure of the part with the index *part*.
 
-    It holds from *from_s* after the failure until the earlier of *until_s* after the failure and *after_repair_s*
-    after the repair; never, if that is not later than its beginning. One that *is aftermath* only remembers the
-    failure, and does not make its part count as out.
+    It begins *from_s* after the failure. It ends *until_s* after the failure or *after_repair_s* after the repair,
+    whichever is earlier, and never holds if that is not after its beginning. An effect with *is_aftermath* only
+    remembers the failure, and does not make its part count as down.
     """
 
     part: int
@@ -51,7 +51,10 @@ class Effect(NamedTuple):
 
 
 class Gate(NamedTuple):
-    """One gate of a formula. *number* is the index of an event, the k of at_least, or the value of a constant."""
+    """One gate of a formula.
+
+    *number* is the index of an event, the k of an at_least gate, or the value of a constant.
+    """
 
     kind: Literal["constant", "event", "at_least", "not", "xor"]
     number: int
@@ -59,9 +62,9 @@ class Gate(NamedTuple):
 
 
 class Formula:
-    """Gates over events, each known by its index in *gates*, where it stands after its inputs.
+    """Boolean gates over events. A gate is identified by its index in ``gates``, which is above those of its inputs.
 
-    Equal gates are made once, and constants are folded. "Any" and "all" are at_least 1 and at_least all.
+    Equal gates are shared and constants are folded. OR and AND are special cases of at_least.
     """
 
     FALSE = FALSE
@@ -73,7 +76,7 @@ class Formula:
         self._below: dict[frozenset[int], tuple[int, ...]] = {}
 
     def event(self, index: int) -> int:
-        """The gate that is true while the effect with that index holds."""
+        """Return the gate that is true while the effect *index* holds."""
         return self._shared(Gate("event", int(index)))
 
     def any_of(self, gates: Iterable[int]) -> int:
@@ -84,7 +87,7 @@ class Formula:
         return self.at_least(len(distinct), distinct)
 
     def at_least(self, count: int, gates: Iterable[int]) -> int:
-        """The gate that is true while *count* of *gates* are; one that is given twice counts twice."""
+        """Return the gate that is true while at least *count* of *gates* are true. A gate given twice counts twice."""
         given = list(gates)
         count = int(count) - given.count(TRUE)
         inputs = sorted(int(gate) for gate in given if gate not in (FALSE, TRUE))
@@ -106,26 +109,26 @@ class Formula:
             return self.gates[gate].inputs[0]
         return self._shared(Gate("not", 0, (gate,)))
 
-    def xor(self, one: int, other: int) -> int:
-        one, other = sorted((one, other))
-        if one == other:
+    def xor(self, left: int, right: int) -> int:
+        left, right = sorted((left, right))
+        if left == right:
             return FALSE
-        if one in (FALSE, TRUE):
-            return self.negated(other) if one == TRUE else other
-        return self._shared(Gate("xor", 0, (one, other)))
+        if left in (FALSE, TRUE):
+            return self.negated(right) if left == TRUE else right
+        return self._shared(Gate("xor", 0, (left, right)))
 
     def without(self, gate: int, events: Container[int]) -> int:
-        """The gate that *gate* is if *events* never hold."""
+        """Return the gate that *gate* reduces to if *events* never hold."""
         return self.copy_of(self, gate, lambda event: FALSE if event in events else self.event(event))
 
-    def copy_of(self, other: "Formula", gate: int, of_event: Callable[[int], int]) -> int:
-        """The *gate* of *other* in this formula, with the gate *of_event* in the place of each event."""
+    def copy_of(self, other: "Formula", gate: int, map_event: Callable[[int], int]) -> int:
+        """Copy *gate* from the formula *other* into this one, replacing each event by the gate ``map_event(index)``."""
         copies = {FALSE: FALSE, TRUE: TRUE}
         for index in other.below([gate]):
             kind, number, old_inputs = other.gates[index]
-            inputs = [copies[one] for one in old_inputs]
+            inputs = [copies[child] for child in old_inputs]
             if kind == "event":
-                copies[index] = of_event(number)
+                copies[index] = map_event(number)
             elif kind == "at_least":
                 copies[index] = self.at_least(number, inputs)
             elif kind == "not":
@@ -135,27 +138,30 @@ class Formula:
         return copies[gate]
 
     def below(self, gates: Iterable[int]) -> tuple[int, ...]:
-        """*gates* and all that they depend on, each after its inputs."""
+        """Return *gates* and all gates that they depend on, each after its inputs."""
         roots = frozenset(gates)
         if roots not in self._below:
             self._below[roots] = tuple(sorted(reachable(roots, lambda gate: self.gates[gate].inputs)))
         return self._below[roots]
 
     def events_of(self, gates: Iterable[int]) -> list[int]:
-        """The indices of the events that *gates* depend on, ascending."""
+        """Return the indices of the events that *gates* depend on, in ascending order."""
         return sorted(self.gates[gate].number for gate in self.below(gates) if self.gates[gate].kind == "event")
 
     def evaluate(self, gates: Sequence[int], events: NDArray[np.bool_]) -> NDArray[np.bool_]:
-        """Whether each of *gates* is true, as (gates, cases), for *events* of the shape (events, cases)."""
+        """Evaluate *gates* for *events* with the shape (events, cases).
+
+        Return an array with the shape (gates, cases).
+        """
         packed = np.packbits(events, axis=1)
         width = packed.shape[1]
-        values = {FALSE: 0, TRUE: (1 << 8 * width) - 1}  # with a bit for each case
+        values = {FALSE: 0, TRUE: (1 << 8 * width) - 1}  # one bit per case
         for index in self.below(gates):
             kind, number, inputs = self.gates[index]
             if kind == "event":
                 values[index] = int.from_bytes(packed[number].tobytes())
             elif kind == "at_least":
-                values[index] = _at_least(number, [values[one] for one in inputs])
+                values[index] = _at_least(number, [values[child] for child in inputs])
             elif kind == "not":
                 values[index] = values[inputs[0]] ^ values[TRUE]
             elif kind == "xor":
@@ -164,29 +170,30 @@ class Formula:
         return np.unpackbits(rows.reshape(len(gates), width), axis=1, count=events.shape[1]).view(np.bool_)
 
     def _shared(self, gate: Gate) -> int:
+        """Return the index of *gate*, adding it if no equal gate exists."""
         if gate not in self._indices:
             self._indices[gate] = len(self.gates)
             self.gates.append(gate)
         return self._indices[gate]
 
 
-def _at_least(least: int, rows: Sequence[int]) -> int:
-    """The bits that are set in *least* of *rows*."""
-    if least in (1, len(rows)):
-        return reduce(or_ if least == 1 else and_, rows)
-    reached = [-1] + [0] * least  # in at least so many of the rows so far
+def _at_least(threshold: int, rows: Sequence[int]) -> int:
+    """Return the bits that are set in at least *threshold* of *rows*."""
+    if threshold in (1, len(rows)):
+        return reduce(or_ if threshold == 1 else and_, rows)
+    reached = [-1] + [0] * threshold  # reached[k]: set in at least k of the rows so far
     for done, row in enumerate(rows, 1):
-        for count in range(min(done, least), max(0, least - len(rows) + done - 1), -1):
+        for count in range(min(done, threshold), max(0, threshold - len(rows) + done - 1), -1):
             reached[count] |= reached[count - 1] & row
-    return reached[least]
+    return reached[threshold]
 
 
 @dataclass(frozen=True)
 class System:
-    """Parts and what their failures do. Event i of *formula* is ``effects[i]``.
+    """A fault tree with several top events. Event i of *formula* is ``effects[i]``.
 
-    *subjects* has, by name, the gate that is true while that subject is down. *order* may list the parts so
-    that those stand together which take the same replica down.
+    *subjects* maps each name to the gate that is true while that subject is down. *order* optionally lists the parts so
+    that those that take down the same replica are adjacent, which keeps decision diagrams small.
     """
 
     parts: Sequence[Part]
