@@ -1,4 +1,4 @@
-"""The values of an axis as numbers, and numbers as the file of its field writes them."""
+"""Convert axis values such as ``30s`` or ``2Gi`` to numbers, and numbers back to the notation of their field."""
 
 import math
 import re
@@ -13,14 +13,17 @@ _WITH_UNIT = re.compile(r"([+-]?[\d.]+) ?(%|[a-z]*(?:bit|bps))")
 
 
 class Notation(NamedTuple):
-    """How amounts of one kind are *read* as seconds, cores, bytes or plain numbers, and written again."""
+    """How to *read* values of one kind as seconds, cores, bytes or plain numbers, and how to *write* them back."""
 
     read: Callable[[Any], float]
     write: Callable[[float], Any]
 
 
 def notation_of(values: Sequence[Any], *, is_quantity: bool, is_cpu: bool) -> Notation | None:
-    """The notation that all *values* have, if they are amounts; ``5m`` is a duration unless it is a quantity."""
+    """Return the first notation that parses all *values*, or None if they are not amounts.
+
+    ``5m`` is read as a duration unless the field is a Kubernetes quantity.
+    """
     if not all(type(value) in (int, float, str) for value in values):
         return None
     for notation in _notations(values, is_quantity=is_quantity, is_cpu=is_cpu):
@@ -31,6 +34,7 @@ def notation_of(values: Sequence[Any], *, is_quantity: bool, is_cpu: bool) -> No
 
 
 def _notations(values: Sequence[Any], *, is_quantity: bool, is_cpu: bool) -> Iterator[Notation]:
+    """Yield the notations that *values* may have, in order of preference."""
     if is_cpu:
         yield Notation(lambda text: cpu_milli(text) / 1000, lambda cores: f"{round(1000 * cores)}m")
     if not any(isinstance(value, str) for value in values):
@@ -53,7 +57,7 @@ def _rounded(number: float) -> float:
 
 
 def _bytes(amount: float) -> str:
-    """In whole units, of which it has at least a hundred."""
+    """Format *amount* as a whole number of the largest binary unit of which it has at least 100."""
     unit = max((1024**power for power in range(5) if 100 * 1024**power <= amount), default=1)
     return format_quantity(round(amount / unit) * unit, "binary")
 

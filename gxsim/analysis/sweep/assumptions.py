@@ -1,4 +1,7 @@
-"""The study of a scenario that comes without one: the values that its run assumed, each over a range."""
+"""Generate a Study for a Scenario that has none: vary each value that its run assumed.
+
+Values that a Model or a component flag configures stay fixed. The ranges are chosen, not measured.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -19,9 +22,9 @@ from gxsim.util.units import exact_duration, human_bytes
 
 QUESTION = "How sensitive is the result to the assumed values?"
 TRAJECTORIES, MOST_POD_TIMES = 6, 12
-RANDOM_RUNS = 5  # of each point where chance decides what fails
-FACTOR = 2  # a value varies from its half to its double; this and all ranges below are chosen
-LONGEST_S = {  # of the durations that ``model.control_plane`` marks as chosen, where more than the double is usual
+RANDOM_RUNS = 5  # runs per point if the faults are random
+FACTOR = 2  # values vary from half to double
+LONGEST_S = {  # upper ends for assumed durations, where more than double the default is common
     "kubelet.start": 10.0,
     "kubelet.ready": 30.0,
     "kubelet.imagePull": 60.0,
@@ -37,16 +40,16 @@ LONGEST_S = {  # of the durations that ``model.control_plane`` marks as chosen, 
     "controlPlane.detach": 30.0,
 }
 THRESHOLDS = ("kubelet.memoryAvailable", "kubelet.nodefsAvailable", "kubelet.imagefsAvailable")
-OF_THRESHOLDS = "kubelet.evictionHard"  # the subject of the note on them
+OF_THRESHOLDS = "kubelet.evictionHard"  # the subject of the note on the thresholds
 WRITERS: Mapping[str, Callable[[float], Any]] = {"duration": exact_duration, "bytes": human_bytes}
-UNKNOWN_S = 300.0  # up to which a time of pods varies that a snapshot does not show
-OF_LEDGERS = ("submit", "project")  # the costs that ``model.ledger`` marks as chosen
+UNKNOWN_S = 300.0  # upper end for a pod timing that the snapshot does not show
+OF_LEDGERS = ("submit", "project")  # ledger costs whose defaults are assumed
 
 Axis = dict[str, Any]
 
 
 class PodTime(NamedTuple):
-    """A time of the pods of an *owner* that the run inferred: its field in ``podTimings``, and its value if known."""
+    """A timing that the run inferred for the pods of *owner*: its ``podTimings`` field, and its value if known."""
 
     owner: Owner
     field: str
@@ -54,44 +57,49 @@ class PodTime(NamedTuple):
 
 
 def assumed_study(run: LeanRun, notes: tuple[Note, ...]) -> tuple[dict[str, Any], list[str]]:
-    """The spec of a Study over what *run* assumed, and the subjects of the assumptions in *notes* that stay fixed."""
+    """Build the spec of a Study that varies what *run* assumed.
+
+    Also return the subjects of the assumptions in *notes* that it does not vary.
+    """
     case = run.case
-    stated: Mapping[str, Any] = next((one.value["spec"] for one in case.own_documents if one.kind == "Model"), {})
+    configured: Mapping[str, Any] = next(
+        (document.value["spec"] for document in case.own_documents if document.kind == "Model"), {}
+    )
     assumed = [*dict.fromkeys(note.subject for note in notes if note.category in (ASSUMED, UNKNOWN))]
-    times = sorted(_pod_times(run), key=lambda one: -(UNKNOWN_S if one.time_s is None else one.time_s))
-    timings, of_pods = _pod_timings(case, stated.get("podTimings") or [], times[:MOST_POD_TIMES])
-    axes = [*_of_components(run, stated, assumed), *of_pods, *_of_data_plane(case, stated)]
-    varied = {OF_THRESHOLDS, *(axis["name"] for axis in axes), *(one.owner.subject for one in times[:MOST_POD_TIMES])}
+    times = sorted(_pod_times(run), key=lambda time: -(UNKNOWN_S if time.time_s is None else time.time_s))
+    timings, pod_axes = _pod_timings(case, configured.get("podTimings") or [], times[:MOST_POD_TIMES])
+    axes = [*_of_components(run, configured, assumed), *pod_axes, *_of_data_plane(case, configured)]
+    varied = {OF_THRESHOLDS, *(axis["name"] for axis in axes), *(time.owner.subject for time in times[:MOST_POD_TIMES])}
     runs = RANDOM_RUNS if are_random(case.scenario.faults) else 1
     spec = {"question": QUESTION, "design": MORRIS, "samples": TRAJECTORIES, "runs": runs, "axes": axes}
-    fixed = {"set": {"model:podTimings": timings}} if of_pods else {}
+    fixed = {"set": {"model:podTimings": timings}} if pod_axes else {}
     return spec | fixed, [subject for subject in assumed if subject not in varied]
 
 
-def _around(path: str, value: float, most: float = 0.0, *, name: str = "", unit: str = "duration") -> Axis:
-    """The axis from half of *value* to its double, or to *most* if that is more."""
+def _around(path: str, value: float, min_upper: float = 0.0, *, name: str = "", unit: str = "duration") -> Axis:
+    """Build an axis for the Model field *path*, from half of *value* to its double or to *min_upper*, if larger."""
     write = WRITERS.get(unit, type(value))
-    ends = {"from": write(value / FACTOR), "to": write(max(value * FACTOR, most))}
+    ends = {"from": write(value / FACTOR), "to": write(max(value * FACTOR, min_upper))}
     return {"name": name or path, "field": f"model:{path}", **ends}
 
 
-def _of_components(run: LeanRun, stated: Mapping[str, Any], assumed: list[str]) -> Iterator[Axis]:
-    """Values that follow from the version or are chosen, and the server that leads; none of a Model or flag."""
-    model, servers = run.case.model, run.start.servers
-    given = {*given_fields(stated), *(FIELDS.get(flag.name) for flag in run.case.cluster.flags)}
-    parts = {"controlPlane": model.control_plane, "kubelet": model.kubelet}
+def _of_components(run: LeanRun, configured: Mapping[str, Any], assumed: list[str]) -> Iterator[Axis]:
+    """Yield axes for the assumed kubelet and control-plane parameters, and for which node is the leader."""
+    model, control_plane_nodes = run.case.model, run.start.servers
+    given = {*given_fields(configured), *(FIELDS.get(flag.name) for flag in run.case.cluster.flags)}
+    sections = {"controlPlane": model.control_plane, "kubelet": model.kubelet}
     for path in (path for path in dict.fromkeys((*assumed, *LONGEST_S, *THRESHOLDS)) if path not in given):
-        part, _, name = path.partition(".")
-        if part in parts and (attribute := python_names(type(parts[part])).get(name)):
-            value, longest_s = getattr(parts[part], attribute), LONGEST_S.get(path, 0.0)
+        section, _, name = path.partition(".")
+        if section in sections and (attribute := python_names(type(sections[section])).get(name)):
+            value, longest_s = getattr(sections[section], attribute), LONGEST_S.get(path, 0.0)
             if type(value) in (int, float) and (value or longest_s):
                 yield _around(path, value, longest_s, unit=unit_of(attribute))
-    if len(servers) > 1 and model.control_plane.leader_election and not model.control_plane.leader:
-        yield {"name": "controlPlane.leader", "field": "model:controlPlane.leader", "values": servers}
+    if len(control_plane_nodes) > 1 and model.control_plane.leader_election and not model.control_plane.leader:
+        yield {"name": "controlPlane.leader", "field": "model:controlPlane.leader", "values": control_plane_nodes}
 
 
 def _pod_times(run: LeanRun) -> Iterator[PodTime]:
-    """Of the workloads that start a pod in *run*, and of Jobs: the times that are inferred or unknown."""
+    """Yield the inferred or unknown timings of Jobs, and of the workloads that start a pod in *run*."""
     state, kubelet = run.future.state, run.case.model.kubelet
     timings = Timings(kubelet, run.case.model.pod_timings)
     starting = set(roots(state)[np.isfinite(state.pod_started_s) & (state.pod_started_s > 0)].tolist())
@@ -100,46 +108,46 @@ def _pod_times(run: LeanRun) -> Iterator[PodTime]:
         template = owner.template
         if owner.kind in ("Job", "CronJob") and not owner.workload.finished and not timings.gives_run(template):
             yield PodTime(owner, "run", state.records.take(RunTimes).run_s.get(row) or kubelet.run_s)
-        if row not in starting or (shown := state.records.take(StartUps).of_owner.get(row)) is None:
+        if row not in starting or (observed := state.records.take(StartUps).of_owner.get(row)) is None:
             continue
-        if shown.ready_s != 0 and not timings.gives_ready(template):
-            yield PodTime(owner, "ready", shown.ready_s)
-        if shown.init_s != 0 and not timings.gives_start(template):
-            yield PodTime(owner, "start", shown.init_s and shown.init_s + kubelet.start_s)
-        if shown.pull_s != 0 and not (timings.gives_start(template) or timings.gives_pull(template)):
-            yield PodTime(owner, "pull", shown.pull_s)
+        if observed.ready_s != 0 and not timings.gives_ready(template):
+            yield PodTime(owner, "ready", observed.ready_s)
+        if observed.init_s != 0 and not timings.gives_start(template):
+            yield PodTime(owner, "start", observed.init_s and observed.init_s + kubelet.start_s)
+        if observed.pull_s != 0 and not (timings.gives_start(template) or timings.gives_pull(template)):
+            yield PodTime(owner, "pull", observed.pull_s)
 
 
-def _pod_timings(case: Case, stated: list[Any], times: list[PodTime]) -> tuple[list[Any], list[Axis]]:
-    """The *stated* ``podTimings`` behind an entry for each owner of *times*, and the axes over these entries.
+def _pod_timings(case: Case, configured: list[Any], times: list[PodTime]) -> tuple[list[Any], list[Axis]]:
+    """Return ``podTimings`` with a new entry for each owner in *times*, and the axes that vary these entries.
 
-    The first entry that matches a pod counts alone. So a new one begins as a copy of that, and those with more labels
-    come first.
+    Only the first entry that matches a pod applies. Each new entry therefore starts as a copy of the *configured* entry
+    that matched, and entries with more labels come first.
     """
     entries, axes = list[Any](), dict[str, Axis]()
-    for owner, field, time_s in sorted(times, key=lambda one: -len(one.owner.template.labels)):
+    for owner, field, time_s in sorted(times, key=lambda time: -len(time.owner.template.labels)):
         pod = owner.template
-        pairs = zip(case.model.pod_timings, stated, strict=True)
+        pairs = zip(case.model.pod_timings, configured, strict=True)
         matched: Any = next(
-            (text for one, text in pairs if one.selects(pod.namespace, pod.labels, pod.annotations)), {}
+            (text for timing, text in pairs if timing.selects(pod.namespace, pod.labels, pod.annotations)), {}
         )
         if (entry := {**matched, "namespaces": [pod.namespace], "labels": dict(pod.labels)}) not in entries:
             entries.append(entry)
         path, name = f"podTimings[{entries.index(entry)}].{field}", f"{field} of {owner.subject}"
         axes.setdefault(path, _around(path, time_s or 0.0, 0.0 if time_s else UNKNOWN_S, name=name))
-    return [*entries, *stated], [*axes.values()]
+    return [*entries, *configured], [*axes.values()]
 
 
-def _of_data_plane(case: Case, stated: Mapping[str, Any]) -> Iterator[Axis]:
-    """Service times that are marked as placeholders, and the chosen delays and costs of what the scenario plays."""
+def _of_data_plane(case: Case, configured: Mapping[str, Any]) -> Iterator[Axis]:
+    """Yield axes for the assumed service times, endpoint delay and ledger costs that the Scenario simulates."""
     model, planes = case.model, case.scenario.data_plane
     if "traffic" in planes:
         for index, station in enumerate(model.stations):
             if station.assumed:
                 path = f"stations[{index}].serviceTime"
                 yield _around(path, station.service_time_s, name=f"{path} ({station.step})")
-        if "endpointDelay" not in (stated.get("callers") or ()):
+        if "endpointDelay" not in (configured.get("callers") or ()):
             yield _around("callers.endpointDelay", model.callers.endpoint_delay_s)
     for index, ledger in enumerate(model.ledgers if "ledger" in planes else ()):
-        for cost in (cost for cost in OF_LEDGERS if cost not in (stated["ledgers"][index].get("costs") or ())):
+        for cost in (cost for cost in OF_LEDGERS if cost not in (configured["ledgers"][index].get("costs") or ())):
             yield _around(f"ledgers[{index}].costs.{cost}", getattr(ledger.costs, f"{cost}_s"))

@@ -1,4 +1,4 @@
-"""The axes of a study with their names and values."""
+"""Resolve the axes of a Study: their fields, names and values."""
 
 import json
 from collections import Counter
@@ -18,14 +18,15 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import items_of
 from gxsim.model.spec.study import GRID, Axis, Study
 
-STEPS, MOST_WHOLE_STEPS = 5, 10  # of a range in a grid that does not say how many
-QUANTITIES = {"resources", "allocatable", "capacity", "hard", "limits", "overhead", "sizeLimit"}  # and what is in them
+STEPS, MOST_WHOLE_STEPS = 5, 10  # for a grid range without ``steps``
+# fields at or below these keys are Kubernetes quantities
+QUANTITIES = {"resources", "allocatable", "capacity", "hard", "limits", "overhead", "sizeLimit"}
 WHOLE_PERCENT = {"maxSurge", "maxUnavailable", "minAvailable"}  # IsValidPercent in apimachinery/pkg/util/validation
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dimension:
-    """An Axis made ready. It has all its ``values``, or only the two ends of one that ``is_range``."""
+    """A resolved axis. ``values`` lists all its values, or only the two ends if it ``is_range``."""
 
     name: str
     fields: tuple[Field, ...]
@@ -35,7 +36,7 @@ class Dimension:
     is_log: bool = False
 
     def at(self, share: float) -> Any:
-        """Its value at a *share* of its length, 0 to 1; each of a list has an equal part."""
+        """Return the value at the position *share*, from 0 to 1. Listed values each cover an equal interval."""
         if not self.is_range or share in (0, 1):
             return self.values[min(int(share * len(self.values)), len(self.values) - 1)]
         assert self.notation
@@ -44,17 +45,17 @@ class Dimension:
 
     @property
     def has_units(self) -> bool:
-        """Whether its values are texts that stand for numbers."""
+        """Whether the values are strings that represent numbers, such as ``30s``."""
         return self.notation is not None and any(isinstance(value, str) for value in self.values)
 
 
 def value_text(value: Any) -> str:
-    """A value of an axis in tables and sentences."""
+    """Format an axis value for tables and messages."""
     return value if isinstance(value, str) and value else json.dumps(value, ensure_ascii=False, default=str)
 
 
 def dimensions_of(study: Study, document: Document, case: Case) -> list[Dimension]:
-    """The axes of the *study* in *document*, whose input is *case*; raises ScenarioError."""
+    """Resolve the axes of *study* against its input *case*. Raises ScenarioError, located in *document*."""
     dimensions = []
     for index, axis in enumerate(study.axes):
         try:
@@ -62,7 +63,7 @@ def dimensions_of(study: Study, document: Document, case: Case) -> list[Dimensio
         except ValueError as error:
             raise document.error(("spec", "axes", index), str(error)) from None
     dimensions = _named(dimensions)
-    taken = {*OWN_COLUMNS, *(one.name + NUMBER for one in dimensions)}
+    taken = {*OWN_COLUMNS, *(dimension.name + NUMBER for dimension in dimensions)}
     for (_, earlier), (index, later) in combinations(enumerate(dimensions), 2):
         if any(_replaces(new, old, case) for old in earlier.fields for new in later.fields):
             raise document.error(("spec", "axes", index, "field"), f"sets the same field as the axis {earlier.name}")
@@ -75,8 +76,8 @@ def dimensions_of(study: Study, document: Document, case: Case) -> list[Dimensio
 
 
 def _replaces(new: Field, old: Field, case: Case) -> bool:
-    """Whether *new* is *old* or holds it, however they name objects and the items of lists."""
-    with suppress(ScenarioError, KeyError):  # they name what only some points have
+    """Return True if setting the field *new* overwrites *old*, however the two spell objects and list items."""
+    with suppress(ScenarioError, KeyError):  # the field may exist only at some points
         document, other = (_document_of(field, case) for field in (new, old))
         changed = [with_field(with_field(document, old.steps, value), new.steps, 0).value for value in (1, 2)]
         return document is other and changed[0] == changed[1]
@@ -84,53 +85,58 @@ def _replaces(new: Field, old: Field, case: Case) -> bool:
 
 
 def _document_of(field: Field, case: Case) -> Document:
+    """Return the document of *case* that *field* belongs to."""
     if field.target in (*OWN, NODE_SHAPE):
         return {document.kind.lower(): document for document in case.own_documents}[field.target]
     return case.objects[index_of([*case.objects], field.target, Argument(field.text))]
 
 
 def _dimension(axis: Axis, *, is_grid: bool) -> Dimension:
-    """Raises ValueError."""
+    """Parse the fields and values of *axis*. Raises ValueError."""
     fields = tuple(map(Field.parse, items_of(axis.field)))
     values, words = axis.values or (axis.first, axis.last), fields[0].words
     is_quantity = words[0] not in OWN and not QUANTITIES.isdisjoint(words)
     notation = notation_of(values, is_quantity=is_quantity, is_cpu=words[-1].lower().endswith("cpu"))
     if notation and words[-1] in WHOLE_PERCENT and str(values[-1]).endswith("%"):
         notation = notation._replace(write="{:.0f}%".format)
-    if twice := [text for text, count in Counter(map(value_text, values)).items() if count > 1]:
-        raise ValueError(f"duplicate value {twice[0]}")
+    if duplicates := [text for text, count in Counter(map(value_text, values)).items() if count > 1]:
+        raise ValueError(f"duplicate value {duplicates[0]}")
     listed = Dimension(name=axis.name, fields=fields, values=values, notation=notation, is_log=axis.scale == "log")
     return listed if axis.values else _of_range(replace(listed, is_range=True), axis.steps, is_grid=is_grid)
 
 
-def _of_range(whole: Dimension, steps: int | None, *, is_grid: bool) -> Dimension:
-    """The *whole* range in so many *steps*; a sample takes any value of one without. Raises ValueError."""
-    if whole.notation is None:
-        ends = " and ".join(map(repr, whole.values))
+def _of_range(axis: Dimension, steps: int | None, *, is_grid: bool) -> Dimension:
+    """Split *axis* into *steps* values. Without *steps*, sampling designs keep the continuous range.
+
+    A short integer range gets every integer. Raises ValueError.
+    """
+    if axis.notation is None:
+        ends = " and ".join(map(repr, axis.values))
         raise ValueError(f"expected from and to as two numbers, durations or amounts, got {ends}; or list the values")
-    first, last = map(whole.notation.read, whole.values)
-    if whole.is_log and min(first, last) <= 0:
+    first, last = map(axis.notation.read, axis.values)
+    if axis.is_log and min(first, last) <= 0:
         raise ValueError("with scale: log, from and to must be greater than 0")
-    if not steps and whole.notation is WHOLE and abs(last - first) < MOST_WHOLE_STEPS:
-        steps, whole = int(abs(last - first)) + 1, replace(whole, is_log=False)
+    if not steps and axis.notation is WHOLE and abs(last - first) < MOST_WHOLE_STEPS:
+        steps, axis = int(abs(last - first)) + 1, replace(axis, is_log=False)
     if not steps and not is_grid:
-        return whole
-    count, read = steps or STEPS, whole.notation.read  # type: ignore[union-attr]  # it has one, as above
-    values = {read(value): value for value in (whole.at(step / (count - 1)) for step in range(count))}
+        return axis
+    count, read = steps or STEPS, axis.notation.read  # type: ignore[union-attr]  # checked above
+    values = {read(value): value for value in (axis.at(step / (count - 1)) for step in range(count))}
     if len(values) < count:
-        hint = f"; for fractions write from: {first:.1f}" if whole.notation is WHOLE else ""
+        hint = f"; for fractions write from: {first:.1f}" if axis.notation is WHOLE else ""
         raise ValueError(f"{count} steps of this range give only {len(values)} distinct values{hint}")
-    return replace(whole, values=tuple(values.values()), is_range=False)
+    return replace(axis, values=tuple(values.values()), is_range=False)
 
 
 def _named(dimensions: Sequence[Dimension]) -> list[Dimension]:
-    """Each without a name gets the shortest one of its field that no other has."""
-    choices = [[one.name] if one.name else _names(one.fields[0]) for one in dimensions]
+    """Give each unnamed axis the shortest unique name that can be derived from its field."""
+    choices = [[axis.name] if axis.name else _names(axis.fields[0]) for axis in dimensions]
     counts = Counter([*OWN_COLUMNS, *(name for names in choices for name in set(names))])
-    names = (next((name for name in own if counts[name] == 1), own[-1]) for own in choices)
-    return [replace(one, name=name) for one, name in zip(dimensions, names, strict=True)]
+    names = (next((name for name in candidates if counts[name] == 1), candidates[-1]) for candidates in choices)
+    return [replace(axis, name=name) for axis, name in zip(dimensions, names, strict=True)]
 
 
 def _names(field: Field) -> list[str]:
+    """Return candidate axis names for *field*, shortest first."""
     words = [word for word in field.words if not word.isdecimal()]
     return [words[-1], ".".join(words[-2:]), f"{field.target.rpartition('/')[2]}.{words[-1]}", field.text]

@@ -1,4 +1,7 @@
-"""The runs of a study on an existing Dask cluster, through Dask's own client."""
+"""Simulate the runs of a study on an existing Dask cluster.
+
+This uses Dask's own client, because joblib's Dask backend waits forever on a run that kills its workers.
+"""
 
 import logging
 import threading
@@ -19,19 +22,24 @@ from gxsim.util.units import human_duration
 
 CONNECT_S = 10.0
 LOOK_S = 1.0  # between two counts of the workers
-SILENT_S, WITHOUT_WORKERS_S = 15.0, 300.0  # until that is said, and until the study ends; a cluster may scale from 0
-QUEUED = 2  # runs for each worker, so that none waits for its next
-LOGGERS = ("distributed", "distributed.client", "tornado.application")  # tracebacks of what becomes one line here
+# Time without workers until a warning, and until the study ends. A cluster may scale from 0.
+SILENT_S, WITHOUT_WORKERS_S = 15.0, 300.0
+QUEUED = 2  # runs in flight per worker, so that no worker idles
+# silenced: their tracebacks become one-line errors here
+LOGGERS = ("distributed", "distributed.client", "tornado.application")
 INSTALL = "install the same Python and gxsim versions on every worker"
 
 _LOG = logging.getLogger("gxsim")
 
 
 class DaskCluster:
-    """The scheduler at *address*. It gives the runs of a lost worker to others by itself. Raises ScenarioError."""
+    """Engine that submits runs to the Dask scheduler at *address*. Raises ScenarioError.
 
-    def __init__(self, parcel: bytes, address: str):
-        self._where, self._parcel, self._stack = Argument("dask", address), parcel, ExitStack()
+    The scheduler itself reassigns the runs of a lost worker.
+    """
+
+    def __init__(self, payload: bytes, address: str):
+        self._where, self._parcel, self._stack = Argument("dask", address), payload, ExitStack()
         for logger in map(logging.getLogger, LOGGERS):
             self._stack.callback(logger.setLevel, logger.level)
             logger.setLevel(logging.CRITICAL + 1)
@@ -45,81 +53,81 @@ class DaskCluster:
         self._sent: Future | None = None
         self._workers, self._counted_s, self._had_workers_s = 0, -LOOK_S, time.monotonic()
 
-    def play(self, tasks: Sequence[Task], keep: Callable[[Task, str], None]) -> None:
-        """Play *tasks*, and *keep* the outcome of each as it arrives.
+    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None:
+        """Simulate *tasks*, and call *on_result* with the outcome of each as it arrives.
 
-        Dask gives up all runs that were on several workers as these died (``allowed-failures``), those that only waited
-        there, too. So each of them is tried alone once the others are done.
+        Dask abandons every run that was assigned to several workers when they died (``allowed-failures``), even one
+        that was only queued there. Each abandoned run is therefore retried alone at the end.
         """
         try:
-            for task in self._given_up(tasks, keep):
-                if self._given_up([task], keep):
-                    keep(task, KILLED)
+            for task in self._given_up(tasks, on_result):
+                if self._given_up([task], on_result):
+                    on_result(task, KILLED)
         except Exception as error:
             if self._client.status == "running" and not isinstance(error, OSError | CancelledError):
                 raise
             raise ScenarioError(self._where, "lost the connection to the scheduler; continue with --resume") from None
 
     def close(self) -> None:
-        """Leave the cluster, which forgets the runs that have not begun."""
+        """Disconnect. The cluster then drops the runs that have not started."""
         with suppress(OSError):
             self._stack.close()
 
-    def _given_up(self, tasks: Sequence[Task], keep: Callable[[Task, str], None]) -> list[Task]:
-        """Play *tasks*, and return those that Dask gives up."""
-        waiting, running, given_up = deque(tasks), dict[Future, Task](), list[Task]()
+    def _given_up(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> list[Task]:
+        """Simulate *tasks*, and return those that Dask abandons."""
+        waiting, running, abandoned = deque(tasks), dict[Future, Task](), list[Task]()
         try:
             while waiting or running:
-                room = QUEUED * max(self._count_workers(), 1)
-                while waiting and len(running) < room:
+                max_running = QUEUED * max(self._count_workers(), 1)
+                while waiting and len(running) < max_running:
                     task = waiting.popleft()
                     running[future := self._submit(task)] = task
                     future.add_done_callback(lambda _: self._arrival.set())
                 self._arrival.wait(LOOK_S)
                 self._arrival.clear()
-                given_up += self._collect(running, keep)
+                abandoned += self._collect(running, on_result)
         except KeyboardInterrupt:
             with suppress(Exception):
-                self._collect(running, keep)
+                self._collect(running, on_result)
             raise
-        return given_up
+        return abandoned
 
-    def _collect(self, running: dict[Future, Task], keep: Callable[[Task, str], None]) -> list[Task]:
-        """Take what is done out of *running*; returns what was given up."""
-        given_up = []
+    def _collect(self, running: dict[Future, Task], on_result: Callable[[Task, str], None]) -> list[Task]:
+        """Remove finished runs from *running* and report their outcomes. Return the tasks that Dask abandoned."""
+        abandoned = []
         for future in [future for future in running if future.status in ("finished", "error", "cancelled")]:
             try:
                 outcome = self._ask(self._client.gather, future)
-            except TimeoutError:  # the result went with its worker, and is made again
+            except TimeoutError:  # the result was lost with its worker, and is being recomputed
                 continue
             except KilledWorker:
-                given_up.append(running.pop(future))
+                abandoned.append(running.pop(future))
             except Exception as error:
                 if future.status != "error":
                     raise
                 raise ScenarioError(self._where, f"a worker cannot run the study: {error}; {INSTALL}") from None
             else:
-                keep(running.pop(future), outcome)
-        return given_up
+                on_result(running.pop(future), outcome)
+        return abandoned
 
     def _ask(self, method: Callable[..., Any], *arguments: Any) -> Any:
-        """What a *method* of the client returns; raises TimeoutError where that would wait for ever."""
+        """Call a client *method*, and raise TimeoutError instead of waiting forever."""
         return self._client.sync(method, *arguments, callback_timeout=CONNECT_S)
 
     def _submit(self, task: Task) -> Future:
-        """The parcel is a task, not scattered data: the scheduler makes it again when its workers are lost."""
+        """Submit one run. The payload is a task rather than scattered data, so Dask recreates it if workers die."""
         if self._sent is None or self._sent.status == "error":
-            with warnings.catch_warnings(action="ignore"):  # of a large graph
+            with warnings.catch_warnings(action="ignore"):  # Dask warns about a large graph
                 self._sent = self._client.submit(bytes, self._parcel, pure=False)
         name = f"{play.__module__}:{play.__name__}"
 
-        def gxsim_run(*arguments: Any) -> str:  # it travels by value, so that the scheduler needs no gxsim
+        def gxsim_run(*arguments: Any) -> str:  # pickled by value, so the scheduler does not need gxsim
             return resolve_name(name)(*arguments)
 
         return self._client.submit(gxsim_run, code_digest(), self._sent, task.point, task.seed, task.start, pure=False)
 
     def _count_workers(self) -> int:
-        """Raises ScenarioError where there have been none for long."""
+        """Return the number of workers. Raises ScenarioError if there have been none for too long."""
         if (now_s := time.monotonic()) >= self._counted_s + LOOK_S:
             self._workers = 0
             with suppress(TimeoutError):

@@ -1,4 +1,4 @@
-"""Which points a study plays, and which axis moves a measure most; samples and indices are SALib's."""
+"""Choose the points of a study, and compute the sensitivity of a metric to each axis, using SALib."""
 
 import json
 import math
@@ -18,14 +18,14 @@ from gxsim.analysis.sweep.axes import Dimension
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL, Study
 
 SAMPLES = {MORRIS: 10, SOBOL: 64}
-GRID_SAMPLES = 8192  # they are looked up in the grid, and cost no run
-LEVELS = 4  # of Morris, as in SALib
-SEED = 1  # of the design, so that a point has its number with any seed of the runs
-NOISE = 1e-9  # relative differences of sums in another order
+GRID_SAMPLES = 8192  # looked up in the grid, so they cost no runs
+LEVELS = 4  # Morris levels, as in SALib
+SEED = 1  # fixed, so that point numbers do not depend on the seeds of the runs
+NOISE = 1e-9  # relative difference that summing in another order can cause
 
 
 class Influence(NamedTuple):
-    """What one axis does to a measure: the columns of the table ``sensitivity``."""
+    """The sensitivity of a metric to one axis. The fields are columns of the ``sensitivity`` table."""
 
     effect: float | None
     effect_error: float | None = None
@@ -36,36 +36,37 @@ class Influence(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Design:
-    """The ``points``, each with a value for every axis.
+    """The ``points`` of a study, each with a value for every axis.
 
-    ``shares`` (blocks, rows, axes) is SALib's sample of the unit cube, in blocks that can be left out one by one:
-    trajectories or base samples. ``sampled`` (blocks, rows) is the index of the point at each.
+    ``shares`` is SALib's sample of the unit cube, with the shape (blocks, rows, axes). A block is a Morris trajectory
+    or a Sobol' base sample, and can be dropped on its own. ``sampled`` holds the index of the point for each (block,
+    row).
     """
 
     name: str
     points: list[tuple[Any, ...]]
     shares: NDArray[np.float64]
     sampled: NDArray[np.intp]
-    shape: tuple[int, ...]  # how many values each axis lists
+    shape: tuple[int, ...]  # number of values of each axis
 
 
 def most_points(study: Study, dimensions: Sequence[Dimension]) -> int:
-    """How many points the design of *study* has if no two are equal."""
+    """Return the number of points that the design of *study* has if none coincide."""
     if study.design == GRID:
-        return math.prod(len(one.values) for one in dimensions)
+        return math.prod(len(axis.values) for axis in dimensions)
     return _blocks(study, dimensions) * (len(dimensions) + (1 if study.design == MORRIS else 2))
 
 
 def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
-    """The points of *study*; in a grid the last axis changes fastest."""
-    shape, problem = tuple(len(one.values) for one in dimensions), _problem(len(dimensions))
+    """Generate the points of *study*. In a grid the last axis changes fastest."""
+    shape, problem = tuple(len(axis.values) for axis in dimensions), _problem(len(dimensions))
     blocks = _blocks(study, dimensions)
     if study.design == MORRIS:
         shares = morris_sample.sample(problem, blocks, num_levels=LEVELS, seed=SEED).round(12)
     else:
         shares = sobol_sample.sample(problem, blocks, calc_second_order=False, seed=SEED)
     if study.design == GRID:
-        points = list(product(*(one.values for one in dimensions)))
+        points = list(product(*(axis.values for axis in dimensions)))
         sampled = np.ravel_multi_index(tuple((shares * shape).astype(np.intp).T), shape)
     else:
         drawn = (tuple(map(Dimension.at, dimensions, row)) for row in shares.tolist())
@@ -78,53 +79,67 @@ def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
 
 
 def _blocks(study: Study, dimensions: Sequence[Dimension]) -> int:
-    """Unless the study says, Morris has enough trajectories for every listed value."""
+    """Return the number of trajectories or base samples. By default, Morris gets enough to cover every listed value."""
     for_values = max(math.ceil(len(axis.values) / 2) for axis in dimensions) if study.design == MORRIS else 0
     return study.samples or max(SAMPLES.get(study.design, GRID_SAMPLES), for_values)
 
 
 def _trajectories(dimensions: Sequence[Dimension], shares: NDArray[np.float64]) -> Iterator[tuple[Any, ...]]:
-    """The values at the *shares* of Morris, which say when each axis steps, and whether up or down.
+    """Yield the points of the Morris trajectories. *shares* determines when each axis steps, and in which direction.
 
-    Its steps are dealt out evenly: drawn ones would leave values unplayed.
+    The value pairs of the steps are distributed evenly, because random ones would leave some values untested.
     """
     blocks, rng = shares.reshape(-1, len(dimensions) + 1, len(dimensions)), np.random.default_rng(SEED)
     steps = [[*islice(cycle(_steps(axis)), len(blocks))] for axis in dimensions]
     orders = [rng.permutation(len(blocks)) for _ in dimensions]
     for number, block in enumerate(blocks):
         for are_up in (block > block.min(axis=0)).tolist():
-            yield tuple(own[order[number]][is_up] for own, order, is_up in zip(steps, orders, are_up, strict=True))
+            yield tuple(
+                axis_steps[order[number]][is_up] for axis_steps, order, is_up in zip(steps, orders, are_up, strict=True)
+            )
 
 
 def _steps(axis: Dimension) -> Iterator[tuple[Any, ...]]:
-    """Pairs of values: those half of all apart, which leave none out; then any other two, unless they are amounts."""
+    """Yield the pairs of values that a Morris step on *axis* can connect.
+
+    Pairs that are half the list apart come first, and cover all values. A non-numeric axis then yields all other pairs.
+    """
     values = [axis.at(level / (LEVELS - 1)) for level in range(LEVELS)] if axis.is_range else [*axis.values]
-    values, half = sorted(values, key=axis.notation.read) if axis.notation else values, len(values) // 2
+    if axis.notation:
+        values = sorted(values, key=axis.notation.read)
+    half = len(values) // 2
     yield from zip(values, values[half:], strict=False)
     if axis.notation is None:
         yield from ((values[i], values[j]) for i, j in combinations(range(len(values)), 2) if j - i != half)
 
 
 def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
-    """What each axis does to the *means* (points,); None where too few are finite.
+    """Compute the sensitivity to each axis from the *means* of the points. Return None if too few are finite.
 
-    The effect of one that makes them infinite is infinite; that of one which only makes them NaN is unknown.
+    An axis that makes the means infinite has an infinite effect. One that only makes them NaN has an unknown effect.
     """
-    of_finite = _of_finite(design, means)
+    finite_effects = _of_finite(design, means)
     if np.isfinite(means).all():
-        return of_finite
+        return finite_effects
     unknown = [Influence(None)] * len(design.shape)
-    to_endless = _of_finite(design, np.where(np.isnan(means), np.nan, np.isinf(means))) or unknown
-    to_unknown = _of_finite(design, np.isnan(means).astype(float)) or unknown
-    by_axis = [
-        Influence(math.inf) if endless.effect else Influence(None) if lacking.effect and not own.effect else own
-        for own, endless, lacking in zip(of_finite or unknown, to_endless, to_unknown, strict=True)
-    ]
+    infinity_effects = _of_finite(design, np.where(np.isnan(means), np.nan, np.isinf(means))) or unknown
+    nan_effects = _of_finite(design, np.isnan(means).astype(float)) or unknown
+    by_axis = []
+    for on_finite, on_infinity, on_nan in zip(finite_effects or unknown, infinity_effects, nan_effects, strict=True):
+        if on_infinity.effect:
+            by_axis.append(Influence(math.inf))
+        elif on_nan.effect and not on_finite.effect:
+            by_axis.append(Influence(None))
+        else:
+            by_axis.append(on_finite)
     return None if by_axis == unknown else by_axis
 
 
 def compared_points(design: Design, means: NDArray[np.float64], axis: int) -> NDArray[np.intp]:
-    """(2, pairs) the points with finite *means* whose differences make the effect of *axis*."""
+    """Return the pairs of points whose differences make up the effect of *axis*, with the shape (2, pairs).
+
+    Pairs in which a point has no finite mean are omitted.
+    """
     is_finite, blocks = np.isfinite(means), np.arange(len(design.sampled))
     if design.name == GRID:
         lines = np.moveaxis(np.arange(len(means)).reshape(design.shape), axis, -1).reshape(-1, design.shape[axis])
@@ -139,24 +154,28 @@ def compared_points(design: Design, means: NDArray[np.float64], axis: int) -> ND
 
 
 def _of_finite(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
-    is_whole = np.isfinite(means[design.sampled]).all(axis=1)
-    if is_whole.sum() < 2:
+    """Compute the sensitivities from the blocks whose means are all finite. Return None if these are too few."""
+    is_complete = np.isfinite(means[design.sampled]).all(axis=1)
+    if is_complete.sum() < 2:
         return None
-    values, problem = means[design.sampled[is_whole]], _problem(len(design.shape))
+    values, problem = means[design.sampled[is_complete]], _problem(len(design.shape))
     finite = means[np.isfinite(means)]
     noise = NOISE * np.abs(finite).max()
     if np.ptp(values) <= noise:
         return [Influence(0.0)] * len(design.shape) if np.ptp(finite) <= noise else None
-    with warnings.catch_warnings(action="ignore"):  # of resamples and lines of a grid without two different values
+    with warnings.catch_warnings(action="ignore"):  # resamples and grid lines may have no two distinct values
         if design.name == MORRIS:
-            by_axis = _by_morris(problem, design.shares[is_whole], values)
+            by_axis = _by_morris(problem, design.shares[is_complete], values)
         else:
             by_axis = _by_sobol(problem, design, values, np.where(np.isfinite(means), means, np.nan))
-    return [one if (one.effect or 0.0) > noise else one._replace(effect=0.0) for one in by_axis]
+    return [
+        sensitivity if (sensitivity.effect or 0.0) > noise else sensitivity._replace(effect=0.0)
+        for sensitivity in by_axis
+    ]
 
 
 def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray) -> list[Influence]:
-    """SALib's mu* is per whole range; times the step it is the mean of the changes that were played."""
+    """Compute Morris effects. SALib's mu* refers to the whole range, so it is scaled to the simulated step."""
     indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=LEVELS, seed=SEED)
     step = LEVELS / (2 * (LEVELS - 1))
     pairs = zip(indices["mu_star"], indices["mu_star_conf"], strict=True)
@@ -164,7 +183,10 @@ def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray) -> lis
 
 
 def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: NDArray) -> list[Influence]:
-    """A block of *values* is a base point, the same with each axis drawn anew in turn, and with all drawn anew."""
+    """Compute Sobol' indices and the mean effect of each axis.
+
+    Each block of *values* has a base point, then that point with each axis resampled in turn, then with all resampled.
+    """
     is_grid, by_axis = design.name == GRID, []
     indices = sobol.analyze(
         problem, values.ravel(), calc_second_order=False, num_resamples=2 if is_grid else 100, seed=SEED
@@ -183,4 +205,5 @@ def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: N
 
 
 def _problem(axes: int) -> dict[str, Any]:
+    """Describe the unit cube with *axes* dimensions as a SALib problem."""
     return {"num_vars": axes, "names": [*map(str, range(axes))], "bounds": [[0.0, 1.0]] * axes}

@@ -1,4 +1,7 @@
-"""The mean of a measure over runs with its 95 % interval, and whether that is as narrow as wanted."""
+"""Compute means over runs with 95% confidence intervals, and test them against a target precision.
+
+An interval cannot show what no run had: n runs miss an event of probability 3/n one time in twenty.
+"""
 
 import math
 from collections.abc import Sequence
@@ -12,11 +15,11 @@ from gxsim.analysis.sweep.measures import DURATION, HOLDS, PERCENT
 from gxsim.util.units import duration_s
 
 TAIL = 0.025
-FEWEST_RUNS = 10  # before a precision may end them (Law, Simulation Modeling and Analysis, sequential procedure)
+FEWEST_RUNS = 10  # before a precision may stop the runs (Law, Simulation Modeling and Analysis, sequential procedure)
 
 
 class Estimate(NamedTuple):
-    """A mean and the ends of its interval; one run, or an endless value, gives no interval."""
+    """A mean with its confidence interval. A single run or an infinite value gives no interval."""
 
     mean: float | None = None
     low: float | None = None
@@ -24,7 +27,7 @@ class Estimate(NamedTuple):
 
 
 def student(values: Sequence[float]) -> Estimate:
-    """The mean of independent *values* with Student's interval."""
+    """Return the mean of independent *values* with Student's t interval."""
     if len(values) < 2 or not all(map(math.isfinite, values)):
         return Estimate(sum(values) / len(values)) if values else Estimate()
     mean, half = fmean(values), float(stdtrit(len(values) - 1, 1 - TAIL)) * stdev(values) / math.sqrt(len(values))
@@ -32,7 +35,10 @@ def student(values: Sequence[float]) -> Estimate:
 
 
 def estimate(values: Sequence[float], unit: str) -> Estimate:
-    """The same within what *unit* allows; for the share in which a comparison holds, that of Clopper and Pearson."""
+    """Return the mean of *values* with an interval that is clipped to the range of *unit*.
+
+    The fraction of runs in which a comparison holds gets a Clopper-Pearson interval.
+    """
     mean, low, high = student(values)
     if low is None or high is None:
         return Estimate(mean)
@@ -40,28 +46,35 @@ def estimate(values: Sequence[float], unit: str) -> Estimate:
         hits, misses = sum(values), len(values) - sum(values)
         low = float(betaincinv(hits, misses + 1, TAIL)) if hits else 0.0
         high = float(betaincinv(hits + 1, misses, 1 - TAIL)) if misses else 1.0
-    return Estimate(mean, max(low, 0.0) if min(values) >= 0 else low, min(high, 100.0) if unit == PERCENT else high)
+    if min(values) >= 0:
+        low = max(low, 0.0)
+    if unit == PERCENT:
+        high = min(high, 100.0)
+    return Estimate(mean, low, high)
 
 
 def difference(old: Sequence[float], new: Sequence[float]) -> Estimate:
-    """The mean of *new* less that of *old*, paired over the seeds that both have; what rounding leaves counts as none.
+    """Estimate the mean of *new* minus that of *old*, paired by seed. Rounding errors count as no difference.
 
-    The further runs of one side are independent of the pairs, so that the two errors add in their squares.
+    If one side has extra runs, they are independent of the pairs, so the two errors add in quadrature.
     """
     pairs, longer = [*zip(old, new, strict=False)], max(old, new, key=len)
     if not pairs or len(old) == len(new):
         return student([0.0 if math.isclose(a, b) else b - a for a, b in pairs])
     mean = 0.0 if math.isclose(fmean(old), fmean(new)) else fmean(new) - fmean(old)
     _, low, high = student([len(pairs) * (b / len(new) - a / len(old)) for a, b in pairs])
-    _, own_low, own_high = student(longer)
-    if low is None or high is None or own_low is None or own_high is None:
+    _, longer_low, longer_high = student(longer)
+    if low is None or high is None or longer_low is None or longer_high is None:
         return Estimate(mean)
-    half = math.hypot(high - low, (own_high - own_low) * math.sqrt(1 - len(pairs) / len(longer))) / 2
+    half = math.hypot(high - low, (longer_high - longer_low) * math.sqrt(1 - len(pairs) / len(longer))) / 2
     return Estimate(mean, mean - half, mean + half)
 
 
 def difference_of_shares(old: Sequence[float], new: Sequence[float]) -> Estimate:
-    """The same of values 0 and 1, by Agresti and Min (2005): half a pair is added to each of the four cases."""
+    """Estimate the paired difference of two proportions from values of 0 and 1.
+
+    This follows Agresti and Min (2005): half a pair is added to each of the four outcomes.
+    """
     gained, lost, pairs = sum(map(lt, old, new)), sum(map(lt, new, old)), len(old) + 2
     centre = (gained - lost) / pairs
     half = NormalDist().inv_cdf(1 - TAIL) * math.sqrt(gained + lost + 1 - pairs * centre**2) / pairs
@@ -69,7 +82,7 @@ def difference_of_shares(old: Sequence[float], new: Sequence[float]) -> Estimate
 
 
 class Precision(NamedTuple):
-    """The half of an interval that is wanted: an amount, or a share of the mean if it *is relative*."""
+    """The target half-width of an interval: an absolute amount, or a fraction of the mean if *is_relative*."""
 
     text: str
     half: float
@@ -77,7 +90,10 @@ class Precision(NamedTuple):
 
     @classmethod
     def parse(cls, value: str | float, unit: str) -> "Precision":
-        """Of a measure that is a share itself, ``5%`` means percentage points. Raises ValueError."""
+        """Parse a precision for a metric in *unit*.
+
+        For a proportion, ``5%`` means percentage points. Raises ValueError.
+        """
         text = str(value).strip()
         try:
             if text.endswith("%"):
@@ -91,9 +107,10 @@ class Precision(NamedTuple):
             raise ValueError(f"expected a percentage such as 5% or an amount such as {amount}, got {value!r}")
         return cls(text, half, text.endswith("%") and unit not in (PERCENT, HOLDS))
 
-    def is_missed_by(self, figure: Estimate) -> bool:
-        """Whether more runs are needed; none help a mean without an interval."""
-        if figure.mean is None or figure.low is None or figure.high is None:
+    def is_missed_by(self, interval: Estimate) -> bool:
+        """Return True if *interval* is wider than the target. More runs do not help a mean that has no interval."""
+        if interval.mean is None or interval.low is None or interval.high is None:
             return False
-        allowed = abs(figure.mean) * self.half / (1 + self.half) if self.is_relative else self.half  # of the true mean
-        return max(figure.high - figure.mean, figure.mean - figure.low) > allowed
+        # A relative precision p refers to the true mean, so it is p / (1 + p) of the sampled one.
+        allowed = abs(interval.mean) * self.half / (1 + self.half) if self.is_relative else self.half
+        return max(interval.high - interval.mean, interval.mean - interval.low) > allowed

@@ -1,4 +1,4 @@
-"""The measure ``yearly_downtime`` of a study: what ``gxsim availability`` says of a point."""
+"""Compute the ``yearly_downtime`` metric of a Study by running the availability analysis at each point."""
 
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from gxsim.util.units import listed
 
 
 class Basis(NamedTuple):
-    """What a yearly downtime rests on: its unmeasured *rates*, and workloads with a known or unknown restore."""
+    """The assumptions behind a yearly downtime: unmeasured *rates*, and workloads with and without a restore time."""
 
     rates: str = ""
     restored: Sequence[str] = ()
@@ -29,44 +29,47 @@ class Basis(NamedTuple):
         return self.rates or "only configured failure rates"
 
 
-def long_run(case: Case, left_out: Collection[str]) -> Availability:
-    """That of *case*, in this process alone: the study has a worker on each processor.
+def long_run(case: Case, excluded: Collection[str]) -> Availability:
+    """Run the availability analysis of *case* in this process, because the study has a worker on every CPU.
 
-    What is *left out* is not part of the product, also where it works: all points have to measure the same.
+    The subjects in *excluded* are removed from the product even if they work here, so that all points measure the same
+    thing.
     """
-    subjects = set(left_out).difference(service.key for service in case.cluster.services)  # those are for runs
+    # bare Service names apply to simulated runs only
+    subjects = set(excluded).difference(service.key for service in case.cluster.services)
     with case.located(), without_workers():
         return availability(case, not_in_product=subjects)
 
 
-def notes_on_long_run(answer: Availability) -> Iterator[str]:
-    """What may differ from point to point beside the figures."""
-    yield f"yearly downtime uses {Basis.of(answer).rates_text}"
-    down = listed(answer.failing, 3) if answer.failing else "nothing"
-    yield f"{down} {'are' if answer.failing[1:] else 'is'} already down"
-    if answer.product:
-        yield f"overall downtime covers {listed([one.key for one in answer.product], 3)}"
+def notes_on_long_run(result: Availability) -> Iterator[str]:
+    """Yield the assumptions of an availability *result* that may differ between points."""
+    yield f"yearly downtime uses {Basis.of(result).rates_text}"
+    down = listed(result.failing, 3) if result.failing else "nothing"
+    yield f"{down} {'are' if result.failing[1:] else 'is'} already down"
+    if result.product:
+        yield f"overall downtime covers {listed([subject.key for subject in result.product], 3)}"
 
 
-def yearly_downtime_s(answer: Availability, name: str) -> tuple[float, str]:
-    """The time a year that the subject *name* is down, and why it may be more. Raises LookupError.
+def yearly_downtime_s(result: Availability, name: str) -> tuple[float, str]:
+    """Return the yearly downtime of the subject *name*, and a remark on why it may be longer.
 
-    What fails without a fault is down all year, and the product with it.
+    A subject that is down without any fault is down all year, and so is the product that includes it. Raises
+    LookupError for an unknown or ambiguous name.
     """
-    rows = {Subject(row["kind"], row["subject"]).key: row for row in answer.availability.rows()}
-    key = _key(name, [*rows, *answer.failing])
+    rows = {Subject(row["kind"], row["subject"]).key: row for row in result.availability.rows()}
+    key = _key(name, [*rows, *result.failing])
     if key not in rows or rows[key]["left_out"]:
         return YEAR_S, ""
-    minutes, remarks = rows[key]["down_minutes"], [*answer.doubts]
-    if key == PRODUCT and answer.not_in_product:
-        remarks.insert(0, f"overall downtime excludes {listed(answer.not_in_product, 3)} (down in the baseline)")
+    minutes, remarks = rows[key]["down_minutes"], [*result.doubts]
+    if key == PRODUCT and result.not_in_product:
+        remarks.insert(0, f"overall downtime excludes {listed(result.not_in_product, 3)} (down in the baseline)")
     if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
         remarks.append("inferred dependencies may add downtime")
     return 60 * minutes, "; ".join(remarks)
 
 
 def _key(name: str, keys: Collection[str]) -> str:
-    """A subject needs its kind only where another has the same name: ``shop/cart``, ``path checkout``."""
+    """Resolve *name* to one of the subject *keys*. The kind, as in ``path checkout``, is needed only if ambiguous."""
     named = [name] if name in keys else [key for key in keys if key.endswith(f" {name}")]
     if not named:
         names = sorted({PRODUCT, *(key.rpartition(" ")[2] for key in keys)})

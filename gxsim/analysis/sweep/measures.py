@@ -1,4 +1,4 @@
-"""What a study measures of each run: the measures of expectations, comparisons, and the downtime of Services."""
+"""Define the metrics of a study, and read their values from a run."""
 
 import re
 from collections import ChainMap
@@ -24,7 +24,7 @@ from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.units import listed
 
 DOWNTIME, YEARLY = "downtime", "yearly_downtime"
-DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison gives 1 if it holds, else 0
+DURATION, PERCENT, HOLDS = "duration", "percent", "holds"  # units; a comparison is 1 if it holds, else 0
 KNOWN = {
     **MEASURES,
     DOWNTIME: (True, DURATION, "total downtime of the matching Services"),
@@ -38,7 +38,11 @@ _FIGURE = re.compile(r"\w+\s*(\([^()]*\))?")
 
 
 class Observation(NamedTuple):
-    """A measure in one run. The *remark* says why it is unknown or may be worse; *is_named*: its object exists."""
+    """The value of a metric in one run.
+
+    *remark* says why it is unknown or may be optimistic. *target_exists* is False if the metric's argument matches
+    nothing.
+    """
 
     value: float | None
     remark: str = ""
@@ -47,7 +51,10 @@ class Observation(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measure:
-    """A figure such as ``p99(all)``, or a comparison; of the *expectation* of a figure only name and argument count."""
+    """A metric such as ``p99(all)``, or a whole comparison.
+
+    A bare metric uses only the name and argument of *expectation*.
+    """
 
     text: str
     unit: str
@@ -56,7 +63,7 @@ class Measure:
 
     @classmethod
     def parse(cls, text: str) -> "Measure":
-        """Raises ValueError with what to write instead."""
+        """Parse a metric or a comparison. Raises ValueError with the fix."""
         text = text.strip()
         if not _FIGURE.fullmatch(text):
             return cls(text=text, unit=HOLDS, expectation=Expectation.parse(text, KNOWN), is_higher_better=True)
@@ -70,30 +77,31 @@ class Measure:
 
     @property
     def meaning(self) -> str:
-        """What it is, in words."""
+        """A short description of the metric."""
         return "share of runs in which it is met" if self.unit == HOLDS else KNOWN[self.expectation.measure][2]
 
     @property
     def is_yearly(self) -> bool:
-        """Whether it is one of the long run, in which the faults of the scenario do not happen."""
+        """Whether the metric is a yearly downtime, which ignores the faults of the Scenario."""
         return self.expectation.measure == YEARLY
 
-    def of_long_run(self, answer: Availability) -> Observation:
-        """Its value in *answer*."""
+    def of_long_run(self, result: Availability) -> Observation:
+        """Read the metric from the *result* of the availability analysis."""
         try:
-            return self._of_time(*yearly_downtime_s(answer, self.expectation.argument))
+            return self._of_time(*yearly_downtime_s(result, self.expectation.argument))
         except LookupError as error:
             return Observation(None, str(error.args[0]), is_named=False)
 
     def _of_time(self, time_s: float, remark: str) -> Observation:
+        """Return *time_s* as the value or, for a comparison, whether it satisfies the comparison."""
         return Observation(float(self.expectation.holds(time_s)) if self.unit == HOLDS else time_s, remark)
 
-    def of_run(self, tables: Mapping[str, Table], left_out: Collection[str]) -> Observation:
-        """Its value in the run with *tables*; a pattern of downtime does not match the Services that are *left out*."""
+    def of_run(self, tables: Mapping[str, Table], excluded: Collection[str]) -> Observation:
+        """Read the metric from the *tables* of a run. A ``downtime`` pattern skips the *excluded* Services."""
         name, argument = self.expectation.measure, self.expectation.argument
         try:
             if name == DOWNTIME:
-                return self._of_time(*_downtime_s(tables, argument, left_out))
+                return self._of_time(*_downtime_s(tables, argument, excluded))
             if self.unit != HOLDS:
                 return _figure(tables, name, argument)
             if name == "answered" and (share := _figure(tables, name, argument)).remark == ENDLESS_QUEUE:
@@ -108,7 +116,7 @@ class Measure:
 
 
 def _figure(tables: Mapping[str, Table], name: str, argument: str) -> Observation:
-    """The measure *name*, with a remark where it looks good only because something worse happens."""
+    """Read the metric *name*, with a remark if it looks good only because something worse happens."""
     value, remark = observe(tables, name, argument)
     if name == "answered":
         paths = tables["paths"].schema.table(map(_without_queued, tables["paths"].rows()))
@@ -125,16 +133,18 @@ def _figure(tables: Mapping[str, Table], name: str, argument: str) -> Observatio
 
 
 def _without_queued(phase: dict[str, Any]) -> dict[str, Any]:
+    """Return a row of the ``paths`` table in which requests in an unbounded queue count as not answered."""
     return phase | {"answered": max(0, phase["answered"] - round(phase["sent"] * phase["endless_queue_percent"] / 100))}
 
 
-def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[str]) -> tuple[float, str]:
+def _downtime_s(tables: Mapping[str, Table], pattern: str, excluded: Collection[str]) -> tuple[float, str]:
+    """Return the total downtime of the Services that match *pattern*, and a remark. Raises LookupError if none do."""
     rows = {row["object"]: row for row in tables["uptime"].rows() if row["kind"] == SERVICE}
-    names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in left_out)]
+    names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in excluded)]
     if not names:
         raise LookupError(f"no matching Service is up at the start; {unknown_name(pattern, sorted(rows))}")
-    lasting, remark = set(LASTING["unavailable"](tables)), ""
-    if down := [name for name in names if name in lasting or not rows[name]["available_percent"]]:
+    unrecovered, remark = set(LASTING["unavailable"](tables)), ""
+    if down := [name for name in names if name in unrecovered or not rows[name]["available_percent"]]:
         remark = f"{listed(down, 3)} {'are' if down[1:] else 'is'} still down at the end of the run"
     elif unsure := [name for name in names if rows[name]["may_fail_s"]]:
         remark = may_fail_remark(unsure)
@@ -142,31 +152,32 @@ def _downtime_s(tables: Mapping[str, Table], pattern: str, left_out: Collection[
 
 
 def down_at_start(start: Beginning) -> frozenset[str]:
-    """The Services that fail before any fault."""
+    """Return the Services that are down before any fault."""
     return frozenset((*start.unready_services, *start.failing_services, *start.refused_services))
 
 
 def start_of(case: Case) -> Start:
-    """*case* when its clock starts; raises ScenarioError with file and line."""
+    """Build the initial state of *case*. Raises ScenarioError with file and line."""
     with case.located():
         return Start(case)
 
 
 def beginning_of(start: Start) -> Beginning:
-    """What there is to say of *start*; raises ScenarioError."""
+    """Summarize the input and its dependencies at *start*. Raises ScenarioError."""
     with start.case.located():
         return beginning(start.case, start.state).with_needs(graph_of(start.state, start.case.model))
 
 
 def main_measures(scenario: Scenario, *, has_services: bool) -> list[Measure]:
-    """The figures that say most of a run of *scenario*, what users feel first; then its expectations."""
-    texts = [text for plane, own in OF_DATA_PLANE.items() if plane in scenario.data_plane for text in own]
-    texts += [*OF_EVERY_RUN[not has_services :], *(one.text for one in scenario.expect)]
+    """Return the default metrics for *scenario*: the user-facing ones first, then its expectations."""
+    texts = [text for plane, metrics in OF_DATA_PLANE.items() if plane in scenario.data_plane for text in metrics]
+    texts += OF_EVERY_RUN if has_services else OF_EVERY_RUN[1:]
+    texts += [expectation.text for expectation in scenario.expect]
     return [*map(Measure.parse, dict.fromkeys(texts))]
 
 
 class Measured(NamedTuple):
-    """A *run*, the *observations* of its measures, and the *long_run* if one of them is yearly."""
+    """A *run*, the *observations* of its metrics, and the availability result if a metric is yearly."""
 
     run: LeanRun
     observations: list[Observation]
@@ -174,14 +185,20 @@ class Measured(NamedTuple):
 
 
 def measured(
-    case: Case, measures: Sequence[Measure], left_out: Collection[str], *, earlier: Start | None = None
+    case: Case, measures: Sequence[Measure], excluded: Collection[str], *, earlier: Start | None = None
 ) -> Measured:
-    """The run of *case*, in which *measures* stand for its expectations, and their values. Raises ScenarioError."""
+    """Simulate *case* and read *measures*, which replace its expectations. Raises ScenarioError.
+
+    *earlier* is the start of a previous run to reuse, if that run differed only in faults and horizon.
+    """
     scenario = replace(case.scenario, expect=tuple(measure.expectation for measure in measures))
     if all(measure.is_yearly for measure in measures):  # only the start of the run is read
         scenario = replace(scenario, faults=(), horizon_s=1.0)
     with case.located():
         run = LeanRun(replace(case, scenario=scenario), earlier)
-        years = long_run(case, left_out) if any(measure.is_yearly for measure in measures) else None
-        seen = [one.of_long_run(years) if years and one.is_yearly else one.of_run(run, left_out) for one in measures]
-        return Measured(run, seen, years)
+        yearly = long_run(case, excluded) if any(measure.is_yearly for measure in measures) else None
+        observations = [
+            measure.of_long_run(yearly) if yearly and measure.is_yearly else measure.of_run(run, excluded)
+            for measure in measures
+        ]
+        return Measured(run, observations, yearly)

@@ -1,4 +1,4 @@
-"""Two scenarios with the same seeds: the function behind ``gxsim diff --runs``."""
+"""Compare two Scenarios over the same seeds, for ``gxsim diff --runs``."""
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -36,6 +36,7 @@ from gxsim.loader.files.size_limits import check_schedules
 from gxsim.model.base.notes import LEFT_OUT
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.results.events import event_harms
 from gxsim.simulation.results.ranges import (
     EXPECTATION,
     HARMS,
@@ -52,7 +53,6 @@ from gxsim.simulation.results.ranges import (
     harm,
 )
 from gxsim.simulation.results.uptime import without_pods
-from gxsim.simulation.results.warning_events import event_harms
 from gxsim.traffic.results.request_ranges import channel_figures, path_figures
 from gxsim.util.progress import SIMULATE, step
 
@@ -62,11 +62,11 @@ VERDICTS = WORSE, BETTER, UNDECIDED, UNKNOWN, SAME = "worse", "better", "undecid
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Paired(Answer):
-    """The ``differences`` of two scenarios over ``runs`` seeds from ``seed`` on.
+    """The result of ``gxsim.paired``: the ``differences`` of two Scenarios over ``runs`` seeds, starting at ``seed``.
 
-    Totals lack the Services that are ``down`` at the start of both, and the ``unshared`` ones that only one has.
-    Totals and expectations that are ``one_sided`` are not compared. ``other_places`` say where the faults of the new
-    side meet other workloads, ``rare_faults`` which of either side hardly come.
+    Totals exclude the Services that are ``down`` at the start of both sides, and the ``unshared`` ones that only one
+    side has. Totals and expectations that are ``one_sided`` are not compared. ``other_places`` says where the faults of
+    the new side hit other workloads. ``rare_faults`` names the faults that fired in too few runs.
     """
 
     differences: Table
@@ -82,12 +82,12 @@ class Paired(Answer):
 
     @property
     def is_worse(self) -> bool:
-        """Whether a total or an expectation of the new scenario is worse beyond chance."""
+        """Whether a total or an expectation of the new Scenario is significantly worse."""
         return any(row["kind"] in (TOTAL, EXPECTATION) and row["verdict"] == WORSE for row in self.differences.rows())
 
 
 class _Run(NamedTuple):
-    """The *figures* of one run, *remarks* on them, and the kinds and names of its Services, paths and workloads."""
+    """One side of a pair: its *metrics*, *remarks* on them, and its objects as (kind, name)."""
 
     figures: Figures
     remarks: dict[Figure, str]
@@ -106,10 +106,41 @@ def paired(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Paired:
-    """By how much each figure of the scenario *new* differs from that of *old*, with its 95 % interval.
+    """Compare two Scenarios over the same seeds, and estimate the difference of each metric with a 95% interval.
 
-    Both are played with the same *runs* seeds, from *seed* or that of *old* on, up to the longer horizon. The other
-    arguments are those of ``load``, and hold for both. Raises ScenarioError.
+    Both sides are simulated up to the longer horizon. Randomness that they share cancels out. A fault's random draws
+    depend on its name, so give it the same name on both sides.
+
+    Parameters
+    ----------
+    old, new : str, Path, sequence of these, or Case
+        The two inputs. Each must contain a Scenario.
+    runs : int, default 24
+        Number of seeds, at least 2.
+    seed : int, optional
+        First seed. Defaults to the seed of the old Scenario.
+    node_shapes, scheduler, variables, strict
+        See ``load``. They apply to both sides.
+
+    Returns
+    -------
+    Paired
+        Has the table ``differences``. ``is_worse`` is True if a total or an expectation is significantly worse.
+
+    Raises
+    ------
+    ScenarioError
+        If an input is invalid, an object is invalid only on the new side, or the sides have no Service in common.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> old = Path("../example-study/node-loss.yaml")
+    >>> new = old.with_name("quick-repair.yaml")
+    >>> _ = new.write_text(old.read_text().replace("duration: 1h", "duration: 2m"))
+    >>> result = gxsim.paired(old, new, runs=4)
+    >>> [row["verdict"] for row in result.differences.rows() if row["object"] == "downtime(*)"]
+    ['better']
     """
     check_runs(runs)
     if runs < 2:
@@ -122,22 +153,27 @@ def paired(
     start = start_of(cases[0])
     cases[1] = replace(cases[1], draw_keys=draw_keys_of(start.state))
     before, after = beginning_of(start), beginning_of(start_of(cases[1]))
-    had, has = ({service.key for service in case.cluster.services} for case in cases)
-    if had and had.isdisjoint(has):
-        raise ScenarioError("", f"the two sides have no Service in common; the new side lacks {min(had)}, for example")
+    old_services, new_services = ({service.key for service in case.cluster.services} for case in cases)
+    if old_services and old_services.isdisjoint(new_services):
+        raise ScenarioError(
+            "", f"the two sides have no Service in common; the new side lacks {min(old_services)}, for example"
+        )
     down = down_at_start(before) & down_at_start(after)
-    of_old, of_new = (main_measures(case.scenario, has_services=bool(had & has - down)) for case in cases)
-    measures = [measure for measure in of_old if measure in of_new]
-    one_sided = [measure.text for measure in (*of_old, *of_new) if measure not in measures]
+    old_metrics, new_metrics = (
+        main_measures(case.scenario, has_services=bool(old_services & new_services - down)) for case in cases
+    )
+    measures = [measure for measure in old_metrics if measure in new_metrics]
+    one_sided = [measure.text for measure in (*old_metrics, *new_metrics) if measure not in measures]
     seed = cases[0].scenario.seed if seed is None else seed
-    play = partial(_pair, cases, measures, down | had ^ has)
-    with step(SIMULATE, "pairs of runs") as progress, further_runs(play, seed, runs) as others:
-        pairs = [play(seed)]
+    simulate_pair = partial(_pair, cases, measures, down | old_services ^ new_services)
+    with step(SIMULATE, "pairs of runs") as progress, further_runs(simulate_pair, seed, runs) as others:
+        pairs = [simulate_pair(seed)]
         for _, pair in others:
             pairs.append(pair)
             progress.advance(len(pairs), runs)
     differences = DIFFERENCES.table(_rows(pairs, measures))
-    if down_at_start(before) != down_at_start(after) or had - has:  # inferred needs of these do not count
+    # inferred dependencies of these Services are not counted
+    if down_at_start(before) != down_at_start(after) or old_services - new_services:
         differences = differences.where(lambda row: row["measure"] != MAY_FAIL_FOR)
     exposures = {side: [pair[index].exposure for pair in pairs] for index, side in enumerate(("old", "new"))}
     return Paired(
@@ -148,13 +184,16 @@ def paired(
         horizons_s=horizons_s,
         down=tuple(sorted(down)),
         one_sided=tuple(one_sided),
-        unshared=tuple(sorted(had ^ has)),
+        unshared=tuple(sorted(old_services ^ new_services)),
         other_places=tuple(notes_on_places(exposures["new"])),
-        rare_faults=tuple(f"{side} side {text}" for side, own in exposures.items() if (text := rare_fault(own))),
+        rare_faults=tuple(
+            f"{side} side {text}" for side, side_exposures in exposures.items() if (text := rare_fault(side_exposures))
+        ),
     )
 
 
 def _checked(case: Case) -> Case:
+    """Return *case* after checking that it has a Scenario and that the names in its Model resolve."""
     if case.document is None:
         problem = "the input has no Scenario; add one to each side, or to both with -f"
         raise ScenarioError(" ".join(case.scenario.manifests), problem)
@@ -163,7 +202,7 @@ def _checked(case: Case) -> Case:
 
 
 def _refuse_new_gaps(old: Case, new: Case) -> None:
-    """Raise ScenarioError for an object that only *new* leaves out: it would look the better for it."""
+    """Raise ScenarioError for an object that is invalid only in *new*. Dropping it would flatter that side."""
     known = {note.subject for note in old.notes if note.category == LEFT_OUT}
     for note in new.notes:
         if note.category == LEFT_OUT and note.first and note.subject not in known:
@@ -177,93 +216,107 @@ def _until(case: Case, horizon_s: float) -> Case:
     return replace(case, scenario=scenario)
 
 
-def _pair(cases: Sequence[Case], measures: Sequence[Measure], left_out: Collection[str], seed: int) -> list[_Run]:
-    sides = [measured(case.with_seed(seed), measures, left_out) for case in cases]
-    as_old = workloads_by_node(sides[0][0].start.state)
-    return [_read(run, dict(zip(measures, seen, strict=True)), exposure_of(run, as_old)) for run, seen, _ in sides]
+def _pair(cases: Sequence[Case], measures: Sequence[Measure], excluded: Collection[str], seed: int) -> list[_Run]:
+    """Simulate the old and the new case with *seed*, and return the results of both."""
+    sides = [measured(case.with_seed(seed), measures, excluded) for case in cases]
+    old_placement = workloads_by_node(sides[0][0].start.state)
+    return [
+        _read(run, dict(zip(measures, observations, strict=True)), exposure_of(run, old_placement))
+        for run, observations, _ in sides
+    ]
 
 
 def _read(run: LeanRun, observations: Mapping[Measure, Observation], exposure: Exposure) -> _Run:
-    """Raises ScenarioError for an expectation that names nothing, as ``gxsim run`` does."""
+    """Collect all metrics of *run*.
+
+    Raises ScenarioError for an expectation that matches nothing, like ``gxsim run``.
+    """
     with run.case.located():
         for measure, observation in observations.items():
             if measure.unit == HOLDS and not observation.is_named:
                 raise ScenarioError("expect", f"{measure.text}: {observation.remark}")
-        figures = figures_of(run) | event_harms(run.future.timeline)
-        figures |= path_figures(run) if "paths" in run else {}
-        figures |= channel_figures(run) if "ledger_pauses" in run else {}
-        figures |= _from_the_start(run)
+        metrics = figures_of(run) | event_harms(run.future.timeline)
+        metrics |= path_figures(run) if "paths" in run else {}
+        metrics |= channel_figures(run) if "ledger_pauses" in run else {}
+        metrics |= _from_the_start(run)
     observed = {_figure(measure): observation for measure, observation in observations.items()}
-    figures |= {figure: one.value for figure, one in observed.items() if one.value is not None}
+    metrics |= {metric: observation.value for metric, observation in observed.items() if observation.value is not None}
     objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
     objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
-    return _Run(figures, {figure: one.remark for figure, one in observed.items() if one.remark}, objects, exposure)
+    return _Run(
+        metrics,
+        {metric: observation.remark for metric, observation in observed.items() if observation.remark},
+        objects,
+        exposure,
+    )
 
 
 def _from_the_start(run: LeanRun) -> Figures:
-    """Figures that count what never works, too: it has no outage, and is no better for that.
+    """Return metrics that also count objects that never work. They have no outage, but are no better for it.
 
-    The time for which an object may fail includes that in which it does.
+    The time for which an object is at risk includes the time for which it is down.
     """
-    figures: Figures = {}
+    metrics: Figures = {}
     for row in run["uptime"].rows():
-        figures[Figure(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
-        figures[Figure(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
+        metrics[Figure(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
+        metrics[Figure(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
         if not row["available_percent"]:
-            figures[harm(row["kind"], row["object"], NOT_BACK)] = 1
+            metrics[harm(row["kind"], row["object"], NOT_BACK)] = 1
     never_ready = (row["service"] for row in run["services"].rows() if math.isnan(row["availability_percent"]))
     for service in (*without_pods(run), *never_ready):
-        figures[Figure(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
+        metrics[Figure(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
     for workload in set(LASTING[WITHOUT](run)):
-        figures[Figure(WORKLOAD, workload, WITHOUT)] = observe(run, WITHOUT, workload)[0] or 0.0
-    return figures
+        metrics[Figure(WORKLOAD, workload, WITHOUT)] = observe(run, WITHOUT, workload)[0] or 0.0
+    return metrics
 
 
 def _figure(measure: Measure) -> Figure:
+    """Return the key under which a total or an expectation appears in the table."""
     kind = EXPECTATION if measure.unit == HOLDS else TOTAL
     return Figure(kind, measure.text, measure.expectation.measure, measure.unit)
 
 
 def _rows(pairs: Sequence[Sequence[_Run]], measures: Sequence[Measure]) -> Iterator[dict[str, Any]]:
-    """Totals and expectations in their order, then the figures of single objects that are not 0 throughout."""
-    runs, own = [run for pair in pairs for run in pair], [*map(_figure, measures)]
+    """Yield the rows of ``differences``: totals and expectations first, then per-object metrics that are not all 0."""
+    runs, headline = [run for pair in pairs for run in pair], [*map(_figure, measures)]
     objects = set().union(*(run.objects for run in runs))
 
     def value(run: _Run, figure: Figure) -> float | None:
         exists = figure[:2] in run.objects or figure[:2] not in objects
         return run.figures.get(
-            figure, 0.0 if exists and figure.measure in ZERO_IF_ABSENT and figure not in own else None
+            figure, 0.0 if exists and figure.measure in ZERO_IF_ABSENT and figure not in headline else None
         )
 
-    for figure in (*own, *sorted({figure for run in runs for figure in run.figures}.difference(own))):
-        values = [(value(old, figure), value(new, figure)) for old, new in pairs]
-        certain = figure._replace(measure=UNAVAILABLE)
-        repeats = figure.measure == MAY_FAIL_FOR and all(value(run, figure) == value(run, certain) for run in runs)
-        if figure in own or (any(map(any, values)) and not repeats):
-            yield figure._asdict() | _compared(figure, values) | {"remark": _remark(pairs, figure)}
+    for metric in (*headline, *sorted({metric for run in runs for metric in run.figures}.difference(headline))):
+        values = [(value(old, metric), value(new, metric)) for old, new in pairs]
+        certain = metric._replace(measure=UNAVAILABLE)
+        repeats = metric.measure == MAY_FAIL_FOR and all(value(run, metric) == value(run, certain) for run in runs)
+        if metric in headline or (any(map(any, values)) and not repeats):
+            yield metric._asdict() | _compared(metric, values) | {"remark": _remark(pairs, metric)}
 
 
-def _remark(pairs: Sequence[Sequence[_Run]], figure: Figure) -> str:
-    """The first remark of each side on *figure*."""
+def _remark(pairs: Sequence[Sequence[_Run]], metric: Figure) -> str:
+    """Combine the first remark of each side on *metric*."""
     sides = zip(*pairs, strict=True)
-    old, new = (next((run.remarks[figure] for run in side if figure in run.remarks), "") for side in sides)
+    old, new = (next((run.remarks[metric] for run in side if metric in run.remarks), "") for side in sides)
     remarks = {"old and new": old} if old == new else {"new": new, "old": old}
     return "; ".join(f"{side}: {remark}" for side, remark in remarks.items() if remark)
 
 
 def is_share(measure: str, unit: str) -> bool:
-    """Whether a figure is 0 or 1 in each run, so that its mean is a share of the runs."""
+    """Return True if a metric is 0 or 1 in each run, so that its mean is a proportion of the runs."""
     return unit == HOLDS or measure in HARMS
 
 
-def _compared(figure: Figure, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
+def _compared(metric: Figure, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
+    """Return the means, the difference with its interval, and the verdict for the (old, new) *values* of *metric*."""
     both = [pair for pair in values if None not in pair]
     old, new = ([value for value in side if value is not None] for side in zip(*both or values, strict=True))
-    subtract = difference_of_shares if is_share(figure.measure, figure.unit) else difference
+    subtract = difference_of_shares if is_share(metric.measure, metric.unit) else difference
     gap, low, high = subtract(old, new) if both else (None, None, None)
     ratio = None
-    if len(both) > 1 and all(map(math.isfinite, (*old, *new))) and (apart := variance(old) + variance(new)):
-        ratio = variance([b - a for a, b in zip(old, new, strict=True)]) / apart
+    if len(both) > 1 and all(map(math.isfinite, (*old, *new))) and (unpaired_variance := variance(old) + variance(new)):
+        ratio = variance([b - a for a, b in zip(old, new, strict=True)]) / unpaired_variance
     if gap is None or math.isnan(gap):
         verdict = UNKNOWN
     elif all(map(math.isclose, old, new)):
@@ -271,6 +324,6 @@ def _compared(figure: Figure, values: Sequence[tuple[float | None, float | None]
     elif math.isfinite(gap) and (low is None or high is None or low <= 0 <= high):
         verdict = UNDECIDED
     else:
-        verdict = BETTER if (gap > 0) == (figure.unit == HOLDS or figure.measure in HIGHER_IS_BETTER) else WORSE
+        verdict = BETTER if (gap > 0) == (metric.unit == HOLDS or metric.measure in HIGHER_IS_BETTER) else WORSE
     means = {"old": student(old).mean, "new": student(new).mean, "difference": gap, "low": low, "high": high}
     return means | {"pairs": len(both), "variance_ratio": ratio, "verdict": verdict}

@@ -1,4 +1,4 @@
-"""A study made ready on the user's machine: its input, its points, its measures and its seeds."""
+"""Resolve a Study on the user's machine: its input, points, metrics and seeds."""
 
 import shlex
 from collections.abc import Mapping, Sequence
@@ -38,13 +38,13 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.spec.study import KIND, MOST_RUNS, Study
 from gxsim.util.shell_command import command_words
 
-MAX_RUNS = 320  # of a point with a precision, unless the study says
+MAX_RUNS = 320  # default limit per point if a precision is set
 ASSUMED_FILE = "assumptions.yaml"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Given:
-    """The input before any axis changes it: what its paths hold, the ``settings`` of all points, and its start."""
+    """The input before any axis changes it: the files that were read, the ``settings`` of all points, and its start."""
 
     loader: Loader
     paths: Reading
@@ -57,10 +57,11 @@ class Given:
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """What a study plays. Point 0 is the input as it is given; the others are those of ``design``, from 1.
+    """Everything needed to run a study. Point 0 is the baseline, and the points of ``design`` are numbered from 1.
 
-    ``first_seed`` is None for a single run with the scenario's own seed and ties. ``not_varied`` is None unless the
-    study was made of the assumptions of a run. ``long_run`` is that of point 0, if a measure is yearly.
+    ``first_seed`` is None for a single run with the Scenario's own seed and tie-breaking. ``not_varied`` is None unless
+    the study was generated from the assumptions of a run. ``long_run`` is the availability result of point 0 if a
+    metric is yearly.
     """
 
     command: Sequence[str]
@@ -90,37 +91,40 @@ class Plan:
 
     @property
     def left_out(self) -> frozenset[str]:
-        """What fails from the start at point 0: names of Services, and keys of subjects of the long run."""
+        """The Services and availability subjects that are down from the start at point 0."""
         return down_at_start(self.given.beginning).union(self.long_run.failing if self.long_run else ())
 
     def seed(self, run: int) -> int:
-        """The seed of this *run* of every point."""
+        """Return the seed of the run with the index *run*. It is the same at every point."""
         return run + (self.given.case.scenario.seed if self.first_seed is None else self.first_seed)
 
     def values(self, point: int) -> list[tuple[Dimension, Any]]:
-        """Each axis with its value at *point*."""
+        """Return each axis with its value at *point*. Point 0 has none."""
         return [*zip(self.dimensions, self.design.points[point - 1], strict=True)] if point else []
 
     def label(self, point: int) -> str:
-        """``replicas=2, grace=20s``"""
+        """Describe *point* by its axis values, such as ``replicas=2, grace=20s``."""
         return ", ".join(f"{axis.name}={value_text(value)}" for axis, value in self.values(point)) or "baseline"
 
     def settings(self, point: int) -> list[Setting]:
-        """What makes *point* of the input's files."""
-        own = (Setting(field, value) for axis, value in self.values(point) for field in axis.fields)
-        return [*self.given.settings, *own]
+        """Return the settings that turn the input files into *point*."""
+        axis_settings = (Setting(field, value) for axis, value in self.values(point) for field in axis.fields)
+        return [*self.given.settings, *axis_settings]
 
     def replay(self, point: int, run: int = 0) -> str:
-        """The command that plays this *run* of *point* alone."""
+        """Return the command that repeats one *run* of *point*."""
         return shlex.join(["gxsim", *self.replay_arguments(point, run)])
 
     def replay_arguments(self, point: int, run: int = 0) -> list[str]:
         """Return the arguments of ``replay``, including the input options."""
-        seed = ["--runs", "1"] * (self.study.runs > 1) if self.first_seed is None else ["--seed", str(self.seed(run))]
+        if self.first_seed is not None:
+            seed = ["--seed", str(self.seed(run))]
+        else:
+            seed = ["--runs", "1"] if self.study.runs > 1 else []
         return [*self.command[1:], "--point", str(point), *seed]
 
     def case(self, point: int) -> Case:
-        """The Case of the first run of *point*, to play it alone; raises ScenarioError."""
+        """Load the Case of the first run of *point*, to simulate it alone. Raises ScenarioError."""
         if point not in self.points:
             raise ScenarioError(Argument("point"), f"expected 0 to {self.points[-1]}, got {point}")
         given, settings = self.given, self.settings(point)
@@ -129,7 +133,7 @@ class Plan:
         return case.with_seed(self.first_seed)
 
     def observed(self, case: Case) -> Measured:
-        """The measures in the run of *case*; raises ScenarioError."""
+        """Simulate *case* and read the metrics of the study. Raises ScenarioError."""
         return measured(case, self.measures, self.left_out)
 
 
@@ -142,40 +146,42 @@ def plan_of(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Plan:
-    """The plan of the Study among *paths*; without one, of what the run of their Scenario assumes.
+    """Build the plan for the Study among *paths*. Without one, vary the values that their Scenario assumes.
 
-    *seed* and *runs* replace the first seed and the runs of a point. Raises ScenarioError.
+    *seed* overrides the first seed, and *runs* the number of runs per point. Raises ScenarioError.
     """
     if runs is not None:
         check_runs(runs)
     notes, not_varied = list[Note](), None
     document, paths = study_file.find_study(paths, notes)
     options = {"-f": paths, "--node-shape": node_shapes, "--set-var": [*map("=".join, (variables or {}).items())]}
-    command = command_words(["sweep", document.file if document else "", "--strict" * strict], options)
+    command = command_words(["sweep", document.file if document else "", "--strict" if strict else ""], options)
     loader = Loader(study_file=document.file if document else ASSUMED_FILE, node_shapes=(*node_shapes,), strict=strict)
-    given = _given(loader, _read(document, paths, variables), study_file.fixed_settings(document) if document else ())
-    given = replace(given, beginning=given.beginning.with_notes(notes))
+    baseline = _given(
+        loader, _read(document, paths, variables), study_file.fixed_settings(document) if document else ()
+    )
+    baseline = replace(baseline, beginning=baseline.beginning.with_notes(notes))
     if document is None:
-        document, not_varied = _of_assumptions(given)
-        given = replace(given, settings=study_file.fixed_settings(document))
-    study, scenario = study_file.study_of(document), given.case.scenario
-    services = {service.key for service in given.case.cluster.services if service.selector}
-    usual = main_measures(scenario, has_services=bool(services - down_at_start(given.beginning)))
-    dimensions = dimensions_of(study, document, given.case)
-    measures = study_file.measures_of(study, document, usual)
+        document, not_varied = _of_assumptions(baseline)
+        baseline = replace(baseline, settings=study_file.fixed_settings(document))
+    study, scenario = study_file.study_of(document), baseline.case.scenario
+    services = {service.key for service in baseline.case.cluster.services if service.selector}
+    defaults = main_measures(scenario, has_services=bool(services - down_at_start(baseline.beginning)))
+    dimensions = dimensions_of(study, document, baseline.case)
+    measures = study_file.measures_of(study, document, defaults)
     with study_file.at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
     runs = max(runs or study.runs, min(FEWEST_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
     if (points := most_points(study, dimensions)) * runs > MOST_RUNS:
         problem = f"{points:,} points with {runs:,} runs each exceed the limit of {MOST_RUNS:,} runs"
         raise document.error(("spec", "axes"), f"{problem}; use fewer values or runs, or sample with design: morris")
-    years = availability(given.case) if any(measure.is_yearly for measure in measures) else None
-    start = years.beginning.with_notes(notes) if years else given.beginning
+    yearly = availability(baseline.case) if any(measure.is_yearly for measure in measures) else None
+    start = yearly.beginning.with_notes(notes) if yearly else baseline.beginning
     return Plan(
         command=command,
         document=document,
         study=study,
-        given=replace(given, beginning=_beside_axes(start, dimensions)),
+        given=replace(baseline, beginning=_beside_axes(start, dimensions)),
         dimensions=dimensions,
         design=design_of(study, dimensions),
         measures=measures,
@@ -183,19 +189,22 @@ def plan_of(
         runs=runs,
         precision=precision,
         not_varied=not_varied,
-        long_run=years,
+        long_run=yearly,
     )
 
 
 def _beside_axes(start: Beginning, dimensions: Sequence[Dimension]) -> Beginning:
-    """*start* whose notes say which assumed values an axis replaces."""
+    """Return *start* with its notes marked "at point 0 only" where an axis replaces the assumed value."""
     paths = {".".join(field.words[2:]) for axis in dimensions for field in axis.fields if field.target == MODEL}
-    varied = {note: f"at point 0 only: {note.reason}" for note in start.notes if note.category == ASSUMED}
-    notes = (replace(one, reason=varied[one]) if one in varied and one.subject in paths else one for one in start.notes)
+    notes = []
+    for note in start.notes:
+        is_varied = note.category == ASSUMED and note.subject in paths
+        notes.append(replace(note, reason=f"at point 0 only: {note.reason}") if is_varied else note)
     return replace(start, notes=tuple(notes))
 
 
 def _read(study: Document | None, paths: Sequence[Input], variables: Mapping[str, str] | None) -> Reading:
+    """Read the input that *study* names, followed by *paths*. Raises ScenarioError if a needed Scenario is missing."""
     with named_in(study, "input") if study and not paths else nullcontext():
         reading = read_paths([*(study_file.input_of(study) if study else ()), *paths], variables)
     if reading.scenario is None and not (study and study_file.is_yearly(study)):
@@ -205,16 +214,17 @@ def _read(study: Document | None, paths: Sequence[Input], variables: Mapping[str
 
 
 def reading_with(paths: Reading, settings: Sequence[Setting]) -> Reading:
-    """*paths* with the files that their Scenario names once it has *settings*; raises ScenarioError."""
-    return with_named_files(with_settings(paths, [one for one in settings if one.field.names_cluster], ""))
+    """Apply the *settings* that select cluster files, then read the files that the Scenario names."""
+    return with_named_files(with_settings(paths, [setting for setting in settings if setting.field.names_cluster], ""))
 
 
 def _given(loader: Loader, paths: Reading, settings: Sequence[Setting]) -> Given:
+    """Load the baseline: *paths* with the *settings* that all points share."""
     reading = reading_with(paths, settings)
     case = loader.case(reading, settings)
     named = with_file_names(case, reading)
     start = start_of(case)
-    remarks = frozenset(remarks_on(beginning_of(start)))  # as workers word them, which know no names of files
+    remarks = frozenset(remarks_on(beginning_of(start)))  # worded as by workers, which know no file names
     return Given(
         loader=replace(loader, draw_keys=draw_keys_of(start.state)),
         paths=paths,
@@ -226,10 +236,15 @@ def _given(loader: Loader, paths: Reading, settings: Sequence[Setting]) -> Given
     )
 
 
-def _of_assumptions(given: Given) -> tuple[Document, list[str]]:
-    with given.case.located():
-        spec, not_varied = assumed_study(LeanRun(given.case), given.beginning.notes)
+def _of_assumptions(baseline: Given) -> tuple[Document, list[str]]:
+    """Generate the Study that varies the assumptions of the baseline. Also return those that stay fixed."""
+    with baseline.case.located():
+        spec, not_varied = assumed_study(LeanRun(baseline.case), baseline.beginning.notes)
     if not spec["axes"]:
-        raise ScenarioError(" ".join(given.paths.paths), "the run has no assumed values to vary; write a Study")
-    header = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": f"{given.case.scenario.name}-assumptions"}}
+        raise ScenarioError(" ".join(baseline.paths.paths), "the run has no assumed values to vary; write a Study")
+    header = {
+        "apiVersion": API_VERSION,
+        "kind": KIND,
+        "metadata": {"name": f"{baseline.case.scenario.name}-assumptions"},
+    }
     return Document(header | {"spec": spec}, ASSUMED_FILE), not_varied

@@ -1,4 +1,4 @@
-"""The runs of a study on processes of this machine."""
+"""Simulate the runs of a study in local worker processes."""
 
 import gc
 import os
@@ -13,20 +13,24 @@ from gxsim.errors import ScenarioError
 from gxsim.util.gc_tuning import keep_freed_memory
 from gxsim.util.process_pool import end_with, without_ctrl_c
 
-TRIES = 3  # a run fails once it has ended so many workers
-NEW_OBJECTS = 100_000  # after which a worker searches for garbage, as the command line does
+TRIES = 3  # a run fails after it has killed this many workers
+NEW_OBJECTS = 100_000  # allocations between garbage collections, as in the CLI
 
 
 class Processes:
-    """Up to *jobs* workers, each a pool of its own: one that dies ends no other, and its run is known."""
+    """Engine with up to *jobs* local workers.
 
-    def __init__(self, parcel: bytes, jobs: int):
-        self._parcel, self._jobs = parcel, jobs
+    Each worker is a pool of its own. A shared pool would break when any worker dies, and would not say which run caused
+    it.
+    """
+
+    def __init__(self, payload: bytes, jobs: int):
+        self._parcel, self._jobs = payload, jobs
         self._idle = list[ProcessPoolExecutor]()
         self._busy = dict[Future[str], tuple[Task, ProcessPoolExecutor]]()
 
-    def play(self, tasks: Sequence[Task], keep: Callable[[Task, str], None]) -> None:
-        """Play *tasks*, and *keep* the outcome of each as it arrives, also of those that are done at a Ctrl-C."""
+    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None:
+        """Simulate *tasks*, and call *on_result* with each outcome. Finished runs are still reported on Ctrl-C."""
         waiting, deaths = deque(tasks), Counter[str]()
         try:
             while waiting or self._busy:
@@ -35,23 +39,26 @@ class Processes:
                 for future in wait(self._busy, return_when=FIRST_COMPLETED).done:
                     task, pool = self._busy[future]
                     if not isinstance(future.exception(), BrokenExecutor):
-                        keep(task, future.result())
+                        on_result(task, future.result())
                         self._idle.append(pool)
                     else:
                         pool.shutdown(kill_workers=True)
                         deaths[task.key] += 1
-                        keep(task, KILLED) if deaths[task.key] == TRIES else waiting.appendleft(task)
+                        if deaths[task.key] == TRIES:
+                            on_result(task, KILLED)
+                        else:
+                            waiting.appendleft(task)
                     del self._busy[future]
         except ImportError as error:
             raise ScenarioError("", f"a new worker cannot run the study: {error}") from None
         except KeyboardInterrupt:
             for future, (task, _) in self._busy.items():
                 if future.done() and not future.exception():
-                    keep(task, future.result())
+                    on_result(task, future.result())
             raise
 
     def close(self) -> None:
-        """End all workers."""
+        """Kill all workers."""
         for pool in (*self._idle, *(pool for _, pool in self._busy.values())):
             pool.shutdown(kill_workers=True)
 
@@ -62,13 +69,14 @@ class Processes:
             )
             try:
                 future = pool.submit(play, code_digest(), self._parcel, task.point, task.seed, task.start)
-            except (BrokenExecutor, BrokenPipeError):  # it was killed between two runs, or as it began
+            except (BrokenExecutor, BrokenPipeError):  # the worker was killed between two runs, or at startup
                 future = Future()
                 future.set_exception(BrokenExecutor())
             self._busy[future] = task, pool
 
 
 def _begin(parent: int) -> None:
+    """Prepare a worker process: make it exit with its *parent*, and tune memory management."""
     end_with(parent)
     gc.set_threshold(NEW_OBJECTS, 20, 20)
     keep_freed_memory()

@@ -1,4 +1,4 @@
-"""The outcomes of a study as its tables."""
+"""Turn the outcomes of a study into its result tables."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -24,14 +24,15 @@ from gxsim.model.base.table import Table, TableSchema
 from gxsim.util.units import listed
 
 Row = dict[str, Any]
-Outcomes = Sequence[Sequence[Outcome]]  # by point and seed
+Outcomes = Sequence[Sequence[Outcome]]  # indexed by point, then by run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class Sweep(Answer):
-    """The answer of ``gxsim sweep``. Of the runs that were ``played``, those ``resumed`` were stored before.
+    """The result of ``gxsim.sweep``.
 
-    ``bases`` has what the yearly downtime rests on, by the points that gave a result.
+    The attribute ``played`` counts all runs, of which ``resumed`` were taken from the store. ``bases`` holds the
+    assumptions behind the yearly downtime of each point that gave a result.
     """
 
     plan: Plan
@@ -46,36 +47,36 @@ class Sweep(Answer):
     resumed: int
 
     def of_measure(self, index: int = 0) -> list[Row]:
-        """The rows of ``points`` for one measure, by the number of the point."""
+        """Return the rows of ``points`` for the metric *index*, ordered by point number."""
         columns = {name: values[index :: len(self.plan.measures)] for name, values in self.points.columns.items()}
         return [*Table(self.points.schema, columns).rows()]
 
     @property
     def ranking(self) -> list[Row]:
-        """Those of the first measure that have a rank, the best first."""
+        """The ranked rows of the first metric, best first."""
         return sorted((row for row in self.of_measure() if row["rank"]), key=lambda row: row["rank"])
 
     def influences(self, index: int = 0) -> list[Row]:
-        """The rows of ``sensitivity`` for one measure."""
+        """Return the rows of ``sensitivity`` for the metric *index*."""
         return [row for row in self.sensitivity.rows() if row["measure"] == self.plan.measures[index].text]
 
 
 def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
-    """The answer that *outcomes* give."""
+    """Build the result of a study from the *outcomes* of all its runs."""
     axes = [_axes_at(plan, point) for point in plan.points]
-    restored = {workload for own in outcomes for one in own for workload in one.basis.restored}
-    outcomes = [[_comparable(plan, one, restored) for one in own] for own in outcomes]
+    restored = {workload for runs in outcomes for outcome in runs for workload in outcome.basis.restored}
+    outcomes = [[_comparable(plan, outcome, restored) for outcome in runs] for runs in outcomes]
 
     def table(schema: TableSchema, rows: Iterable[Row]) -> Table:
         names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
         return with_axes(schema, *names).table(row | axes[row["point"]] for row in rows)
 
-    notes = dict.fromkeys((point, note) for point, own in enumerate(outcomes) for note in _notes(own, outcomes[0]))
+    notes = dict.fromkeys((point, note) for point, runs in enumerate(outcomes) for note in _notes(runs, outcomes[0]))
     failed = (
-        {"point": point, "seed": plan.seed(run), "error": one.error, "command": plan.replay(point, run)}
-        for point, own in enumerate(outcomes)
-        for run, one in enumerate(own)
-        if one.error
+        {"point": point, "seed": plan.seed(run), "error": outcome.error, "command": plan.replay(point, run)}
+        for point, runs in enumerate(outcomes)
+        for run, outcome in enumerate(runs)
+        if outcome.error
     )
     return Sweep(
         plan=plan,
@@ -84,31 +85,38 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
         runs=table(RUNS, _runs(plan, outcomes)),
         failed_runs=table(FAILED_RUNS, failed),
         point_notes=POINT_NOTES.table(
-            {"point": at, "note": note} for at, note in notes if not at or (0, note) not in notes
+            {"point": point, "note": note} for point, note in notes if not point or (0, note) not in notes
         ),
         beginning=plan.given.beginning,
-        bases={point: one.basis for point, own in enumerate(outcomes) for one in own if not one.error},
+        bases={point: outcome.basis for point, runs in enumerate(outcomes) for outcome in runs if not outcome.error},
         played=sum(map(len, outcomes)),
         resumed=resumed,
     )
 
 
 def _comparable(plan: Plan, outcome: Outcome, restored: set[str]) -> Outcome:
-    """*outcome* without yearly figures if it lacks the restore of what others have *restored*: it would look better."""
+    """Mark the yearly metrics of *outcome* unknown if it omits a restore time that other points count.
+
+    *restored* names the workloads that some point restores. A point that loses their data would otherwise look better.
+    """
     if not (names := sorted(restored.intersection(outcome.basis.unrestored))):
         return outcome
     unknown = Observation(None, f"a disk failure erases {listed(names, 2)}, and only other points count the restore")
     pairs = zip(plan.measures, outcome.observations, strict=True)
-    return outcome._replace(observations=[unknown if measure.is_yearly else seen for measure, seen in pairs])
+    return outcome._replace(
+        observations=[unknown if measure.is_yearly else observation for measure, observation in pairs]
+    )
 
 
-def _notes(runs: Sequence[Outcome], as_given: Sequence[Outcome]) -> Iterator[str]:
+def _notes(runs: Sequence[Outcome], baseline: Sequence[Outcome]) -> Iterator[str]:
+    """Yield the notes of the *runs* of one point, including how its placement differs from the *baseline*."""
     yield from (note for run in runs for note in run.notes)
-    for note in notes_on_places(exposures_of(runs), exposures_of(as_given)):
+    for note in notes_on_places(exposures_of(runs), exposures_of(baseline)):
         yield f"{note}, unlike in the baseline"
 
 
 def _axes_at(plan: Plan, point: int) -> Row:
+    """Return the table cells with the axis values of *point*. They are None for point 0."""
     row: Row = {}
     for axis, value in plan.values(point) or [(axis, None) for axis in plan.dimensions]:
         row[axis.name] = value if not point or (axis.notation and not axis.has_units) else value_text(value)
@@ -118,29 +126,35 @@ def _axes_at(plan: Plan, point: int) -> Row:
 
 
 def _runs(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
-    for point, own in enumerate(outcomes):
-        for run, outcome in enumerate(own):
+    """Yield the rows of the ``runs`` table, one per run and metric."""
+    for point, runs in enumerate(outcomes):
+        for run, outcome in enumerate(runs):
             for measure, (value, remark, _) in zip(plan.measures, outcome.observations, strict=False):
                 named = {"point": point, "seed": plan.seed(run), "measure": measure.text, "unit": measure.unit}
                 yield named | {"value": value, "remark": remark}
 
 
 def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+    """Yield the rows of the ``points`` table, one per point and metric."""
     ranks = _ranks(plan, outcomes)
     best = values_of(outcomes[next(iter(ranks))], 0) if ranks else []
-    for point, own in enumerate(outcomes):
-        first = values_of(own, 0)
+    for point, runs in enumerate(outcomes):
+        first = values_of(runs, 0)
         gap, low, high = difference(best, first)
         is_like_best = all(map(math.isfinite, first)) and (
             gap == 0 if low is None or high is None else low <= 0 <= high
         )
-        precise = plan.precision and student(first).low is not None and not lacks_precision(plan, own)
-        rarity = rare_fault(exposures_of(own))
-        of_point = {"rank": ranks.get(point), "like_best": is_like_best if point in ranks else None, "precise": precise}
+        precise = plan.precision and student(first).low is not None and not lacks_precision(plan, runs)
+        rarity = rare_fault(exposures_of(runs))
+        point_cells = {
+            "rank": ranks.get(point),
+            "like_best": is_like_best if point in ranks else None,
+            "precise": precise,
+        }
         for index, measure in enumerate(plan.measures):
-            values = values_of(own, index)
-            observations = sorted((one.observations[index] for one in own if not one.error), key=_is_known)
-            remarks = (*(one.error for one in own), *map(_remark, observations), rarity)
+            values = values_of(runs, index)
+            observations = sorted((outcome.observations[index] for outcome in runs if not outcome.error), key=_is_known)
+            remarks = (*(outcome.error for outcome in runs), *map(_remark, observations), rarity)
             yield {
                 "point": point,
                 "measure": measure.text,
@@ -149,13 +163,13 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
                 "least": min(values, default=None),
                 "most": max(values, default=None),
                 "runs": len(values),
-                **of_point,
+                **point_cells,
                 "remark": next(filter(None, remarks), ""),
             }
 
 
 def _remark(observation: Observation) -> str:
-    """A name that no point knows has ended the study; here it is not mistyped."""
+    """Return the remark for a table cell. A missing target is not a typo here: that would have ended the study."""
     return observation.remark if observation.is_named else "the measured object has no pods or is absent at this point"
 
 
@@ -164,28 +178,32 @@ def _is_known(observation: Sequence[Any]) -> bool:
 
 
 def _mean(outcomes: Sequence[Outcome], measure: int) -> float:
-    """NaN unless every run has a value: those that lack one may be the bad ones."""
+    """Return the mean of the metric *measure*, or NaN if a run lacks a value, because that run may be a bad one."""
     values = values_of(outcomes, measure)
     return fmean(values) if len(values) == len(outcomes) else math.nan
 
 
 def _ranks(plan: Plan, outcomes: Outcomes) -> dict[int, int]:
-    """The rank of each point that has one, the best first; of equals the one that the study lists first."""
+    """Map each point with a known first metric to its rank, best first. Later metrics, then point order, break ties."""
 
     def badness(point: int) -> list[float]:
-        means = (
-            (-1) ** one.is_higher_better * _mean(outcomes[point], index) for index, one in enumerate(plan.measures)
-        )
-        return [math.inf if math.isnan(mean) else float(f"{mean:.10g}") for mean in means]
+        sort_key = []
+        for index, measure in enumerate(plan.measures):
+            mean = _mean(outcomes[point], index)
+            if measure.is_higher_better:
+                mean = -mean
+            sort_key.append(math.inf if math.isnan(mean) else float(f"{mean:.10g}"))
+        return sort_key
 
     ranked = sorted((point for point in plan.points[1:] if not math.isnan(_mean(outcomes[point], 0))), key=badness)
     return {point: rank for rank, point in enumerate(ranked, 1)}
 
 
 def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+    """Yield the rows of the ``sensitivity`` table: for each metric, the axes by decreasing effect."""
     for index, measure in enumerate(plan.measures):
-        means = np.array([_mean(own, index) for own in outcomes[1:]])
-        values = [values_of(own, index) for own in outcomes[1:]]
+        means = np.array([_mean(runs, index) for runs in outcomes[1:]])
+        values = [values_of(runs, index) for runs in outcomes[1:]]
         by_axis = enumerate(influences(plan.design, means) or ())
         for number, influence in sorted(by_axis, key=lambda pair: -(pair[1].effect or 0.0)):
             axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T

@@ -1,4 +1,4 @@
-"""Playing a plan in rounds: all points alike, then twice the runs for those that lack the wanted precision."""
+"""Run a study in rounds: first equally many runs per point, then twice as many where the precision is missed."""
 
 import logging
 import math
@@ -20,50 +20,57 @@ _LOG = logging.getLogger("gxsim")
 
 
 class Engine(Protocol):
-    """Where runs are played."""
+    """A backend that simulates runs: local processes or a Dask cluster."""
 
-    def play(self, tasks: Sequence[Task], keep: Callable[[Task, str], None]) -> None: ...
+    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None: ...
     def close(self) -> None: ...
 
 
 def values_of(outcomes: Sequence[Outcome], measure: int) -> list[float]:
-    """The known values of the *measure* with this index."""
-    return [value for one in outcomes if not one.error and (value := one.observations[measure].value) is not None]
+    """Return the known values of the metric with the index *measure*, skipping failed runs."""
+    return [
+        value
+        for outcome in outcomes
+        if not outcome.error and (value := outcome.observations[measure].value) is not None
+    ]
 
 
 def exposures_of(outcomes: Sequence[Outcome]) -> list[Exposure]:
-    """Those of the runs that gave a result."""
+    """Return the fault exposure of each run that did not fail."""
     return [outcome.exposure for outcome in outcomes if not outcome.error]
 
 
 def lacks_precision(plan: Plan, outcomes: Sequence[Outcome]) -> bool:
-    """Whether a point needs more runs. Equal values show nothing while chance decides what a fault hits."""
+    """Return True if a point needs more runs. Identical values prove nothing while faults hit at random."""
     values, exposures = values_of(outcomes, 0), exposures_of(outcomes)
     if plan.precision is None or not values:
         return False
-    figure = estimate(values, plan.measures[0].unit)
-    has_no_width = figure.low is not None and figure.high is not None and math.isclose(figure.low, figure.high)
+    interval = estimate(values, plan.measures[0].unit)
+    has_no_width = interval.low is not None and interval.high is not None and math.isclose(interval.low, interval.high)
     is_untried = has_no_width and len(outcomes) < plan.max_runs
     if any(exposure.hits_by_chance for exposure in exposures) and (is_untried or rare_fault(exposures)):
         return True
-    return plan.precision.is_missed_by(figure)
+    return plan.precision.is_missed_by(interval)
 
 
 class Rounds:
-    """The runs of *plan*. Which are played depends on results alone, never on the order in which these arrive.
+    """Schedules the runs of *plan*. Which runs happen depends only on results, never on their order of arrival.
 
-    With *resume* those in the *store* are taken from there, unless they failed; ``resumed`` counts them.
+    With *resume*, successful runs are taken from the *store*, and ``resumed`` counts them.
     """
 
     def __init__(self, plan: Plan, tasks: Tasks, store: Store, *, resume: bool):
         self._plan, self._tasks, self._store, self._resume = plan, tasks, store, resume
         self._outcomes = dict[str, Outcome]()
-        self._runs = dict[str, tuple[int, int]]()  # point and run of each key so far
+        self._runs = dict[str, tuple[int, int]]()  # (point, run) by task key
         self._keys = [list[str]() for _ in plan.points]
         self._progress, self._began_s, self.resumed = Step(SIMULATE), time.monotonic(), 0
 
     def play(self, engine: Engine) -> list[list[Outcome]]:
-        """The outcomes of each point by their seeds; raises ScenarioError for a measure that names nothing."""
+        """Run the study on *engine*, and return the outcomes of each point in seed order.
+
+        Raises ScenarioError for a metric that matches nothing at any point.
+        """
         plan = self._plan
         run_counts = dict.fromkeys(plan.points, plan.runs)
         with step(SIMULATE) as self._progress:
@@ -77,7 +84,7 @@ class Rounds:
         return [self._outcomes[key] for key in self._keys[point]]
 
     def _open_tasks(self, run_counts: dict[int, int]) -> list[Task]:
-        """Those that bring each point to its *run_counts*; those that can share their start follow each other."""
+        """Return the tasks that bring each point to its *run_counts*. Tasks that can share a start are adjacent."""
         by_start, stored = dict[str, list[Task]](), 0
         for point, runs in run_counts.items():
             for run in range(len(self._keys[point]), runs):
@@ -97,45 +104,50 @@ class Rounds:
                 "%s has no runs for this input, these measures and this gxsim version; starting over", self._store.file
             )
         elif stored and not self._outcomes:
-            some = "at least " * bool(self._plan.precision) + counted(stored, "run")
-            _LOG.warning("%s has %s of this study; use --resume to keep them", self._store.file, some)
+            runs_text = counted(stored, "run")
+            if self._plan.precision:
+                runs_text = f"at least {runs_text}"
+            _LOG.warning("%s has %s of this study; use --resume to keep them", self._store.file, runs_text)
         self._show_progress()
         return [task for tasks in by_start.values() for task in tasks]
 
     def _next_round(self) -> dict[int, int]:
-        plan, run_counts, room = self._plan, {}, MOST_RUNS - len(self._runs)
+        """Return the new run count of each point that still misses the precision: doubled, within the limits."""
+        plan, run_counts, remaining = self._plan, {}, MOST_RUNS - len(self._runs)
         for point in plan.points if plan.precision else ():
             runs = len(self._keys[point])
-            more = min(runs, plan.max_runs - runs, room)
-            if more > 0 and lacks_precision(plan, self._of_point(point)):
-                run_counts[point], room = runs + more, room - more
+            extra = min(runs, plan.max_runs - runs, remaining)
+            if extra > 0 and lacks_precision(plan, self._of_point(point)):
+                run_counts[point], remaining = runs + extra, remaining - extra
         return run_counts
 
     def _keep(self, task: Task, text: str) -> None:
+        """Store the outcome of *task*, given as the JSON *text*, and update the progress."""
         point, run = self._runs[task.key]
         self._store.add(task.key, text, point=self._plan.label(point), seed=self._plan.seed(run))
         self._outcomes[task.key] = outcome = Outcome.parse(text)
         self._show_progress()
-        if (point, run) == (0, 0):  # a mistyped name is worth a word before hours of runs
+        if (point, run) == (0, 0):  # warn about a mistyped name before hours of runs
             for measure, observation in zip(self._plan.measures, outcome.observations, strict=False):
                 if not observation.is_named:
                     _LOG.warning("%s in the baseline: %s", measure.text, observation.remark)
 
     def _check_measures(self, outcomes: Sequence[Outcome]) -> None:
-        played = [outcome.observations for outcome in outcomes if not outcome.error]
-        for index, measure in enumerate(self._plan.measures if played and self._plan.study.measures else ()):
-            if not any(observations[index].is_named for observations in played):
-                problem = f"{measure.text}: {played[0][index].remark}"
+        """Raise ScenarioError for a configured metric whose target exists in no run."""
+        successful = [outcome.observations for outcome in outcomes if not outcome.error]
+        for index, measure in enumerate(self._plan.measures if successful and self._plan.study.measures else ()):
+            if not any(observations[index].is_named for observations in successful):
+                problem = f"{measure.text}: {successful[0][index].remark}"
                 raise self._plan.document.error(("spec", "measures", index), problem)
 
     def _show_progress(self) -> None:
         done, total = len(self._outcomes), len(self._runs)
         self._progress.advance(done, total)
         self._progress.subject = f"{done}/{total} runs"
-        if (played := done - self.resumed) <= 1:  # the start of the workers is no part of the rate
+        if (simulated := done - self.resumed) <= 1:  # worker startup does not count toward the rate
             self._began_s = time.monotonic()
         elif (took_s := time.monotonic() - self._began_s) >= 1:
-            per_s = (played - 1) / took_s
+            per_s = (simulated - 1) / took_s
             rate = f"{per_s:.1f}/s" if per_s >= 1 else f"{60 * per_s:.2g}/min"
             left = human_duration(round((total - done) / per_s))
-            self._progress.subject += f", {rate}, {left}{'+' * bool(self._plan.precision)} left"
+            self._progress.subject += f", {rate}, {left}{'+' if self._plan.precision else ''} left"

@@ -1,4 +1,4 @@
-"""Fields of an input that a study sets: of its Scenario, Model, Placement, scheduler and objects."""
+"""Apply the field values of a study to its input: the Scenario, Model, Placement, scheduler and Kubernetes objects."""
 
 import json
 from collections import defaultdict
@@ -27,7 +27,10 @@ NO_AXIS = {
 
 
 class Field(NamedTuple):
-    """A field as the study writes it in *text*: its *target*, one of OWN or the name of an object, and its path."""
+    """A field reference, written as *text*.
+
+    *target* is one of CONFIG_TARGETS or an object; *steps* is the path in it.
+    """
 
     text: str
     target: str
@@ -35,7 +38,7 @@ class Field(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> "Field":
-        """Raises ValueError with what to write instead."""
+        """Parse ``OBJECT:PATH`` or ``nodeShape``. Raises ValueError with the fix."""
         if text == NODE_SHAPE:
             return cls(text, text, ())
         target, _, path = (part.strip() for part in text.rpartition(":"))
@@ -44,76 +47,84 @@ class Field(NamedTuple):
         target = target.lower() if target.lower() in OWN else target
         if target in (SCENARIO, MODEL, PLACEMENT) and (steps[0][0] != "spec" or len(steps) == 1):
             steps.insert(0, ("spec", None))
-        if target == SCENARIO and (why := NO_AXIS.get(str(steps[1][0]))):
-            raise ValueError(why)
+        if target == SCENARIO and (reason := NO_AXIS.get(str(steps[1][0]))):
+            raise ValueError(reason)
         return cls(text, target, tuple(steps))
 
     @property
     def words(self) -> list[str]:
-        """Its target, and each key or item on its path."""
-        return [self.target, *(str(key or item) for key, item in self.steps)]
+        """The target, followed by each key or list item on the path."""
+        return [self.target, *(str(key or list_item) for key, list_item in self.steps)]
 
     @property
     def names_cluster(self) -> bool:
-        """Whether it decides which files describe the cluster."""
+        """Whether the field selects files that describe the cluster."""
         return self.target == SCENARIO and self.words[2] in OF_CLUSTER
 
     @property
     def is_after_start(self) -> bool:
-        """Whether it acts only once the clock runs."""
+        """Whether the field leaves the initial state unchanged."""
         return self.target == SCENARIO and self.words[2] in ("faults", "horizon")
 
 
 class Setting(NamedTuple):
-    """A field with its value; None removes it."""
+    """A field with its value. None removes the field."""
 
     field: Field
     value: Any
 
     @property
     def names_files(self) -> bool:
-        """Whether it may change which files are read."""
-        is_own = self.field.target in OWN
-        return self.field.names_cluster or (is_own and (self.field.words[-1] in OF_RUN or _has_file(self.value)))
+        """Whether the setting may change which files are read."""
+        is_config = self.field.target in OWN
+        return self.field.names_cluster or (is_config and (self.field.words[-1] in OF_RUN or _has_file(self.value)))
 
 
 def _has_file(value: Any) -> bool:
+    """Return True if the nested *value* contains a field that names a file."""
     if isinstance(value, dict):
         return not OF_RUN.isdisjoint(value) or _has_file([*value.values()])
     return isinstance(value, list) and any(map(_has_file, value))
 
 
 def node_shapes_of(settings: Iterable[Setting]) -> list[str]:
-    """The nodes that *settings* add."""
+    """Return the node shapes that *settings* add."""
     values = (value for field, value in settings if field.target == NODE_SHAPE and value)
     return [str(shape) for value in values for shape in (value if isinstance(value, list) else [value])]
 
 
 def with_settings(reading: Reading, settings: Sequence[Setting], study_file: str) -> Reading:
-    """*reading* as if its files had *settings*; raises ScenarioError, also for what an API server refuses.
+    """Return *reading* as if its files contained *settings*.
 
-    An object of a snapshot gets a manifest in *study_file*, so that its pods follow by a rollout.
+    A changed object of a snapshot gets a manifest in *study_file*, so that its pods follow by a rollout. Raises
+    ScenarioError, also for a change that an API server would reject.
     """
     objects = sorted(reading.inputs.objects, key=lambda document: not document.is_live)
-    of_object = defaultdict[Document, list[Setting]](list)
+    settings_by_object = defaultdict[Document, list[Setting]](list)
     for setting in settings:
         if (target := setting.field.target) in OWN:
-            own: dict[str, Any] = {target: _changed(_own_document(reading, target, study_file), [setting])}
-            reading = replace(reading, **own)
+            changed_config: dict[str, Any] = {target: _changed(_own_document(reading, target, study_file), [setting])}
+            reading = replace(reading, **changed_config)
         elif target != NODE_SHAPE:
-            of_object[objects[index_of(objects, target, Argument(setting.field.text))]].append(setting)
-    new, manifests = dict[Document, Document](), list[Document]()
-    for document, own_settings in of_object.items():
-        new[document] = _changed(document, own_settings)
-        check_change(document, new[document])
+            settings_by_object[objects[index_of(objects, target, Argument(setting.field.text))]].append(setting)
+    replacements, manifests = dict[Document, Document](), list[Document]()
+    for document, object_settings in settings_by_object.items():
+        replacements[document] = _changed(document, object_settings)
+        check_change(document, replacements[document])
         if document.is_live:
-            manifests.append(Document(as_manifest(new[document].value), study_file))
-            new[document] = _as_applied(document)
-    inputs = replace(reading.inputs, objects=[*(new.get(one, one) for one in reading.inputs.objects), *manifests])
-    return replace(reading, inputs=inputs, overlays=[new.get(one, one) for one in reading.overlays])
+            manifests.append(Document(as_manifest(replacements[document].value), study_file))
+            replacements[document] = _as_applied(document)
+    inputs = replace(
+        reading.inputs,
+        objects=[*(replacements.get(document, document) for document in reading.inputs.objects), *manifests],
+    )
+    return replace(
+        reading, inputs=inputs, overlays=[replacements.get(document, document) for document in reading.overlays]
+    )
 
 
 def _own_document(reading: Reading, target: str, study_file: str) -> Document:
+    """Return the Scenario, Model, Placement or scheduler document of *reading*. A missing Model is created empty."""
     if document := getattr(reading, target):
         return document
     if target != MODEL:
@@ -129,7 +140,7 @@ def _changed(document: Document, settings: Iterable[Setting]) -> Document:
 
 
 def _as_applied(live: Document) -> Document:
-    """*live* as if all of it had been applied: only then does kubectl apply remove what a manifest lacks."""
+    """Mark all of *live* as last applied. Only then does ``kubectl apply`` remove fields that a manifest lacks."""
     metadata = live.value["metadata"]
     annotations = {**(metadata.get("annotations") or {}), LAST_APPLIED: json.dumps(as_manifest(live.value))}
     return live.with_value({**live.value, "metadata": {**metadata, "annotations": annotations}})

@@ -1,4 +1,4 @@
-"""The finished runs of a study in SQLite. Only the process that leads the study writes, one transaction a run."""
+"""Store the finished runs of a study in SQLite. Only the coordinating process writes, one transaction per run."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -10,13 +10,13 @@ from gxsim.util.atomic_write import check_folder, write_file
 from gxsim.util.file_formats import SWEEP_STORE_FORMAT
 
 FILE = "runs.sqlite"
-BUSY_S = 60.0  # for which a reader may hold the file
+BUSY_S = 60.0  # how long to wait for a reader's lock
 _CREATE = "CREATE TABLE IF NOT EXISTS runs (key TEXT PRIMARY KEY, point TEXT, seed TEXT, outcome TEXT) WITHOUT ROWID"
 _INSERT = "INSERT OR REPLACE INTO runs VALUES (?, ?, ?, ?)"
 
 
 class Store:
-    """The runs in *folder*, or in memory without one. No row is ever deleted. All methods raise ScenarioError."""
+    """The runs saved in *folder*, or in memory without one. Rows are never deleted. All methods raise ScenarioError."""
 
     def __init__(self, folder: Path | None):
         self.file = None if folder is None else folder / FILE
@@ -41,18 +41,18 @@ class Store:
         database.execute(_CREATE)
 
     def outcome(self, key: str) -> str | None:
-        """That of the run with *key*, if it is there."""
+        """Return the stored outcome of the run *key* as JSON, or None if there is none."""
         with self._explained():
             rows = self._database.execute("SELECT outcome FROM runs WHERE key = ?", (key,)).fetchall()
         return rows[0][0] if rows else None
 
     def add(self, key: str, outcome: str, *, point: str, seed: int) -> None:
-        """Keep a run; *point* and *seed* are for people who look into the file."""
+        """Save a run. *point* and *seed* are only for people who inspect the file."""
         with self._explained():
             self._database.execute(_INSERT, (key, point, str(seed), outcome))
 
     def finish(self) -> None:
-        """Close the file and write it anew in the order of its keys, so that its bytes do not depend on the workers."""
+        """Close the file and rewrite it in key order, so that its bytes do not depend on the order of the workers."""
         if self.file:
             with self._explained(), closing(sqlite3.connect(":memory:")) as ordered:
                 with ordered:
@@ -66,6 +66,7 @@ class Store:
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
+        """Convert SQLite errors to ScenarioError."""
         try:
             yield
         except sqlite3.DatabaseError as error:

@@ -1,4 +1,4 @@
-"""The file of a Study: finding it among the arguments, and what it says beside its axes."""
+"""Find the Study among the input files, and read its fields other than the axes."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -17,33 +17,36 @@ from gxsim.model.spec.study import KIND, Study
 
 
 def find_study(paths: Sequence[Input], notes: list[Note]) -> tuple[Document | None, list[Input]]:
-    """The Study among the files *paths*, if there is one, and the other paths; *notes* receives those on its file."""
+    """Return the Study among the files *paths*, or None, and the other paths.
+
+    Notes on its file are added to *notes*.
+    """
     for path in paths:
         if Path(path).is_file() and not large_file(path):
-            own = list[Note]()
-            documents = read([path], notes=own)
-            if study := next((one for one in documents if one.kind == KIND and one.named), None):
+            file_notes = list[Note]()
+            documents = read([path], notes=file_notes)
+            if study := next((document for document in documents if document.kind == KIND and document.named), None):
                 if len(documents) > 1:
                     raise study.error((), "a Study must be alone in its file; list the other documents under input")
-                notes += own
+                notes += file_notes
                 return study, [other for other in paths if other != path]
     return None, [*paths]
 
 
 def study_of(document: Document) -> Study:
-    """The Study in *document*; raises ScenarioError."""
+    """Decode *document* as a Study. Raises ScenarioError."""
     check_header(document, KIND)
     return read_fields(Study, document, ("spec",))
 
 
 def name_of(document: Document) -> str:
-    """The name of the study in *document*, else of its file."""
+    """Return the ``metadata.name`` of the Study in *document*, or else the stem of its file name."""
     metadata = document.value.get("metadata")
     return str((isinstance(metadata, dict) and metadata.get("name")) or Path(document.file).stem)
 
 
 def input_of(document: Document) -> list[Input]:
-    """The files and bundled names that the study in *document* names; raises ScenarioError."""
+    """Return the inputs that the Study names, with paths resolved relative to its file. Raises ScenarioError."""
     paths = list[Input]()
     for name in items_of(study_of(document).input):
         path = Path(document.file).parent / name
@@ -53,30 +56,33 @@ def input_of(document: Document) -> list[Input]:
 
 
 def fixed_settings(document: Document) -> list[Setting]:
-    """What the study in *document* sets for all points; raises ScenarioError."""
+    """Return the settings that the Study applies to all points. Raises ScenarioError."""
     with at_field(document, "set"):
         return [Setting(Field.parse(text), value) for text, value in study_of(document).set.items()]
 
 
-def measures_of(study: Study, document: Document, usual: Sequence[Measure]) -> list[Measure]:
-    """Those that *study* names, else the *usual* ones, with its goal; raises ScenarioError."""
+def measures_of(study: Study, document: Document, defaults: Sequence[Measure]) -> list[Measure]:
+    """Return the metrics that *study* names, or else *defaults*, with its goal applied to the first one.
+
+    Raises ScenarioError.
+    """
     measures = dict[str, Measure]()
     for index, text in enumerate(study.measures):
         with at_field(document, "measures", index):
             measures[text.strip()] = Measure.parse(text)
-    first, *others = measures.values() or usual
+    first, *others = measures.values() or defaults
     return [replace(first, is_higher_better=study.goal == "highest") if study.goal else first, *others]
 
 
 def is_yearly(document: Document) -> bool:
-    """Whether all measures of the study in *document* are of the long run, which needs no Scenario."""
+    """Return True if all metrics of the Study are yearly downtimes, so that it needs no Scenario."""
     study = study_of(document)
     return bool(study.measures) and all(measure.is_yearly for measure in measures_of(study, document, ()))
 
 
 @contextmanager
 def at_field(document: Document, *path: str | int) -> Iterator[None]:
-    """A ValueError within becomes a ScenarioError at *path* of the spec."""
+    """Convert a ValueError to a ScenarioError that points at *path* in the spec of *document*."""
     try:
         yield
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""The function behind ``gxsim sweep``."""
+"""Run a parameter study, for ``gxsim sweep``."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
@@ -30,12 +30,54 @@ def sweep(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Sweep:
-    """How the answer of a scenario depends on the axes of the Study among the files *inputs*.
+    """Simulate a Scenario at every point of a Study, and rank the points.
 
-    Without a Study the axes are what the run assumed. Finished runs are kept in the folder *out*, from where *resume*
-    takes them. They are played by *jobs* processes, one for each processor unless given, or by the Dask scheduler at
-    the address *dask*; the answer is the same. *seed* and *runs* replace the first seed and the runs of each point. The
-    other arguments are those of ``load``. A run that fails is a row of ``failed_runs``. Raises ScenarioError.
+    Without a Study, vary the values that the run of the Scenario assumed. The result is the same for any number of
+    workers. A run that fails becomes a row of ``failed_runs``.
+
+    Parameters
+    ----------
+    inputs : str, Path or sequence of these
+        A Study file or a Scenario, and further input files.
+    out : str or Path, optional
+        Folder in which finished runs are saved.
+    resume : bool, default False
+        Reuse the runs saved in *out*. A run is reused only if its input, metrics, seed and gxsim build are the same.
+    jobs : int, optional
+        Number of local worker processes. Defaults to one per CPU.
+    dask : str, optional
+        Address of a Dask scheduler to use instead. The input, including its Secrets, is sent to the workers.
+    seed : int, optional
+        First seed. Defaults to the seed of the Scenario.
+    runs : int, optional
+        Runs per point. Overrides the Study.
+    node_shapes, variables, strict
+        See ``load``.
+
+    Returns
+    -------
+    Sweep
+        Has the tables ``points``, ``sensitivity``, ``runs``, ``failed_runs`` and ``point_notes``.
+
+    Raises
+    ------
+    ScenarioError
+        If the Study or its input is invalid, or the Dask cluster cannot run it.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> _ = Path("study.yaml").write_text('''
+    ... apiVersion: gxsim/v1alpha1
+    ... kind: Study
+    ... spec:
+    ...   input: ../example-study/node-loss.yaml
+    ...   axes: [{field: "model:controlPlane.nodeMonitorGracePeriod", name: grace, values: [20s, 60s]}]
+    ...   measures: [unavailable(shop/cart)]
+    ... ''')
+    >>> result = gxsim.sweep("study.yaml", jobs=1)
+    >>> [row["grace"] for row in result.ranking]
+    ['20s', '60s']
     """
     if not isinstance(inputs, str | Path | Sequence):
         raise ScenarioError(
@@ -50,7 +92,7 @@ def sweep(
 
 
 def play_plan(plan: Plan, *, out: Path | None, resume: bool, jobs: int, dask: str) -> Sweep:
-    """``sweep`` of a study that is loaded."""
+    """Run a study that is already planned. The arguments are those of ``sweep``."""
     if resume and out is None:
         raise ScenarioError(
             Argument("resume"), "requires the folder of the earlier runs, such as ", Argument("out", "study")
@@ -66,11 +108,12 @@ def play_plan(plan: Plan, *, out: Path | None, resume: bool, jobs: int, dask: st
     return sweep_of(plan, outcomes, rounds.resumed)
 
 
-def _engine(parcel: bytes, jobs: int, dask: str) -> Engine:
+def _engine(payload: bytes, jobs: int, dask: str) -> Engine:
+    """Create the backend: a Dask client if *dask* is an address, otherwise local processes."""
     if not dask:
-        return Processes(parcel, jobs or cpu_count())
+        return Processes(payload, jobs or cpu_count())
     try:
-        from gxsim.analysis.sweep.dask_cluster import DaskCluster  # start-up time, and Dask is an extra
+        from gxsim.analysis.sweep.dask_cluster import DaskCluster  # slow to import, and Dask is optional
     except ModuleNotFoundError:
         raise ScenarioError(Argument("dask", dask), "requires the Dask client: pip install distributed") from None
-    return DaskCluster(parcel, dask)
+    return DaskCluster(payload, dask)

@@ -106,7 +106,9 @@ OWN_COLUMNS = {column.name for schema in (POINTS, RUNS, FAILED_RUNS) for column 
 
 
 def with_axes(schema: TableSchema, names: list[str], with_units: list[str]) -> TableSchema:
-    """*schema* with a column for each of the *names* of axes, and a second one for those *with units*."""
-    of_study = {_AXIS: names, _AMOUNT: [name + NUMBER for name in with_units]}
-    columns = (replace(one, name=name) for one in schema.columns for name in of_study.get(one, [one.name]))
+    """Return *schema* with a column for each axis in *names*, and a numeric one for each in *with_units*."""
+    expansions = {_AXIS: names, _AMOUNT: [name + NUMBER for name in with_units]}
+    columns = (
+        replace(column, name=name) for column in schema.columns for name in expansions.get(column, [column.name])
+    )
     return replace(schema, columns=tuple(columns))

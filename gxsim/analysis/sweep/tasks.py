@@ -1,4 +1,4 @@
-"""The runs of a plan as workers get them, with every file that they need read once."""
+"""Turn a plan into tasks for workers, reading every file that they need once."""
 
 import hashlib
 import json
@@ -19,42 +19,48 @@ from gxsim.loader.files.cache import equal_parts_read_once
 from gxsim.loader.reading import Reading
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 
-TRIED_POINTS = 24  # of which one has to load; else the study is taken to be wrong, not its points
+TRIED_POINTS = 24  # if none of this many points loads, the Study itself is assumed to be wrong
 
 
 class Tasks:
-    """The ``parcel`` of *plan*, and its runs. Files in the folder *out* are results, and no input.
+    """Builds the ``payload`` that all runs of *plan* share, and the task of each run.
 
-    Raises ScenarioError for a file that is missing, and for an axis with which no point loads.
+    Files in the folder *out* are results, and do not count as input. Raises ScenarioError for a missing file, and for
+    an axis with which no point loads.
     """
 
     def __init__(self, plan: Plan, out: Path | None):
-        self._plan, given = plan, plan.given
+        self._plan, baseline = plan, plan.given
         self._no_input = [
             path.resolve() for path in (Path(plan.document.file), *([out / "result.json"] if out else ()))
         ]
-        self._sources = dict[int, tuple[int, str]]()  # of each point: the index of its reading, the digest of its files
-        readings, cases, alike = list[Reading](), list[Case | None](), defaultdict[str, list[int]](list)
+        self._sources = dict[int, tuple[int, str]]()  # by point: index of its reading, digest of its files
+        readings, cases, points_by_files = list[Reading](), list[Case | None](), defaultdict[str, list[int]](list)
         for point in plan.points:
-            alike[_text([one for one in plan.settings(point) if one.names_files]) if point else ""].append(point)
-        with carrying(given.loader.files, has_disk=True), equal_parts_read_once():
-            for points in alike.values():
-                readings.append(reading_with(given.paths, plan.settings(points[0])))
+            points_by_files[
+                _text([setting for setting in plan.settings(point) if setting.names_files]) if point else ""
+            ].append(point)
+        with carrying(baseline.loader.files, has_disk=True), equal_parts_read_once():
+            for points in points_by_files.values():
+                readings.append(reading_with(baseline.paths, plan.settings(points[0])))
                 cases.append(case := self._any_case(readings[-1], points))
                 self._sources |= dict.fromkeys(points, (len(readings) - 1, self._digest(readings[-1], case)))
             if not any(cases[1:]):
                 self._refuse(readings[1])
         self.parcel = Parcel(
-            loader=given.loader,
+            loader=baseline.loader,
             readings=readings,
             measures=plan.measures,
             left_out=plan.left_out,
-            known=given.remarks.union(notes_on_long_run(plan.long_run) if plan.long_run else ()),
-            workloads=given.workloads,
+            known=baseline.remarks.union(notes_on_long_run(plan.long_run) if plan.long_run else ()),
+            workloads=baseline.workloads,
         ).packed()
 
     def task(self, point: int, run: int) -> Task:
-        """This *run* of *point*. Its key covers all that decides its outcome, and nothing else of the study."""
+        """Build the task for one *run* of *point*.
+
+        Its key covers everything that decides the outcome, and nothing else.
+        """
         plan, (reading, digest) = self._plan, self._sources[point]
         settings, seed = plan.settings(point), None if plan.first_seed is None else plan.seed(run)
         key = _sha256([self._sources[0][1], digest, _text(plan.given.settings), _text(settings), seed])
@@ -62,23 +68,24 @@ class Tasks:
         return Task(key, pickle.dumps((reading, settings)), seed, _sha256([reading, _text(at_start), seed]))
 
     def _case(self, reading: Reading, settings: Sequence[Setting]) -> Case:
+        """Load *reading* with *settings*. Raises ScenarioError, also if that drops an object of the baseline."""
         case = self._plan.given.loader.case(reading, settings)
         refuse_new_gaps(case, self._plan.given.remarks)
         return case
 
     def _any_case(self, reading: Reading, points: Sequence[int]) -> Case | None:
-        """The Case of one of *points*, which name the same files; making it reads those that *reading* lacks."""
+        """Load one of *points*, which share their files, so that late files are read. Return None if none loads."""
         for point in (points[0], *sorted(points[1:], key=_sha256)[: TRIED_POINTS - 1]):
             with suppress(ScenarioError):
                 case = self._case(reading, self._plan.settings(point))
                 if case.monitoring_files:
-                    with suppress(ScenarioError):  # which only a measure of alerts meets
+                    with suppress(ScenarioError):  # only alert metrics would hit this error
                         monitoring_setup(case)
                 return case
         return None
 
     def _refuse(self, reading: Reading) -> None:
-        """Raise the error of point 1, at the first axis from which on it turns up."""
+        """Raise the error of point 1, located at the first axis that causes it."""
         plan, errors = self._plan, list[str]()
         settings = [*plan.given.settings]
         for axis, value in plan.values(1):
@@ -91,12 +98,16 @@ class Tasks:
         raise plan.document.error(("spec", "axes", errors.index(errors[-1])), errors[-1])
 
     def _digest(self, reading: Reading, case: Case | None) -> str:
+        """Hash the gxsim build, input files, options and metrics that a run depends on."""
         plan, loader = self._plan, self._plan.given.loader
         digests = case.digests if case else reading.inputs.digests
         files = [digest for file, digest in digests.items() if Path(file).resolve() not in self._no_input]
         options = sorted(reading.inputs.variables.items()), loader.node_shapes, loader.strict
-        chosen = [one and one.value for one in (reading.scenario, reading.model, reading.placement, reading.scheduler)]
-        return _sha256([code_digest(), files, chosen, options, [measure.text for measure in plan.measures]])
+        configs = [
+            document and document.value
+            for document in (reading.scenario, reading.model, reading.placement, reading.scheduler)
+        ]
+        return _sha256([code_digest(), files, configs, options, [measure.text for measure in plan.measures]])
 
 
 def _text(settings: Sequence[Setting]) -> str:

@@ -1,4 +1,8 @@
-"""One run of a study, as a worker plays it: from what travels with the study alone."""
+"""Simulate one run of a study in a worker, using only the data sent with the study.
+
+Workers receive documents and build each Case themselves. Building Cases centrally would limit a cluster to the speed
+of one process, and copies of the files would need the user's absolute paths.
+"""
 
 import functools
 import hashlib
@@ -29,23 +33,26 @@ from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.util.units import listed
 from gxsim.version import VERSION
 
-_ONE_AT_A_TIME = threading.Lock()  # threads of a Dask worker share caches, and would gain nothing under the GIL
-_LAST_START: dict[tuple[bytes, str], Start] = {}  # by parcel and Task.start; it is a quarter of a run
+_ONE_AT_A_TIME = threading.Lock()  # Dask worker threads share caches, and gain nothing under the GIL
+_LAST_START: dict[tuple[bytes, str], Start] = {}  # by payload and start key; building a start is a quarter of a run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loader:
-    """What makes the Case of a point of the study in ``study_file``: options, and the files that are read late."""
+    """Builds the Case of a point. It carries the load options, and the contents of files that are read late."""
 
     study_file: str
     node_shapes: tuple[str, ...] = ()
     strict: bool = False
     files: Carried = field(default_factory=dict)
-    draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict)  # of the input as it is given
+    # those of the baseline, so that all points share their random draws
+    draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict)
 
     def case(self, reading: Reading, settings: Sequence[Setting], *, names_files: bool = False) -> Case:
-        """The Case of *reading* with *settings*; only the user's machine *names files*. Raises ScenarioError."""
-        changed = with_settings(reading, [one for one in settings if not one.field.names_cluster], self.study_file)
+        """Load *reading* with *settings*. Only the user's machine can set *names_files*. Raises ScenarioError."""
+        changed = with_settings(
+            reading, [setting for setting in settings if not setting.field.names_cluster], self.study_file
+        )
         case = made_of(changed, [*self.node_shapes, *node_shapes_of(settings)], strict=self.strict)
         case = with_file_names(case, reading) if names_files else case
         case = completed(case, reading.inputs.variables, strict=self.strict)
@@ -55,7 +62,7 @@ class Loader:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parcel:
-    """All that travels to a worker once. ``known`` is what there is to say of the input as it is given."""
+    """Everything that is sent to a worker once. ``known`` holds the notes that the baseline already has."""
 
     loader: Loader
     readings: Sequence[Reading]
@@ -65,14 +72,14 @@ class Parcel:
     workloads: WorkloadsByNode
 
     def packed(self) -> bytes:
-        """As ``play`` takes it."""
+        """Serialize the payload for ``run_task``."""
         return zlib.compress(pickle.dumps(self), 1)
 
 
 class Task(NamedTuple):
-    """One run: the *key* of its row, its *point* as a pickle of the index of a reading and settings, and its seed.
+    """One run. *key* identifies it in the store, and *point* is a pickle of (reading index, settings).
 
-    Runs with an equal *start* differ only in faults and horizon.
+    Runs with the same *start* key differ only in faults and horizon.
     """
 
     key: str
@@ -82,7 +89,7 @@ class Task(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What a run gave: an observation for each measure, notes on its start and its exposure; or an *error*."""
+    """The result of a run: a value per metric, notes on its start and its fault exposure, or else an *error*."""
 
     observations: Sequence[Observation] = ()
     notes: Sequence[str] = ()
@@ -92,60 +99,66 @@ class Outcome(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> "Outcome":
-        """The outcome that ``play`` wrote as *text*."""
+        """Decode the JSON *text* that ``run_task`` returned."""
         observations, notes, error, exposure, basis = json.loads(text)
-        return cls([Observation(*one) for one in observations], notes, error, Exposure(*exposure), Basis(*basis))
+        return cls([Observation(*fields) for fields in observations], notes, error, Exposure(*exposure), Basis(*basis))
 
 
 KILLED = json.dumps(Outcome(error="the run crashes every worker that starts it; it may need more memory"))
 
 
-def play(code: str, parcel: bytes, point: bytes, seed: int | None, start: str) -> str:
-    """The Outcome of a run as JSON; raises ImportError in a worker with another *code* than the study's."""
+def play(code: str, payload: bytes, point: bytes, seed: int | None, start: str) -> str:
+    """Simulate one run and return its outcome as JSON.
+
+    Raises ImportError if *code*, the digest of the coordinator's gxsim build, differs from the worker's.
+    """
     if code != code_digest():
         raise ImportError(f"the worker has a different build of gxsim ({VERSION})")
     with _ONE_AT_A_TIME:
-        unpacked, _ = _unpacked(parcel)
+        unpacked, _ = _unpacked(payload)
         try:
             with carrying(unpacked.loader.files, has_disk=False):
-                outcome = _played(unpacked, _case(parcel, point).with_seed(seed), (parcel, start))
+                outcome = _played(unpacked, _case(payload, point).with_seed(seed), (payload, start))
         except ScenarioError as error:
             outcome = Outcome(error=str(error))
         except MemoryError:
             return KILLED
-        except Exception as error:  # the command that replays the run writes the report of the fault
+        except Exception as error:  # the replay command writes the bug report
             outcome = Outcome(error=f"{type(error).__name__}: {error}. This is a bug in gxsim")
     return json.dumps(outcome)
 
 
-def _played(parcel: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
-    refuse_new_gaps(case, parcel.known)
-    run, observations, years = measured(case, parcel.measures, parcel.left_out, earlier=_LAST_START.get(start))
+def _played(payload: Parcel, case: Case, start: tuple[bytes, str]) -> Outcome:
+    """Simulate *case* and collect its metrics, exposure and new notes. *start* is the cache key of its start."""
+    refuse_new_gaps(case, payload.known)
+    run, observations, yearly = measured(case, payload.measures, payload.left_out, earlier=_LAST_START.get(start))
     _LAST_START.clear()
     _LAST_START[start] = run.start
     notes = remarks_on(beginning(run.case, run.start.state).with_notes(run.notes))
-    exposure = exposure_of(run, parcel.workloads)
-    if all(measure.is_yearly for measure in parcel.measures):  # every node fails, and no fault of the scenario
+    exposure = exposure_of(run, payload.workloads)
+    if all(
+        measure.is_yearly for measure in payload.measures
+    ):  # every node fails, and the Scenario's faults are ignored
         exposure = Exposure(has_drawn_nodes(run))
-    if years:
-        notes = chain(notes_on_long_run(years), (note for note in notes if FOR_AVAILABILITY not in note))
+    if yearly:
+        notes = chain(notes_on_long_run(yearly), (note for note in notes if FOR_AVAILABILITY not in note))
         exposure = exposure._replace(nodes=nodes_by_workload(run.start.state))
-    new = [note for note in notes if note not in parcel.known]
-    return Outcome(observations, new, exposure=exposure, basis=Basis.of(years) if years else Basis())
+    new_notes = [note for note in notes if note not in payload.known]
+    return Outcome(observations, new_notes, exposure=exposure, basis=Basis.of(yearly) if yearly else Basis())
 
 
 def refuse_new_gaps(case: Case, known: frozenset[str]) -> None:
-    """Raise ScenarioError if *case* leaves out an object that the given input has: it would look the better for it."""
+    """Raise ScenarioError if *case* drops an object that the baseline has, which would flatter this point."""
     for note in case.notes:
         if note.category == LEFT_OUT and _text(note) not in known:
             raise ScenarioError(note.subject, note.reason)
 
 
 def remarks_on(start: Beginning) -> Iterator[str]:
-    """What there is to know about the input and the *start* of a run, each as one line."""
-    for what, table in (("Pending", start.pending), ("rejected", start.refused)):
+    """Yield one line for each problem or assumption at the *start* of a run."""
+    for status, table in (("Pending", start.pending), ("rejected", start.refused)):
         if workloads := sorted(set(table.columns["workload"])):
-            yield f"pods of {listed(workloads, 3)} are {what} at the start"
+            yield f"pods of {listed(workloads, 3)} are {status} at the start"
     yield from map(_text, start.notes)
 
 
@@ -155,21 +168,21 @@ def _text(note: Note) -> str:
 
 
 @functools.lru_cache(maxsize=1)
-def _unpacked(parcel: bytes) -> tuple[Parcel, dict[Hashable, Any]]:
-    """The parcel, and room for what loading makes of its objects."""
-    return pickle.loads(zlib.decompress(parcel)), {}
+def _unpacked(payload: bytes) -> tuple[Parcel, dict[Hashable, Any]]:
+    """Unpack *payload*, and return it with an empty cache for its decoded objects."""
+    return pickle.loads(zlib.decompress(payload)), {}
 
 
 @functools.lru_cache(maxsize=1)
-def _case(parcel: bytes, point: bytes) -> Case:
-    """Objects that a point leaves as the first one had them are not admitted again."""
-    (unpacked, objects), (reading, settings) = _unpacked(parcel), pickle.loads(point)
+def _case(payload: bytes, point: bytes) -> Case:
+    """Load the Case of the pickled *point*. Objects that are unchanged since the first point are not admitted again."""
+    (unpacked, objects), (reading, settings) = _unpacked(payload), pickle.loads(point)
     with equal_parts_read_once(dict(objects) or objects):
         return unpacked.loader.case(unpacked.readings[reading], settings)
 
 
 @functools.cache
 def code_digest() -> str:
-    """What tells this build of gxsim from others, whose results may differ."""
+    """Hash the source of this gxsim build, because other builds may give other results."""
     sources = (file.read_bytes().replace(b"\r", b"") for file in Path(__file__).parents[2].rglob("*.py"))
     return hashlib.sha256(b"".join(sorted(hashlib.sha256(source).digest() for source in sources))).hexdigest()
