@@ -1,4 +1,4 @@
-"""A statement taken apart into assertions: each is one stated value, and the call of a measure that gives gxsim's."""
+"""Split a claim into assertions. Each pairs one stated value with the measure that computes the actual one."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -33,7 +33,7 @@ Stated = bool | Range | str | frozenset[str]
 
 
 class Call(NamedTuple):
-    """A measure by its *name*, with its *arguments*."""
+    """A call of the measure *name* with its *arguments*, such as ``pods(shop/web)``."""
 
     name: str
     arguments: tuple[str, ...]
@@ -44,11 +44,11 @@ class Call(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Assertion:
-    """That *call*, written at *place*, gives what is *stated*, as exactly as *bound* says; no call if none is written.
+    """One stated value, and the *call* that computes the actual one. *call* is None if the claim has no measure.
 
-    *label* has the keys and words of the statement's value that lead to it, *unit* is the one to show numbers in.
-    One that *is a condition* says what the last words of its label mean; with *names from the value* these are
-    among the arguments of its call.
+    *bound* says how closely the two must agree. *label* is the path of keys and words within the claim's value, and
+    *unit* is the unit for display. An assertion with *is_condition* defines what the last words of its label mean. With
+    *names_from_value*, those words are among the arguments of the call. *location* is its position in the file.
     """
 
     label: str
@@ -66,36 +66,44 @@ class Assertion:
 
     @property
     def text(self) -> str:
-        """What is stated, such as ``at most 60 s``."""
+        """The stated value with its bound, such as ``at most 60 s``."""
         return f"{self.bound} {self.shown(self.stated)}".strip()
 
     def shown(self, value: Stated | float) -> str:
-        """A *value* of its measure."""
+        """Format a *value* of this assertion's measure in its unit."""
         if isinstance(value, bool):
             return "yes" if value else "no"
-        if isinstance(value, str | frozenset):
-            return value if isinstance(value, str) else ", ".join(sorted(value)) or "none"
+        if isinstance(value, str):
+            return value
+        if isinstance(value, frozenset):
+            return ", ".join(sorted(value)) or "none"
         return shown_range(self.kind, *(value if isinstance(value, tuple) else (value, value)), self.unit)
 
 
 class _Written(NamedTuple):
-    """A part of ``measure``, and what stands for the placeholders in it."""
+    """A node of a claim's ``measure`` field, with the values of the placeholders that are bound so far."""
 
     part: Part
     placeholders: Mapping[str, str] = {}
 
     def below(self, name: str, placeholder: str) -> "_Written":
-        """That for the key or the words *name*; what a ``*`` in its own key stands for replaces *placeholder*."""
+        """Return the measure for the key or words *name*.
+
+        A key with a ``*`` matches as a pattern, and the matched text is bound to *placeholder*. A measure that is not a
+        mapping binds all of *name*.
+        """
         if not isinstance(self.part.value, dict):
             return _Written(self.part, {**self.placeholders, placeholder: name})
         keys = {str(key): key for key in self.part.names()}
-        for pattern in () if name in keys else sorted(keys, key=len, reverse=True):
+        if name in keys:
+            return _Written(self.part[keys[name]], self.placeholders)
+        for pattern in sorted(keys, key=len, reverse=True):
             if ANY in pattern and (match := re.fullmatch("(.+)".join(map(re.escape, pattern.split(ANY, 1))), name)):
                 return _Written(self.part[keys[pattern]], {**self.placeholders, placeholder: match[1]})
-        return _Written(self.part[keys.get(name, name)], self.placeholders)
+        return _Written(self.part[name], self.placeholders)
 
     def lacks(self, placeholder: str) -> bool:
-        """Whether it is a text in which *placeholder* is still to be replaced."""
+        """Return True if the measure is a string that contains *placeholder* and has no value for it yet."""
         text = self.part.value
         return isinstance(text, str) and placeholder in text and placeholder not in self.placeholders
 
@@ -104,11 +112,12 @@ class _Written(NamedTuple):
 
 
 def assertions_of(claim: Claim) -> list[Assertion]:
-    """All that *claim* asserts; raises ScenarioError where its measure does not fit its value."""
+    """Split *claim* into its assertions. Raises ScenarioError if its measure does not match the shape of its value."""
     return list(_assertions(claim.value, _Written(claim.measure), ()))
 
 
 def _assertions(value: Part, measure: _Written, label: tuple[str, ...]) -> Iterator[Assertion]:
+    """Walk *value* and *measure* in parallel, and yield an assertion for each leaf. *label* is the path so far."""
     written = measure.part.value
     if isinstance(value.value, dict):
         if not (written is None or isinstance(written, dict) or measure.lacks(KEY)):
@@ -118,48 +127,50 @@ def _assertions(value: Part, measure: _Written, label: tuple[str, ...]) -> Itera
     elif written is None:
         yield Assertion(label=" ".join(label), call=None, stated=_as_text(value), place=value)
     elif isinstance(written, dict) or measure.lacks(ITEM):
-        for item in value.entries() if isinstance(value.value, list) else [value]:
-            yield from _conditions(item, measure.below(item.text(), ITEM), (*label, item.text()))
+        for entry in value.entries() if isinstance(value.value, list) else [value]:
+            yield from _conditions(entry, measure.below(entry.text(), ITEM), (*label, entry.text()))
     elif isinstance(written, list):
-        own = measure.entries()
-        values = value.entries() if isinstance(value.value, list) else [value] * len(own)
-        if len(values) != len(own):
-            raise value.error(f"expected {len(own)} values, to match the measure at {measure.part.source}")
-        for one, other in zip(values, own, strict=True):
-            yield from _assertions(one, other, label)
+        measures = measure.entries()
+        values = value.entries() if isinstance(value.value, list) else [value] * len(measures)
+        if len(values) != len(measures):
+            raise value.error(f"expected {len(measures)} values, to match the measure at {measure.part.source}")
+        for entry_value, entry_measure in zip(values, measures, strict=True):
+            yield from _assertions(entry_value, entry_measure, label)
     else:
         yield _assertion(measure, label, value)
 
 
 def _conditions(words: Part, measure: _Written, label: tuple[str, ...]) -> Iterator[Assertion]:
-    """What *words* mean."""
+    """Yield the conditions that define the stated *words*, or one assertion without a call if there are none."""
     if not measure.part:
         yield Assertion(label=" ".join(label[:-1]), call=None, stated=words.text(), place=words)
-    for one in measure.entries() if isinstance(measure.part.value, list) else [measure] * bool(measure.part):
-        yield _assertion(one, label, None)
+        return
+    for condition in measure.entries() if isinstance(measure.part.value, list) else [measure]:
+        yield _assertion(condition, label, None)
 
 
 def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) -> Assertion:
-    """That of a stated *value*; without one, that of a condition."""
-    place, text = measure.part, measure.part.text().strip()
+    """Parse one measure expression for the stated *value*. Without a value, the expression must be a condition."""
+    location, text = measure.part, measure.part.text().strip()
     for placeholder, words in measure.placeholders.items():
         text = text.replace(placeholder, words)
     if not (match := _GRAMMAR.fullmatch(text)):
-        raise place.error(f"expected a measure such as 'pods(shop)' or 'unavailable(*) in s, at most', got {text!r}")
-    call, unit = _call(match["name"], match["arguments"] or "", place), match["unit"] or ""
-    kind, usual = MEASURES[call.name].kind, AT_LEAST if MEASURES[call.name].is_promised else EQUAL
-    bound = OPERATORS.get(match["operator"], match["bound"] or usual)
+        raise location.error(f"expected a measure such as 'pods(shop)' or 'unavailable(*) in s, at most', got {text!r}")
+    call, unit = _call(match["name"], match["arguments"] or "", location), match["unit"] or ""
+    kind, default_bound = MEASURES[call.name].kind, AT_LEAST if MEASURES[call.name].is_promised else EQUAL
+    bound = OPERATORS.get(match["operator"], match["bound"] or default_bound)
     if bound not in (EQUAL, ABOUT, AT_MOST, AT_LEAST) or (bound and kind in (TEXT, TRUTH)):
         allowed = "nothing" if kind in (TEXT, TRUTH) else f"{ABOUT}, {AT_MOST} or {AT_LEAST}"
-        raise place.error(f"{bound!r} cannot follow {call.name}; {allowed} can")
+        raise location.error(f"{bound!r} cannot follow {call.name}; {allowed} can")
     if bool(match["operator"]) == (value is not None) and not (value is None and kind is TRUTH):
         misplaced = f"nest a condition under the words that it defines, as in {{WORDS: {text}}}"
-        raise place.error(misplaced if value else f"expected a condition, such as '{call} == VALUE'")
+        raise location.error(misplaced if value else f"expected a condition, such as '{call} == VALUE'")
     if unit:
-        place.parsed(lambda _: size_of_unit(kind, unit))
-    written = replace(place, value=_literal(kind, match["literal"] or "true")) if value is None else value
+        location.parsed(lambda _: size_of_unit(kind, unit))
+    written = replace(location, value=_literal(kind, match["literal"] or "true")) if value is None else value
     stated = _stated(kind, written, unit)
-    unit = unit or decimal_unit_of(written.value) * (kind is BYTES)
+    if not unit and kind is BYTES:
+        unit = decimal_unit_of(written.value)
     return Assertion(
         label=" ".join(label),
         call=call,
@@ -167,34 +178,36 @@ def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) ->
         bound=bound,
         unit=unit,
         is_condition=not value,
-        names_from_value=text != place.text().strip(),
-        place=place,
+        names_from_value=text != location.text().strip(),
+        place=location,
     )
 
 
-def _call(name: str, written: str, place: Part) -> Call:
+def _call(name: str, written: str, location: Part) -> Call:
+    """Build the call of the measure *name* from its comma-separated arguments. Raises ScenarioError at *location*."""
     if name not in MEASURES:
-        raise place.error(f"unknown measure {name!r}; {unknown_name(name, MEASURES)}")
-    arguments = tuple(one.strip() for one in written.split(",")) if written.strip() else ()
+        raise location.error(f"unknown measure {name!r}; {unknown_name(name, MEASURES)}")
+    arguments = tuple(argument.strip() for argument in written.split(",")) if written.strip() else ()
     names = MEASURES[name].arguments
-    if not sum(not one.startswith("[") for one in names) <= len(arguments) <= len(names):
-        raise place.error(f"expected {usage_of(name, MEASURES[name])}, got {Call(name, arguments)}")
+    if not sum(not argument.startswith("[") for argument in names) <= len(arguments) <= len(names):
+        raise location.error(f"expected {usage_of(name, MEASURES[name])}, got {Call(name, arguments)}")
     return Call(name, arguments)
 
 
 def usage_of(name: str, measure: Measure) -> str:
-    """Such as ``pods(PODS, [NODE])``."""
+    """Format the signature of a measure, such as ``pods(PODS, [NODE])``."""
     return str(Call(name, measure.arguments))
 
 
 def _literal(kind: Kind, text: str) -> object:
-    """What stands right of the operator of a condition."""
+    """Convert the right-hand side of a condition to the YAML value that a claim would state."""
     if kind is NAMES:
         return [] if text == "none" else text.split()
     return {"true": True, "false": False}.get(text, text) if kind is TRUTH else text
 
 
 def _stated(kind: Kind, value: Part, unit: str) -> Stated:
+    """Parse the stated *value* for a measure of *kind*. Amounts become a (low, high) range in the base unit."""
     if kind is TRUTH:
         return value.flag()
     if kind is TEXT:

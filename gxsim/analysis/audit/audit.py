@@ -1,6 +1,6 @@
-"""Whether what the documentation says about a cluster is true: the function behind ``gxsim audit``."""
+"""Check whether the documented claims about a cluster are true, for ``gxsim audit``."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -10,8 +10,8 @@ from gxsim.analysis.audit.claims_file import KIND, NO_RECORD, Claim, Claims, rea
 from gxsim.analysis.audit.contradictions import contradictions
 from gxsim.analysis.audit.judging import JudgedClaim, judge
 from gxsim.analysis.audit.measures.long_run import reads_rates
+from gxsim.analysis.audit.measures.runs import played
 from gxsim.analysis.audit.record import Recorded, on_record, record_of
-from gxsim.analysis.audit.scenario_notes import runs_of, scenario_notes
 from gxsim.analysis.audit.subject import Subject
 from gxsim.analysis.audit.tables import assertions_table, claims_table, contradictions_table
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS
@@ -23,11 +23,43 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import items_of, unknown_name
 from gxsim.loader.scenario.kinds import CLUSTER, bundled
-from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.model.base.notes import ABOUT_PLAYING, ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.table import Table
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
+
+
+def runs_of(subjects: Iterable[Subject]) -> tuple[Result, ...]:
+    """Return the first run of each of the *subjects* that a measure has simulated."""
+    return tuple(run for subject in subjects if (run := subject.kept(played)))
+
+
+def scenario_notes(cluster: Subject, subjects: Iterable[Subject]) -> list[Note]:
+    """Return the distinct notes of the scenario *subjects* that *cluster* lacks, each naming its scenarios."""
+    known = {_text(note) for note in cluster.placed.beginning.notes}
+    by_key = dict[tuple[str, ...], tuple[Note, dict[str, None]]]()
+    for subject in subjects:
+        for note in (note for note in _notes_of(subject) if _text(note) not in known):
+            by_key.setdefault(_text(note), (note, {}))[1][subject.case.scenario.name] = None
+    return [
+        replace(note, reason=f"{note.reason.rstrip('.')}; in {listed([*names], 2)}") for note, names in by_key.values()
+    ]
+
+
+def _notes_of(subject: Subject) -> Iterator[Note]:
+    """Yield the notes on the input of *subject*, and the assumptions of its run if it was simulated."""
+    yield from subject.placed.beginning.notes
+    for run in runs_of([subject]):
+        yield from run.beginning.notes if run.beginning else ()
+        for line in run.assumptions:
+            yield Note(category=ASSUMED, subject=line.rstrip("."), reason="by the run", about=ABOUT_PLAYING)
+
+
+def _text(note: Note) -> tuple[str, ...]:
+    """Return a key that identifies *note*. It omits the source, because two paths may lead to one file."""
+    return note.category, note.subject, note.reason, str(note.value)
+
 
 FAIL_ON = {CONTRADICTED: (CONTRADICTED,), DEPENDS: (CONTRADICTED, DEPENDS), "never": ()}
 LIST_IN_FOLDER = "claims.yaml"
@@ -36,10 +68,11 @@ Paths = str | Path | Sequence[str | Path]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Audit(Answer):
-    """The ``claims`` of the list *name* with their verdicts, the ``assertions`` of each, and ``contradictions``.
+    """The result of ``gxsim.audit``: the ``claims`` with their verdicts, their ``assertions``, and ``contradictions``.
 
-    ``beginning`` has the notes of the scenarios that statements name, too; ``runs`` has the first run of each played.
-    ``record`` names the cluster as recorded, if there is one, and ``record_note`` is what the list says about it.
+    ``name`` is the name of the Claims file. ``beginning`` includes the notes of the scenarios that claims refer to, and
+    ``runs`` has the first run of each. ``record`` names the recorded cluster, if any, and ``record_note`` is the Claims
+    file's note on it.
     """
 
     claims: Table
@@ -55,7 +88,7 @@ class Audit(Answer):
 
     @property
     def fails(self) -> bool:
-        """Whether a statement is contradicted, by the model or by the record, or what else ``fail_on`` names."""
+        """Whether the model or the record contradicts a claim, or a claim has another verdict in ``fail_on``."""
         if self.fail_on != "never" and CONTRADICTED in self.claims.columns["record_verdict"]:
             return True
         return any(verdict in FAIL_ON[self.fail_on] for verdict in self.claims.columns["verdict"])
@@ -72,81 +105,133 @@ def audit(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Audit:
-    """Each statement of a list held against the cluster in *paths*: it holds, is contradicted, or depends.
+    """Test documented claims about a cluster. Each claim holds, is contradicted, or depends on missing input.
 
-    The list is the file *claims*, else a file of the kind Claims among *paths*, or the claims.yaml of a folder among
-    them. *only* are ids or patterns of them. *record* is the cluster as recorded, in place of the list's, or "none".
-    *fail_on* is contradicted (by the model or by the record), depends (also where the model leaves it open) or never.
-    The other arguments are as for ``place``. Raises ScenarioError.
+    Parameters
+    ----------
+    paths : str, Path or sequence of these
+        The cluster's files. They may include a Claims file, or a folder with a ``claims.yaml``.
+    claims : str or Path, optional
+        The Claims file. Defaults to the one among *paths*.
+    record : str, Path or sequence of these, optional
+        A recording of the real cluster, such as a snapshot. Replaces that of the Claims file; ``"none"`` disables it.
+    only : str or sequence of str, optional
+        IDs or glob patterns of the claims to test.
+    fail_on : {"contradicted", "depends", "never"}, default "contradicted"
+        The verdicts that set ``fails``. ``"depends"`` includes contradicted claims.
+    node_shapes, variables, strict
+        See ``place``.
+
+    Returns
+    -------
+    Audit
+        Has the tables ``claims``, ``assertions`` and ``contradictions``.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or a claim is invalid, or there is no Claims file.
+
+    Examples
+    --------
+    >>> from pathlib import Path
+    >>> _ = Path("claims.yaml").write_text('''
+    ... - {id: web-replicas, value: 3, measure: pods(shop/web)}
+    ... - {id: cart-replicas, value: 2, measure: pods(shop/cart)}
+    ... ''')
+    >>> result = gxsim.audit("shop.yaml", claims="claims.yaml")
+    >>> [(row["id"], row["verdict"]) for row in result.claims.rows()]
+    [('web-replicas', 'holds'), ('cart-replicas', 'contradicted')]
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     given, shapes = items_of(paths), items_of(node_shapes)
-    statements, inputs = _list_and_inputs(given, claims)
+    claims_file, inputs = _list_and_inputs(given, claims)
     is_replaced = bool(given) and not any(map(_list_at, given))
-    selected = _selected(statements.claims, items_of(only))
+    selected = _selected(claims_file.claims, items_of(only))
     for claim in selected:
-        assertions_of(claim)  # raises before anything is played
+        assertions_of(claim)  # report invalid claims before any simulation
     cluster, judged = Subject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
     beginning = cluster.placed.beginning
-    other = [*map(str, items_of(record))]
-    files = [] if other == [NO_RECORD] else other or [*statements.record]
-    recorded = record_of(Subject(files, (), variables, strict=strict), statements.record) if files else None
+    record_paths = [*map(str, items_of(record))]
+    if record_paths == [NO_RECORD]:
+        files = []
+    else:
+        files = record_paths or [*claims_file.record]
+    recorded = record_of(Subject(files, (), variables, strict=strict), claims_file.record) if files else None
     records = dict[str, Recorded]()
     with step(SIMULATE, "statements") as progress:
         for claim in selected:
             progress.advance(len(judged), len(selected))
             judged.append(judge(claim, cluster))
-            if recorded and (found := on_record(claim, recorded)):
-                records[claim.id] = found
-    options = [*(["--claims", str(claims)] if claims else []), *(word for file in other for word in ("--record", file))]
-    again = Subject(given, shapes, variables).command("audit", *options)
-    subjects = [*dict.fromkeys(one.subject for one in judged)]
+            if recorded and (on_this_record := on_record(claim, recorded)):
+                records[claim.id] = on_this_record
+    options = ["--claims", str(claims)] if claims else []
+    for file in record_paths:
+        options += ["--record", file]
+    audit_command = Subject(given, shapes, variables).command("audit", *options)
+    subjects = [*dict.fromkeys(judged_claim.subject for judged_claim in judged)]
     notes = [*(_on_other_input(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
     beginning = beginning.with_notes(notes)
     if any(map(reads_rates, subjects)):
-        beginning = replace(beginning, notes=tuple(one for one in beginning.notes if one.reason != FOR_AVAILABILITY))
+        beginning = replace(beginning, notes=tuple(note for note in beginning.notes if note.reason != FOR_AVAILABILITY))
     return Audit(
-        claims=claims_table(judged, records, again),
-        assertions=assertions_table(judged, records, again),
+        claims=claims_table(judged, records, audit_command),
+        assertions=assertions_table(judged, records, audit_command),
         contradictions=contradictions_table(contradictions(judged)),
-        name=statements.name,
+        name=claims_file.name,
         fail_on=fail_on,
         case=cluster.case,
         beginning=beginning,
         runs=runs_of(subjects),
         record=recorded.subject.name if recorded else "",
-        record_note=statements.record_note if recorded and recorded.is_of_list else "",
+        record_note=claims_file.record_note if recorded and recorded.is_of_list else "",
     )
 
 
 def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Note]:
-    """That statements are not about *cluster*, as their scenarios name manifests."""
-    ids = [one.claim.id for one in claims if one.subject.paths[:-1] != cluster.paths and one.subject is not cluster]
+    """Return a note on the claims that ignore *cluster* because their scenario has its own manifests, if any."""
+    ids = [
+        judged.claim.id
+        for judged in claims
+        if judged.subject.paths[:-1] != cluster.paths and judged.subject is not cluster
+    ]
+    if not ids:
+        return []
     reason = "their scenario has its own manifests"
-    return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)] * bool(ids)
+    return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)]
 
 
-def _list_and_inputs(paths: Sequence[str | Path], other: str | Path | None) -> tuple[Claims, list[str | Path]]:
-    """The list, and the files of the cluster."""
-    own, inputs = list[Claims](), list[str | Path]()
+def _list_and_inputs(paths: Sequence[str | Path], claims_path: str | Path | None) -> tuple[Claims, list[str | Path]]:
+    """Return the claims to test and the files of the cluster.
+
+    *claims_path* overrides the Claims file among *paths*, from which it inherits missing measures and the record.
+    """
+    in_paths, inputs = list[Claims](), list[str | Path]()
     for path in paths:
-        file = _list_at(path)
-        own += [read_claims(file)] if file else []
-        inputs += own[-1].inputs if file and (own[-1].inputs or Path(path).is_file()) else [path]
-    if own[1:] or not (own or other):
-        problem = f"{own[0].file} and {own[1].file} are both Claims files" if own else "the input has no Claims file"
+        if not (file := _list_at(path)):
+            inputs.append(path)
+            continue
+        in_paths.append(read_claims(file))
+        # A folder whose Claims file names no input is the cluster itself.
+        inputs += in_paths[-1].inputs if in_paths[-1].inputs or Path(path).is_file() else [path]
+    if in_paths[1:] or not (in_paths or claims_path):
+        problem = (
+            f"{in_paths[0].file} and {in_paths[1].file} are both Claims files"
+            if in_paths
+            else "the input has no Claims file"
+        )
         raise ScenarioError(Argument("claims"), f"{problem}; name one, such as ", Argument("claims", LIST_IN_FOLDER))
-    taken = read_claims(other) if other else own[0]
-    if not (inputs := inputs or [*taken.inputs]):
-        raise ScenarioError(taken.file, "no cluster to audit; add spec.input, or pass the cluster's files")
-    if own and not taken.record:
-        taken = replace(taken, record=own[0].record, record_note=own[0].record_note)
-    return replace(taken, claims=with_measures_of(taken.claims, own[0].claims if own else ())), inputs
+    selected = read_claims(claims_path) if claims_path else in_paths[0]
+    if not (inputs := inputs or [*selected.inputs]):
+        raise ScenarioError(selected.file, "no cluster to audit; add spec.input, or pass the cluster's files")
+    if in_paths and not selected.record:
+        selected = replace(selected, record=in_paths[0].record, record_note=in_paths[0].record_note)
+    return replace(selected, claims=with_measures_of(selected.claims, in_paths[0].claims if in_paths else ())), inputs
 
 
 def _list_at(path: str | Path) -> Path | None:
-    """The list that *path* is, or that it has as a folder."""
+    """Return the Claims file that *path* is or, as a folder, contains. Return None if there is none."""
     file = bundled() / CLUSTER if str(path) == CLUSTER and not Path(path).exists() else Path(path)
     if file.is_dir():
         return file / LIST_IN_FOLDER if (file / LIST_IN_FOLDER).is_file() else None
@@ -154,9 +239,10 @@ def _list_at(path: str | Path) -> Path | None:
 
 
 def _selected(claims: Sequence[Claim], patterns: Iterable[str]) -> Sequence[Claim]:
+    """Return the *claims* whose ID matches any of *patterns*, or all of them without patterns."""
     ids, selected = [claim.id for claim in claims], set[str]()
     for pattern in patterns:
-        if not (matching := [one for one in ids if one == pattern or fnmatchcase(one, pattern)]):
+        if not (matching := [claim_id for claim_id in ids if claim_id == pattern or fnmatchcase(claim_id, pattern)]):
             raise ScenarioError(Argument("only"), f"no statement has the id {pattern!r}; {unknown_name(pattern, ids)}")
         selected.update(matching)
     return [claim for claim in claims if claim.id in selected or not selected]

@@ -1,33 +1,33 @@
-"""A short run without faults, and what a Model leaves open about the delays in it."""
+"""Simulate a short run without faults, and determine which network delays a Model only assumes."""
 
 from dataclasses import replace
 from itertools import combinations
 
-from gxsim.analysis.audit.chosen import is_chosen
+from gxsim.analysis.audit.measure import is_chosen
 from gxsim.analysis.audit.subject import Subject
 from gxsim.analysis.core.runner import Future, Loss, play
 from gxsim.model.spec.model import Network
 
-CALM_S = 600.0  # chosen: long enough for the quantiles of a few writes a second
+CALM_S = 600.0  # chosen: long enough for quantiles at a few writes per second
 CABLES = "the length of the cables"
 NO_NETWORK = "the delays between nodes (network of a Model)"
 
 
 def calm_run(subject: Subject) -> Future:
-    """The cluster for ``CALM_S`` without the faults of its scenario; for ``Subject.once``."""
+    """Simulate the cluster for ``BASELINE_S`` without the faults of its Scenario. Call it through ``cached``."""
     with subject.case.located():
         return next(play(subject.case, (), [Loss(faults=(), horizon_s=CALM_S)]))
 
 
 def open_delays(network: Network) -> str:
-    """What is chosen of the delays between nodes; empty where the Model states them all."""
+    """Describe what is assumed about the delays between nodes. Return "" if the Model has values for all."""
     links = network.links if network.delays == "links" else ()
     linked = {frozenset(link.between) for link in links}
-    if any(frozenset((one.name, other.name)) not in linked for one, other in combinations(network.regions, 2)):
+    if any(frozenset((first.name, second.name)) not in linked for first, second in combinations(network.regions, 2)):
         return CABLES
     return "the assumed delays" if is_chosen(network.source, *(link.source for link in links)) else ""
 
 
 def straight(network: Network) -> Network:
-    """*network* at its fastest: fibre along the great circle, and no delay within a region."""
+    """Return *network* with the lowest possible delays: fiber along the great circle, and none within a region."""
     return replace(network, delays="distance", route_factor=1.0, same_node_delay_s=0.0, same_region_delay_s=0.0)

@@ -1,4 +1,4 @@
-"""``kind: Claims``: the statements of a cluster's documentation, and what each is measured by."""
+"""Read a ``kind: Claims`` file: the statements of a cluster's documentation, and the measure for each."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -11,17 +11,17 @@ from gxsim.loader.scenario.kinds import check_header, scenario_names
 from gxsim.monitoring.config.parts import Part
 
 KIND = "Claims"
-OF_KEY = "#"  # between the id of a statement and one key of its value
+OF_KEY = "#"  # separates a claim's ID from a key of its value
 _FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen", "record")
 NO_RECORD = "none"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnRecord:
-    """That the record *applies* to a statement, or to *only* some keys of its value, by *source*.
+    """The ``record`` field of a claim: whether the record *applies* to it, or *only* to some keys, and its *source*.
 
-    *scenario* is the file of an incident to measure in, *measure* stands for that of the statement. With *as given*
-    the source records the input on which the value would else depend, such as a placement.
+    *scenario* is the file of an incident to measure in, and *measure* replaces the claim's measure. *as_given* means
+    that the source also records the input on which the value would otherwise depend, such as a placement.
     """
 
     applies: bool = True
@@ -34,7 +34,7 @@ class OnRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claim:
-    """One statement, at *source*. *value*, *measure*, *scenario* and *follows_from* keep their places for errors."""
+    """One documented statement, at ``file:line`` *source*. The YAML-typed fields keep their positions for errors."""
 
     id: str
     section: str
@@ -51,7 +51,10 @@ class Claim:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claims:
-    """The *claims* of one *file*; *inputs* and *record* are the files of the cluster as documented and as recorded."""
+    """The *claims* of one *file*.
+
+    *inputs* are the files of the documented cluster, *record* those of the recorded one.
+    """
 
     name: str
     file: str
@@ -62,17 +65,17 @@ class Claims:
 
 
 def read_claims(path: str | Path) -> Claims:
-    """The document of the kind Claims at *path*, or a bare list of its entries; raises ScenarioError."""
+    """Read the Claims document at *path*, or a bare list of its entries. Raises ScenarioError."""
     entries = [Part.of(document) for document in read([path])]  # the items of a bare list are documents
     inputs, name = tuple[str, ...](), Path(path).stem
     record, record_note = tuple[str, ...](), ""
     if len(entries) == 1 and {"apiVersion", "kind", "spec"}.intersection(entries[0].names()):
-        (whole,) = entries
-        check_header(whole.document, KIND)
-        whole["spec"].check_names(("input", "record", "recordNote", "claims"))
-        entries, name = whole["spec"]["claims"].entries(), whole["metadata"]["name"].text(name)
-        inputs, record = _files(whole["spec"]["input"]), _files(whole["spec"]["record"])
-        record_note = whole["spec"]["recordNote"].text()
+        (root,) = entries
+        check_header(root.document, KIND)
+        root["spec"].check_names(("input", "record", "recordNote", "claims"))
+        entries, name = root["spec"]["claims"].entries(), root["metadata"]["name"].text(name)
+        inputs, record = _files(root["spec"]["input"]), _files(root["spec"]["record"])
+        record_note = root["spec"]["recordNote"].text()
     claims: dict[str, Claim] = {}
     for entry in entries:
         claim = _claim(entry)
@@ -80,18 +83,19 @@ def read_claims(path: str | Path) -> Claims:
             raise entry["id"].error(f"duplicate id {claim.id!r}, first used at {claims[claim.id].source}")
     if not claims:
         raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
-    for other in (other for claim in claims.values() for other in claim.follows_from.entries()):
-        meant, _, key = other.text().partition(OF_KEY)
-        if meant not in claims:
-            raise other.error(f"no statement has the id {meant!r}; {unknown_name(meant, claims)}")
-        if key and key not in (keys := [*map(str, claims[meant].value.names())]):
-            raise other.error(f"the value of {meant} has no key {key!r}; {unknown_name(key, keys)}")
+    for reference in (reference for claim in claims.values() for reference in claim.follows_from.entries()):
+        claim_id, _, key = reference.text().partition(OF_KEY)
+        if claim_id not in claims:
+            raise reference.error(f"no statement has the id {claim_id!r}; {unknown_name(claim_id, claims)}")
+        if key and key not in (keys := [*map(str, claims[claim_id].value.names())]):
+            raise reference.error(f"the value of {claim_id} has no key {key!r}; {unknown_name(key, keys)}")
     return Claims(
         name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()), record=record, record_note=record_note
     )
 
 
 def _files(named: Part) -> tuple[str, ...]:
+    """Resolve a field that names one file or a list of files."""
     return tuple(map(file_named_by, [named] if isinstance(named.value, str) else named.entries()))
 
 
@@ -115,6 +119,7 @@ def _claim(entry: Part) -> Claim:
 
 
 def _on_record(record: Part, value: Part) -> OnRecord | None:
+    """Parse the ``record`` field of a claim with the given *value*. Return None if the field is absent."""
     if not record:
         return None
     if record.value == NO_RECORD:
@@ -136,7 +141,7 @@ def _on_record(record: Part, value: Part) -> OnRecord | None:
 
 
 def _chosen(chosen: Part, value: Part) -> dict[str, str]:
-    """What is chosen by the key or item of *value* that it concerns; under the empty text, for all."""
+    """Parse the ``chosen`` field into its assumptions by key or item of *value*. The key "" applies to all."""
     if not isinstance(chosen.value, dict):
         return {"": chosen.text()} if chosen else {}
     chosen.check_names([*value.value] if isinstance(value.value, dict | list) else [])
@@ -144,7 +149,7 @@ def _chosen(chosen: Part, value: Part) -> dict[str, str]:
 
 
 def file_named_by(name: Part) -> str:
-    """The file or folder that *name* means from where it is written, or a bundled scenario; raises ScenarioError."""
+    """Resolve the path *name* relative to its own file, or else as a bundled scenario. Raises ScenarioError."""
     text = name.required_text("a file")
     file = Path(name.document.file).parent / text
     if not (file.exists() or text in ("gx", *scenario_names())):
@@ -153,12 +158,15 @@ def file_named_by(name: Part) -> str:
 
 
 def with_measures_of(claims: Sequence[Claim], others: Sequence[Claim]) -> tuple[Claim, ...]:
-    """*claims*, of which one without a measure is measured as that of *others* with its id."""
+    """Return *claims*, where each claim without a measure inherits that of the claim in *others* with its ID."""
     by_id = {other.id: other for other in others}
-    return tuple(_measured_as(one, by_id[one.id]) if one.id in by_id and not one.measure else one for one in claims)
+    return tuple(
+        _measured_as(claim, by_id[claim.id]) if claim.id in by_id and not claim.measure else claim for claim in claims
+    )
 
 
 def _measured_as(claim: Claim, other: Claim) -> Claim:
+    """Return *claim* with the measure and premises of *other*, and with the other fields of it that *claim* lacks."""
     scenario, chosen = claim.scenario or other.scenario, claim.chosen or other.chosen
     return replace(
         claim,

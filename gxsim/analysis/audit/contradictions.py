@@ -1,4 +1,4 @@
-"""Pairs of statements that cannot both be true."""
+"""Find pairs of claims that cannot both be true."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -12,7 +12,7 @@ from gxsim.analysis.audit.verdicts import CONTRADICTED, allowed, same_words
 
 
 class Contradiction(NamedTuple):
-    """The ids of two statements, and *why* they do not go together."""
+    """The IDs of two claims, and *why* they conflict."""
 
     first: str
     second: str
@@ -20,42 +20,44 @@ class Contradiction(NamedTuple):
 
 
 def contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
-    """One for each pair, in the order of the list."""
-    places = {one.claim.id: place for place, one in enumerate(claims)}
-    found: dict[frozenset[str], Contradiction] = {}
+    """Return one contradiction per conflicting pair of *claims*, in file order."""
+    positions = {judged.claim.id: position for position, judged in enumerate(claims)}
+    by_pair: dict[frozenset[str], Contradiction] = {}
     for pair in (*_of_one_measure(claims), *_of_consequences(claims)):
-        found.setdefault(frozenset(pair[:2]), pair)
-    return sorted(found.values(), key=lambda pair: (places[pair.first], places[pair.second]))
+        by_pair.setdefault(frozenset(pair[:2]), pair)
+    return sorted(by_pair.values(), key=lambda pair: (positions[pair.first], positions[pair.second]))
 
 
 def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
-    """Two statements give different values for the same measure of the same input."""
+    """Yield the pairs of claims that state incompatible values for the same measure of the same input."""
     by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
-    for one in claims:
-        for assertion in (part.assertion for part in one.parts if part.assertion.call):
-            by_measure[one.subject, assertion.call].append((one.claim.id, assertion))
-    for (first, own), (second, other) in (pair for same in by_measure.values() for pair in combinations(same, 2)):
-        if first != second and _exclude_each_other(own, other):
-            yield Contradiction(first, second, f"{own.call} is {own.text} in the first, {other.text} in the second.")
+    for judged in claims:
+        for assertion in (part.assertion for part in judged.parts if part.assertion.call):
+            by_measure[judged.subject, assertion.call].append((judged.claim.id, assertion))
+    for assertions in by_measure.values():
+        for (first_id, first), (second_id, second) in combinations(assertions, 2):
+            if first_id != second_id and _exclude_each_other(first, second):
+                why = f"{first.call} is {first.text} in the first, {second.text} in the second."
+                yield Contradiction(first_id, second_id, why)
 
 
-def _exclude_each_other(own: Assertion, other: Assertion) -> bool:
-    """Whether no value agrees with both."""
-    if isinstance(own.stated, frozenset):
-        return not (own.bound or other.bound) and own.stated != other.stated
-    if not isinstance(own.stated, tuple):
-        return not same_words(own.stated, other.stated)
-    (low, high), (other_low, other_high) = allowed(own), allowed(other)
+def _exclude_each_other(first: Assertion, second: Assertion) -> bool:
+    """Return True if no value satisfies both assertions."""
+    if isinstance(first.stated, frozenset):
+        return not (first.bound or second.bound) and first.stated != second.stated
+    if not isinstance(first.stated, tuple):
+        return not same_words(first.stated, second.stated)
+    (low, high), (other_low, other_high) = allowed(first), allowed(second)
     return high < other_low or other_high < low
 
 
 def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
-    """A statement is contradicted, though the input is as one says that it follows from."""
-    by_id = {one.claim.id: one for one in claims}
-    for one in (one for one in claims if one.verdict == CONTRADICTED):
-        assertion, value = one.deciding[0].assertion, one.deciding[0].value
-        for other, _, key in (name.partition(OF_KEY) for name in one.claim.follows_from.texts()):
-            parts = by_id[other].parts if other in by_id else ()
+    """Yield the contradicted claims whose premise (``followsFrom``) matches the input, each with that premise."""
+    by_id = {judged.claim.id: judged for judged in claims}
+    for judged in (judged for judged in claims if judged.verdict == CONTRADICTED):
+        assertion, value = judged.deciding[0].assertion, judged.deciding[0].value
+        for premise, _, key in (name.partition(OF_KEY) for name in judged.claim.follows_from.texts()):
+            parts = by_id[premise].parts if premise in by_id else ()
             if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
                 why = f"The input matches the second statement, and {assertion.call} is {value}"
-                yield Contradiction(one.claim.id, other, f"{why}; the first states {assertion.text}.")
+                yield Contradiction(judged.claim.id, premise, f"{why}; the first states {assertion.text}.")

@@ -1,4 +1,4 @@
-"""A statement measured and judged."""
+"""Evaluate the measures of a claim, and give each of its assertions a verdict."""
 
 import math
 from collections.abc import Mapping
@@ -6,9 +6,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.audit.assertions import Assertion, Call, assertions_of
-from gxsim.analysis.audit.chosen import AS_GIVEN
 from gxsim.analysis.audit.claims_file import Claim, file_named_by
-from gxsim.analysis.audit.measure import Measured, not_measured
+from gxsim.analysis.audit.measure import AS_GIVEN, Measured, not_measured
 from gxsim.analysis.audit.registry import MEASURES
 from gxsim.analysis.audit.subject import Subject
 from gxsim.analysis.audit.verdicts import Judged, judged, worst
@@ -16,7 +15,7 @@ from gxsim.errors import ScenarioError
 
 
 class JudgedClaim(NamedTuple):
-    """A *claim* about *subject*, with each of its assertions as one of its *parts*."""
+    """A *claim* about *subject*. *parts* holds the verdict on each of its assertions."""
 
     claim: Claim
     subject: Subject
@@ -28,46 +27,53 @@ class JudgedClaim(NamedTuple):
 
     @property
     def deciding(self) -> list[Judged]:
-        """The parts that have its verdict; first those whose value differs."""
+        """The parts that have the claim's verdict, starting with those whose value differs from the stated one."""
         verdict = self.verdict
         return sorted((part for part in self.parts if part.verdict == verdict), key=lambda part: part.agrees)
 
 
 def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
-    """*claim* held against *cluster*, or against the scenario that it names; raises ScenarioError."""
+    """Test *claim* against *cluster*, or against the scenario that the claim names. Raises ScenarioError."""
     subject = cluster.with_scenario(file_named_by(claim.scenario)) if claim.scenario else cluster
-    parts = (judged(one, measured_on(one, subject)) for one in assertions_of(claim))
+    parts = (judged(assertion, measured_on(assertion, subject)) for assertion in assertions_of(claim))
     return JudgedClaim(claim, subject, tuple(_with_choice(part, claim.chosen) for part in parts))
 
 
-def _with_choice(part: Judged, choices: Mapping[str, str]) -> Judged:
-    """What was chosen for the input in place of a fact neither proves nor contradicts."""
-    if not (chosen := choices.get(part.assertion.label) or choices.get("")):
+def _with_choice(part: Judged, assumptions: Mapping[str, str]) -> Judged:
+    """Judge *part* again as dependent on its entry in *assumptions*, if any. An assumed input proves nothing."""
+    if not (assumption := assumptions.get(part.assertion.label) or assumptions.get("")):
         return part
-    depends_on = f"{chosen}, {AS_GIVEN if part.measured.command else 'which is assumed'}"
+    depends_on = f"{assumption}, {AS_GIVEN if part.measured.command else 'which is assumed'}"
     return judged(part.assertion, replace(part.measured, depends_on=depends_on, bounds=None))
 
 
 def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
-    """A name that matches nothing proves nothing; it contradicts only where the documentation itself gives it."""
+    """Weaken *measured* if one of its names matches nothing.
+
+    Such a count never proves a claim. It contradicts one only if the documentation itself gives the name.
+    """
     if not measured.unmatched:
         return measured
-    what = f"the intended name: {measured.unmatched}"
+    open_question = f"the intended name: {measured.unmatched}"
     if assertion.names_from_value:
-        return replace(measured, holding_depends_on=what)
-    least = measured.bounds[0] if measured.bounds else measured.value
-    assert isinstance(least, int | float)
-    return replace(measured, depends_on=measured.depends_on or what, bounds=(least, math.inf) if least else None)
+        return replace(measured, holding_depends_on=open_question)
+    lower_bound = measured.bounds[0] if measured.bounds else measured.value
+    assert isinstance(lower_bound, int | float)
+    return replace(
+        measured,
+        depends_on=measured.depends_on or open_question,
+        bounds=(lower_bound, math.inf) if lower_bound else None,
+    )
 
 
 def measured_on(assertion: Assertion, subject: Subject) -> Measured:
-    """What the measure of *assertion* gives on *subject*; raises ScenarioError."""
+    """Evaluate the measure of *assertion* on *subject*. Raises ScenarioError."""
     if assertion.call is None:
         return not_measured("Not checked.", lacking="a measure, which the Claims file lacks")
     try:
         return _with_unmatched(assertion, subject.once(_called, assertion.call))
     except ScenarioError as error:
-        if ":" in error.path:  # it has a file and line of its own
+        if ":" in error.path:  # it already has a file and line
             raise
         raise assertion.place.error(f"{assertion.call}: {error}") from error
     except ValueError as error:

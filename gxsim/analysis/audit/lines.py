@@ -1,4 +1,4 @@
-"""The ``file:line`` of the fields that a measure reads, for a value that no other command prints."""
+"""Find the ``file:line`` of the fields that a measure reads, as evidence for values that no command prints."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
@@ -12,64 +12,66 @@ _POD_SPECS = (("spec", "jobTemplate", "spec", "template", "spec"), ("spec", "tem
 
 
 def object_lines(subject: Subject, kind: str, keys: Iterable[str], *steps: str) -> Lines:
-    """Those of a field in the objects of *kind* with these *keys*: ``namespace/name``, or a name."""
-    return tuple(_line(one, steps) for one in _named(subject, keys) if one.kind == kind)
+    """Locate the field at *steps* in the objects of *kind* with these *keys*, each ``namespace/name`` or a name."""
+    return tuple(_line(document, steps) for document in _named(subject, keys) if document.kind == kind)
 
 
 def workload_lines(subject: Subject, workloads: Iterable[str], *steps: str) -> Lines:
-    """Those of a field of the *workloads* themselves."""
-    return tuple(_line(one, steps) for one in _named(subject, workloads) if _pod_spec(one))
+    """Locate the field at *steps* in each of the *workloads*."""
+    return tuple(_line(document, steps) for document in _named(subject, workloads) if _pod_spec(document))
 
 
 def container_lines(subject: Subject, workloads: Iterable[str], *steps: str) -> Lines:
-    """Those of a field of each container of *workloads*; that of the pod where only the pod has it."""
+    """Locate the field at *steps* in each container of *workloads*, or in the pod spec if only that sets it."""
     lines = []
     for document in _named(subject, workloads):
         pod = _pod_spec(document)
-        for place in range(len(_at(document, (*pod, "containers")) or ())):
-            own, of_pod = (*pod, "containers", place, *steps), (*pod, *steps)
-            is_of_pod = _at(document, own) is None and _at(document, of_pod) is not None
-            lines.append(_line(document, of_pod if is_of_pod else own))
+        for index in range(len(_at(document, (*pod, "containers")) or ())):
+            in_container, in_pod = (*pod, "containers", index, *steps), (*pod, *steps)
+            is_pod_level = _at(document, in_container) is None and _at(document, in_pod) is not None
+            lines.append(_line(document, in_pod if is_pod_level else in_container))
     return tuple(lines)
 
 
 def model_lines(subject: Subject, *steps: str) -> Lines:
-    """That of a field of the Model's ``spec``."""
+    """Locate the field at *steps* in the Model's ``spec``."""
     return tuple(_line(model, ("spec", *steps)) for model in _models(subject))
 
 
 def entry_lines(subject: Subject, field: str, *steps: str, **having: object) -> Lines:
-    """Those of a field in the entries of the Model's list *field* that are *having* these values."""
+    """Locate the field at *steps* in those entries of the Model's list *field* that match *having*."""
     return tuple(
-        _line(model, ("spec", field, place, *steps))
+        _line(model, ("spec", field, index, *steps))
         for model in _models(subject)
-        for place, entry in enumerate(_at(model, ("spec", field)) or ())
+        for index, entry in enumerate(_at(model, ("spec", field)) or ())
         if all(entry.get(name, value) == value for name, value in having.items())
     )
 
 
 def _models(subject: Subject) -> Iterator[Document]:
-    return (one for one in subject.case.own_documents if one.kind == "Model")
+    return (document for document in subject.case.own_documents if document.kind == "Model")
 
 
 def _by_key(subject: Subject) -> dict[str, list[Document]]:
+    """Group the input's objects by ``namespace/name``."""
     documents = dict[str, list[Document]]()
-    for one in subject.case.objects:
-        if one.identity:
-            documents.setdefault("/".join(filter(None, one.identity[2:])), []).append(one)
+    for document in subject.case.objects:
+        if document.identity:
+            documents.setdefault("/".join(filter(None, document.identity[2:])), []).append(document)
     return documents
 
 
 def _named(subject: Subject, keys: Iterable[str]) -> Iterator[Document]:
-    return (one for key in dict.fromkeys(keys) for one in subject.once(_by_key).get(key, ()))
+    return (document for key in dict.fromkeys(keys) for document in subject.once(_by_key).get(key, ()))
 
 
 def _pod_spec(document: Document) -> Steps:
-    """The way to the spec of its pods; empty where it has none."""
+    """Return the path of the pod spec in *document*, or () if it has none."""
     return next((steps for steps in _POD_SPECS if _at(document, (*steps, "containers"))), ())
 
 
 def _at(document: Document, steps: Steps) -> Any:
+    """Return the value at *steps* in *document*, or None if it is absent."""
     value = document.value
     for step in steps:
         try:
@@ -80,7 +82,8 @@ def _at(document: Document, steps: Steps) -> Any:
 
 
 def _line(document: Document, steps: Steps) -> str:
-    """That of the field, or of its nearest parent; it says so where a patch or a variable has changed the text."""
+    """Locate a field, or its nearest parent. Add the original text if a patch or variable has changed the value."""
     value, written = _at(document, steps), document.text_at(steps)
-    is_changed = isinstance(value, str) and written not in ("", value)
-    return document.at(steps) + f" (changed from {written})" * is_changed
+    if isinstance(value, str) and written not in ("", value):
+        return f"{document.at(steps)} (changed from {written})"
+    return document.at(steps)

@@ -1,10 +1,19 @@
-"""A measure: what gxsim can say of a cluster as one value, with its evidence and the command that shows it."""
+"""Define measures: functions that compute one value of a cluster, with evidence and a command that shows it."""
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from gxsim.analysis.audit.quantities import Kind
+
+AS_GIVEN = "which is an assumption that the command treats as fact"
+
+
+def is_chosen(*sources: str) -> bool:
+    """Return True if any of these ``source`` fields of a Model contains the word "chosen" or "assumed"."""
+    return any(re.search(r"\b(chosen|assumed)\b", source, re.IGNORECASE) for source in sources)
+
 
 Range = tuple[float, float]
 Value = bool | float | Range | str | frozenset[str]
@@ -12,16 +21,21 @@ Value = bool | float | Range | str | frozenset[str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measured:
-    """The *value* of a measure in the base unit of its kind; None where the input does not give it.
+    """The result of a measure.
 
-    *evidence* is one sentence on how the value comes about, or on why there is none. *command* shows it, if any but
-    ``audit`` does; else *read_from* has the ``file:line`` of the fields that give it. A range says that the value lies
-    somewhere within it; with *of_each*, that both ends occur.
-
-    *depends_on* names an input that is chosen, assumed or absent and decides the value. The verdict is then "depends",
-    unless the *bounds* decide, within which the value lies whatever that input is. *holding_depends_on* names
-    one of which only some cases were tried: they can contradict a statement, and do not prove it.
-    *unmatched* says of a count that one of its names matches nothing, and which is nearest.
+    Attributes:
+        value: The value in the base unit of the measure's kind, or None if the input does not determine it. A range
+            means that the value lies somewhere within it.
+        evidence: One sentence on how the value was derived, or on why there is none.
+        command: A command other than ``audit`` that shows the value.
+        is_per_object: The range spans several objects, so both of its ends actually occur.
+        depends_on: An assumed or missing input that decides the value. The verdict is then "depends", unless
+            *bounds* decide it.
+        bounds: The range in which the value lies, whatever that input is.
+        holding_depends_on: An input of which only some cases were tested. They can contradict a claim, but not
+            prove it.
+        read_from: The ``file:line`` of the fields that give the value.
+        unmatched: For a count, a message that one of its names matches nothing.
     """
 
     value: Value | None
@@ -36,10 +50,11 @@ class Measured:
 
 
 class Measure(NamedTuple):
-    """``measure(subject, *arguments)`` gives a value of *kind*, and raises ValueError for an argument that is wrong.
+    """A measure that claims can call.
 
-    *arguments* are their names, one that may be left out in brackets: ``("PODS", "[NODE]")``. A stated value of one
-    that *is promised* is the least, unless the statement says otherwise.
+    ``measure(subject, *arguments)`` returns a value of *kind*, and raises ValueError for an invalid argument.
+    *arguments* are the parameter names, with optional ones in brackets: ``("PODS", "[NODE]")``. With *is_minimum*, a
+    stated value means "at least" unless the claim says otherwise.
     """
 
     kind: Kind
@@ -50,5 +65,5 @@ class Measure(NamedTuple):
 
 
 def not_measured(why: str, *, lacking: str, command: str = "") -> Measured:
-    """That there is no value, *why*, and which input is *lacking*."""
+    """Build a result without a value. *why* is its evidence, and *lacking* names the missing input."""
     return Measured(value=None, evidence=why, depends_on=lacking, command=command)

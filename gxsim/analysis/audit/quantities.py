@@ -1,4 +1,4 @@
-"""The kinds of value that a measure has, and how documentation writes them: ``500m``, ``600 GB``, ``5m``, ``99.9%``."""
+"""Parse and format the values of measures as documentation writes them: ``500m``, ``600 GB``, ``5m``, ``99.9%``."""
 
 import math
 import re
@@ -15,7 +15,7 @@ SHARE_OF = "% of "
 
 
 class Kind(NamedTuple):
-    """*example* says how a value is written. One that is a number has *units*, and a function that shows it."""
+    """A type of value. *example* shows how to write one. Numeric kinds have *units*, and *show* formats a value."""
 
     name: str
     example: str
@@ -24,12 +24,12 @@ class Kind(NamedTuple):
 
 
 def figure(number: float) -> str:
-    """*number* with four significant digits, and all before the point."""
+    """Format *number* with four significant digits, or with all its integer digits if it has more."""
     return f"{number:.0f}" if abs(number) >= 1000 else f"{number:.4g}"
 
 
 def _percent(share: float) -> str:
-    """Near 100 % every nine counts."""
+    """Format a fraction as a percentage, with extra digits near 100%, where every nine counts."""
     return f"{100 * share:.{9 if 0.9999 < share < 1 else 5}g}%"
 
 
@@ -45,7 +45,7 @@ TRUTH = Kind("truth", "true or false")
 
 
 def size_of_unit(kind: Kind, unit: str) -> float:
-    """How many base units one *unit* is; ``% of 16`` is a hundredth of that amount. Raises ValueError."""
+    """Return the size of *unit* in base units. ``% of 16`` is one hundredth of 16. Raises ValueError."""
     if unit.startswith(SHARE_OF):
         return read_amount(kind, unit.removeprefix(SHARE_OF)) / 100
     if unit not in kind.units:
@@ -55,17 +55,17 @@ def size_of_unit(kind: Kind, unit: str) -> float:
 
 
 def read_amount(kind: Kind, written: object, unit: str = "") -> float:
-    """*written* in the base unit of *kind*; a bare number is in *unit*. Raises ValueError."""
+    """Parse *written* into the base unit of *kind*. A bare number is read in *unit*. Raises ValueError."""
     text = "" if isinstance(written, bool) else str(written).strip()
     if kind is DURATION and text == "never":
         return math.inf
     if match := _AMOUNT.fullmatch(text):
-        number, own = float(match[1]), match[2] or unit
-        if math.isfinite(number) and (own in kind.units or own.startswith(SHARE_OF)):
-            return number * size_of_unit(kind, own)
-        if not (own or number):
+        number, written_unit = float(match[1]), match[2] or unit
+        if math.isfinite(number) and (written_unit in kind.units or written_unit.startswith(SHARE_OF)):
+            return number * size_of_unit(kind, written_unit)
+        if not (written_unit or number):
             return 0.0
-        if not own:
+        if not written_unit:
             raise ValueError(f"{text} has no unit; write it as {kind.example}, or end the measure with: in UNIT")
     if kind is DURATION:
         return duration_s(text)
@@ -73,13 +73,13 @@ def read_amount(kind: Kind, written: object, unit: str = "") -> float:
 
 
 def decimal_unit_of(written: object) -> str:
-    """The unit of an amount such as ``600 GB``, which would else be shown in Gi; empty for any other."""
+    """Return the decimal unit of an amount such as ``600 GB``, so that it is not shown in Gi. Otherwise return ""."""
     match = _AMOUNT.fullmatch(str(written).strip())
     return match[2] if match and match[2] in _DECIMAL else ""
 
 
 def shown_range(kind: Kind, low: float, high: float, unit: str = "") -> str:
-    """``3.2``, or ``8–10 Gi``; in *unit* where one is given."""
+    """Format a range such as ``8–10 Gi``, or one value if the ends coincide. Use *unit* if given."""
     if unit and math.isfinite(high):
         size = size_of_unit(kind, unit)
         return f"{'–'.join(dict.fromkeys(figure(end / size) for end in (low, high)))} {unit}"
@@ -87,5 +87,5 @@ def shown_range(kind: Kind, low: float, high: float, unit: str = "") -> str:
 
 
 def shown(kind: Kind, amount: float) -> str:
-    """An *amount* in the base unit of *kind*."""
+    """Format an *amount* that is given in the base unit of *kind*."""
     return "unlimited" if math.isinf(amount) and kind is not DURATION else kind.show(amount)

@@ -1,4 +1,8 @@
-"""A statement held against the cluster as it was recorded."""
+"""Test a claim against a recording of the real cluster.
+
+A Model that was written from the documentation agrees with it even where both are wrong. A record, such as a
+snapshot, is independent evidence.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -21,9 +25,10 @@ _NO_VALUE = not_measured("Not recorded.", lacking="the values that were not reco
 
 
 class Record(NamedTuple):
-    """The cluster as recorded. One that *inherits* has values of its base, which are no record.
+    """The recorded cluster. If it *inherits* from a base Scenario, the inherited values were never recorded.
 
-    The ``record`` of a statement speaks of the list's record, so it counts only where this one *is of the list*.
+    The ``record`` field of a claim describes the record that the Claims file names, so it applies only if
+    *matches_claims_file*.
     """
 
     subject: Subject
@@ -32,38 +37,43 @@ class Record(NamedTuple):
 
 
 class Recorded(NamedTuple):
-    """A statement as *judged* on the record, from *source*; *parts* has None for each value that is not recorded."""
+    """A claim as *judged* on the record from *source*. *parts* has None for each value that is not recorded."""
 
     judged: JudgedClaim
     source: str
     parts: tuple[Judged | None, ...]
 
 
-def record_of(subject: Subject, of_list: Sequence[str]) -> Record:
-    """The record in *subject*, where the list names *of_list*; raises ScenarioError."""
-    _ = subject.placed  # a record that cannot be read is an error, and no verdict
+def record_of(subject: Subject, declared_files: Sequence[str]) -> Record:
+    """Load *subject* as a record. *declared_files* are the record files of the Claims file. Raises ScenarioError."""
+    _ = subject.placed  # an unreadable record is an error, not a verdict
     bases = _bases(subject)
     files = {_file(path) for path in (*subject.paths, *bases)}
-    return Record(subject, inherits=bool(bases), is_of_list=files >= {*map(_file, of_list)})
+    return Record(subject, inherits=bool(bases), is_of_list=files >= {*map(_file, declared_files)})
 
 
 def on_record(claim: Claim, record: Record) -> Recorded | None:
-    """*claim* held against *record*; None where that has nothing on it. Raises ScenarioError."""
+    """Test *claim* against *record*. Return None if the record does not cover it. Raises ScenarioError."""
     entry = claim.record if record.is_of_list else None
     if entry is None and not record.inherits:
         entry = OnRecord()
     if entry is None or not entry.applies or (subject := _subject(claim, entry, record)) is None:
         return None
     assertions = assertions_of(claim)
-    parts = tuple(_judged(one, subject, entry) if one else None for one in _recorded_assertions(claim, entry))
+    parts = tuple(
+        _judged(assertion, subject, entry) if assertion else None for assertion in _recorded_assertions(claim, entry)
+    )
     if not any(parts):
         return None
-    whole = tuple(part or judged(one, _NO_VALUE) for one, part in zip(assertions, parts, strict=True))
+    whole = tuple(part or judged(assertion, _NO_VALUE) for assertion, part in zip(assertions, parts, strict=True))
     return Recorded(JudgedClaim(claim, subject, whole), entry.source or subject.name, parts)
 
 
 def _subject(claim: Claim, entry: OnRecord, record: Record) -> Subject | None:
-    """An incident, else the record in the scenario of the statement; one with a cluster of its own is no record."""
+    """Choose what to measure *claim* on: its incident, or else the record within the claim's scenario.
+
+    Return None if that scenario has its own cluster and the claim names no recorded source.
+    """
     if entry.scenario:
         return record.subject.with_scenario(entry.scenario)
     if not claim.scenario:
@@ -75,17 +85,22 @@ def _subject(claim: Claim, entry: OnRecord, record: Record) -> Subject | None:
 
 
 def _recorded_assertions(claim: Claim, entry: OnRecord) -> Iterator[Assertion | None]:
-    """For each assertion of *claim* the one to hold against the record, if that has something on it."""
+    """Yield, for each assertion of *claim*, its counterpart for the record, or None if it is not recorded."""
     by_label = defaultdict[str, list[Assertion]](list)
-    for one in assertions_of(replace(claim, measure=entry.measure or claim.measure)):
-        if one.call and (not entry.only or any(f"{one.label} ".startswith(f"{key} ") for key in entry.only)):
-            by_label[one.label].append(one)
-    for one in assertions_of(claim):
-        yield by_label[one.label].pop(0) if by_label[one.label] else None
+    for assertion in assertions_of(replace(claim, measure=entry.measure or claim.measure)):
+        if assertion.call and (
+            not entry.only or any(f"{assertion.label} ".startswith(f"{key} ") for key in entry.only)
+        ):
+            by_label[assertion.label].append(assertion)
+    for assertion in assertions_of(claim):
+        yield by_label[assertion.label].pop(0) if by_label[assertion.label] else None
 
 
 def _judged(assertion: Assertion, subject: Subject, entry: OnRecord) -> Judged:
-    """A measure that is written for the model may name what the record lacks; that is no error."""
+    """Judge *assertion* on the record.
+
+    A measure written for the model may name what the record lacks; it then depends.
+    """
     _ = subject.placed
     try:
         measured = measured_on(assertion, subject)
@@ -99,11 +114,12 @@ def _judged(assertion: Assertion, subject: Subject, entry: OnRecord) -> Judged:
 
 
 def _file(path: str | Path) -> Path:
+    """Resolve a path or the name of a bundled scenario to an absolute path."""
     is_bundled = not Path(path).exists() and str(path) in (CLUSTER, *scenario_names())
     return Path(find_scenario(path) if is_bundled else path).resolve()
 
 
 def _bases(subject: Subject) -> list[str]:
-    """The files of the scenarios that *subject* builds on."""
-    scenarios = (one for one in subject.case.own_documents if one.kind == "Scenario")
-    return [layer.document.file for one in scenarios for layer in layers_of(one)[:-1]]
+    """Return the files of the Scenarios that *subject* builds on."""
+    scenarios = (document for document in subject.case.own_documents if document.kind == "Scenario")
+    return [layer.document.file for document in scenarios for layer in layers_of(document)[:-1]]

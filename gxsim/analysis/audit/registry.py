@@ -1,4 +1,4 @@
-"""All measures by their names."""
+"""Collect all measures by topic and by name."""
 
 from gxsim.analysis.audit.measure import Measure
 from gxsim.analysis.audit.measures import (
@@ -40,5 +40,5 @@ SUBJECTS = {
     "Recovery": recovery.MEASURES,
     "Consensus groups": consensus.MEASURES,
 }
-MEASURES: dict[str, Measure] = {name: measure for own in SUBJECTS.values() for name, measure in own.items()}
+MEASURES: dict[str, Measure] = {name: measure for topic in SUBJECTS.values() for name, measure in topic.items()}
 assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"

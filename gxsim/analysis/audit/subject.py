@@ -1,4 +1,4 @@
-"""The input that statements are about, with each answer on it worked out once."""
+"""The input that claims are tested against, with a cache for everything computed from it."""
 
 import os
 import shlex
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class Subject:
-    """The cluster in *paths*, with *node_shapes* and *variables* as for ``place``; it is read when first asked."""
+    """The cluster in *paths*, loaded on first use. *node_shapes* and *variables* are as for ``place``."""
 
     def __init__(
         self,
@@ -37,45 +37,50 @@ class Subject:
 
     @cached_property
     def placed(self) -> Placed:
-        """The cluster at the start, as ``gxsim place`` has it."""
+        """The cluster at the start, as ``gxsim place`` reports it."""
         return place_case(self.case)
 
     @property
     def name(self) -> str:
-        """Its files, as a command names them."""
+        """The input files, as a command line would name them."""
         return ", ".join(map(_short_name, self.paths))
 
-    def once(self, answer: Callable[..., T], *arguments: Hashable) -> T:
-        """``answer(self, *arguments)``, which is kept."""
-        key = answer, *arguments
+    def once(self, compute: Callable[..., T], *arguments: Hashable) -> T:
+        """Return ``compute(self, *arguments)``, computing it only on the first call."""
+        key = compute, *arguments
         if key not in self._answers:
-            self._answers[key] = answer(self, *arguments)
+            self._answers[key] = compute(self, *arguments)
         return self._answers[key]
 
-    def kept(self, answer: Callable[..., T]) -> T | None:
-        """What ``once`` has kept of an *answer* without arguments; None where it was not asked for."""
-        return self._answers.get((answer,))
+    def kept(self, compute: Callable[..., T]) -> T | None:
+        """Return the cached result of *compute* without arguments, or None if it has not been computed."""
+        return self._answers.get((compute,))
 
-    def has_asked(self, answer: Callable[..., Any]) -> bool:
-        """Whether ``once`` has worked out *answer*, with any arguments."""
-        return any(key[0] is answer for key in self._answers)
+    def has_asked(self, compute: Callable[..., Any]) -> bool:
+        """Return True if *compute* has a cached result, for any arguments."""
+        return any(key[0] is compute for key in self._answers)
 
     def with_scenario(self, scenario: str | Path) -> "Subject":
-        """A *scenario* that names its own manifests, or else this cluster in it; raises ScenarioError."""
+        """Return this cluster within *scenario*, or the scenario alone if it has its own manifests.
+
+        Raises ScenarioError.
+        """
         return self.once(_in_scenario, os.path.normpath(find_scenario(scenario)))
 
     def command(self, *words: str) -> str:
-        """``gxsim`` with *words* and the options that give it this input, for a shell."""
+        """Build a shell command line: ``gxsim``, *words*, and the options that give it this input."""
         files = (word for path in self.paths for word in ("-f", _short_name(path)))
         shapes = (word for shape in self._node_shapes for word in ("--node-shape", shape))
         variables = (word for name, value in self._variables.items() for word in ("--set-var", f"{name}={value}"))
         return shlex.join(["gxsim", *words, *files, *shapes, *variables])
 
     def _beside(self, paths: Sequence[str | Path], *, with_shapes: bool) -> "Subject":
+        """Create a subject for other *paths* with the same variables and, if *with_shapes*, the same node shapes."""
         return Subject(paths, self._node_shapes if with_shapes else (), self._variables, strict=self._strict)
 
 
 def _in_scenario(subject: Subject, file: str) -> Subject:
+    """Create the subject for the Scenario *file*: alone if it has manifests, otherwise added to *subject*."""
     document = read_one(file)
     stands_alone = isinstance(document.value, dict) and has_manifests(layers_of(document))
     return subject._beside([file] if stands_alone else [*subject.paths, file], with_shapes=not stands_alone)

@@ -1,4 +1,4 @@
-"""The tables of an audit."""
+"""Declare and fill the tables of ``gxsim audit``."""
 
 import os
 import shlex
@@ -15,7 +15,7 @@ from gxsim.loader.scenario.kinds import bundled
 from gxsim.model.base.table import Column, Table, TableSchema
 
 Row = Mapping[str, Any]
-Records = Mapping[str, Recorded]  # by the id of the statement
+Records = Mapping[str, Recorded]  # by claim ID
 _BY = ("gxsim audit",)
 _ID = Column("id", str, "Name of the statement", "Statement")
 _JUDGED = (
@@ -80,35 +80,39 @@ CONTRADICTIONS = TableSchema(
 )
 
 
-def claims_table(claims: Iterable[JudgedClaim], records: Records, again: str) -> Table:
-    """*again* is the command of the whole audit, which shows what no other command does."""
+def claims_table(claims: Iterable[JudgedClaim], records: Records, audit_command: str) -> Table:
+    """Build the ``claims`` table. *audit_command* repeats the audit, for values that no other command shows."""
     rows = []
-    for one in claims:
-        file, _, line = one.claim.source.rpartition(":")
-        stated, value = stated_and_found([*_of_parts(one, again)])
-        texts = {"section": one.claim.section, "unit": one.claim.unit, "says": one.claim.says}
-        own = {"stated": stated, "value": value, **texts, "file": _in_documents(file), "line": int(line)}
-        rows.append(_row(one, one.deciding[0], again) | own | _of_record(records.get(one.claim.id), again))
+    for judged in claims:
+        file, _, line = judged.claim.source.rpartition(":")
+        stated, value = stated_and_found([*_of_parts(judged, audit_command)])
+        texts = {"section": judged.claim.section, "unit": judged.claim.unit, "says": judged.claim.says}
+        claim_cells = {"stated": stated, "value": value, **texts, "file": _in_documents(file), "line": int(line)}
+        rows.append(
+            _row(judged, judged.deciding[0], audit_command)
+            | claim_cells
+            | _of_record(records.get(judged.claim.id), audit_command)
+        )
     return CLAIMS.table(rows)
 
 
-def assertions_table(claims: Iterable[JudgedClaim], records: Records, again: str) -> Table:
-    """*again* is as for ``claims_table``."""
+def assertions_table(claims: Iterable[JudgedClaim], records: Records, audit_command: str) -> Table:
+    """Build the ``assertions`` table. *audit_command* repeats the audit, for values that no other command shows."""
     rows = []
-    for one in claims:
-        recorded = records.get(one.claim.id)
-        for place, row in enumerate(_of_parts(one, again)):
-            part = recorded.parts[place] if recorded else None
-            rows.append({**row, **(_record_row(recorded, part, again) if recorded and part else _UNRECORDED)})
+    for judged in claims:
+        recorded = records.get(judged.claim.id)
+        for index, row in enumerate(_of_parts(judged, audit_command)):
+            part = recorded.parts[index] if recorded else None
+            rows.append({**row, **(_record_row(recorded, part, audit_command) if recorded and part else _UNRECORDED)})
     return ASSERTIONS.table(rows)
 
 
 def contradictions_table(pairs: Iterable[Contradiction]) -> Table:
-    """*pairs* as a table."""
     return CONTRADICTIONS.table(pair._asdict() for pair in pairs)
 
 
-def _row(claim: JudgedClaim, part: Judged, again: str) -> dict[str, object]:
+def _row(claim: JudgedClaim, part: Judged, audit_command: str) -> dict[str, object]:
+    """Build the cells that describe the verdict on one *part* of *claim*."""
     return {
         "id": claim.claim.id,
         "verdict": part.verdict,
@@ -116,57 +120,65 @@ def _row(claim: JudgedClaim, part: Judged, again: str) -> dict[str, object]:
         "value": part.value,
         "evidence": part.measured.evidence,
         "depends_on": part.depends_on,
-        "command": part.measured.command or f"{again} --only {shlex.quote(claim.claim.id)} -v",
+        "command": part.measured.command or f"{audit_command} --only {shlex.quote(claim.claim.id)} -v",
     }
 
 
-def _record_row(recorded: Recorded, part: Judged, again: str) -> dict[str, object]:
-    row = _row(recorded.judged, part, again)
-    evidence = part.measured.evidence + f" Depends on {part.depends_on}." * bool(part.depends_on)
-    own = {"record_evidence": evidence, "record_source": recorded.source}
-    return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | own
+def _record_row(recorded: Recorded, part: Judged, audit_command: str) -> dict[str, object]:
+    """Build the ``record_*`` cells for one *part* of a claim."""
+    row = _row(recorded.judged, part, audit_command)
+    evidence = part.measured.evidence
+    if part.depends_on:
+        evidence += f" Depends on {part.depends_on}."
+    extra = {"record_evidence": evidence, "record_source": recorded.source}
+    return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | extra
 
 
-def _of_record(recorded: Recorded | None, again: str) -> dict[str, Any]:
+def _of_record(recorded: Recorded | None, audit_command: str) -> dict[str, Any]:
+    """Build the ``record_*`` cells for a whole claim."""
     if recorded is None:
         return _UNRECORDED
-    _, value = stated_and_found([*_of_parts(recorded.judged, again)])
-    return _record_row(recorded, recorded.judged.deciding[0], again) | {"record_value": value}
+    _, value = stated_and_found([*_of_parts(recorded.judged, audit_command)])
+    return _record_row(recorded, recorded.judged.deciding[0], audit_command) | {"record_value": value}
 
 
-def _of_parts(claim: JudgedClaim, again: str) -> Iterator[Row]:
+def _of_parts(claim: JudgedClaim, audit_command: str) -> Iterator[Row]:
+    """Yield a row of ``assertions``, without the record's cells, for each part of *claim*."""
     for part in claim.parts:
-        one = part.assertion
-        yield _row(claim, part, again) | {
-            "part": one.label,
-            "measure": str(one.call or ""),
-            "is_condition": one.is_condition,
+        assertion = part.assertion
+        yield _row(claim, part, audit_command) | {
+            "part": assertion.label,
+            "measure": str(assertion.call or ""),
+            "is_condition": assertion.is_condition,
             "read_from": ", ".join(
-                dict.fromkeys(_in_documents(os.path.normpath(at)) for at in part.measured.read_from)
+                dict.fromkeys(_in_documents(os.path.normpath(location)) for location in part.measured.read_from)
             ),
         }
 
 
 def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
-    """Rows of ``assertions`` as ``cpu: 500m, 1; memory: 1Gi, 2Gi``, once as stated and once with gxsim's values.
+    """Summarize rows of ``assertions`` as in ``cpu: 500m, 1; memory: 1Gi, 2Gi``: the stated values, and the actual
+    ones.
 
-    Words stand for their conditions. A value has the name of its measure before it where the label does not say it.
+    Stated words stand for their conditions. An actual value is prefixed with its measure if the label does not imply
+    it.
     """
     by_label = defaultdict[str, list[Row]](list)
     for row in assertions:
         by_label[row["part"]].append(row)
-    stated, found = [], []
+    stated, actual = [], []
     for label, rows in by_label.items():
         names = [row["measure"].partition("(")[0] for row in rows]
         are_named = rows[0]["is_condition"] or len(set(names)) > 1
-        own = ", ".join(row["stated"] for row in rows if not row["is_condition"])
-        stated.append(": ".join(filter(None, (label, own))))
-        values = ", ".join(f"{name * are_named} {row['value']}".strip() for name, row in zip(names, rows, strict=True))
-        found.append(f"{label}: {values}" if label and len(by_label) > 1 else values)
-    return "; ".join(dict.fromkeys(stated)), "; ".join(found)
+        stated_values = ", ".join(row["stated"] for row in rows if not row["is_condition"])
+        stated.append(": ".join(filter(None, (label, stated_values))))
+        prefixes = names if are_named else [""] * len(rows)
+        values = ", ".join(f"{prefix} {row['value']}".strip() for prefix, row in zip(prefixes, rows, strict=True))
+        actual.append(f"{label}: {values}" if label and len(by_label) > 1 else values)
+    return "; ".join(dict.fromkeys(stated)), "; ".join(actual)
 
 
 def _in_documents(file: str) -> str:
-    """A bundled file has the same name wherever gxsim is installed."""
+    """Make the path of a bundled file independent of where gxsim is installed."""
     path = Path(file)
     return str(path.relative_to(bundled().parent)) if path.is_relative_to(bundled()) else file

@@ -1,4 +1,4 @@
-"""Whether an assertion holds, is contradicted, or depends on what the input leaves open."""
+"""Decide whether an assertion holds, is contradicted, or depends on something that the input leaves open."""
 
 import math
 import re
@@ -11,9 +11,9 @@ from gxsim.analysis.audit.measure import Measured, Range
 from gxsim.analysis.audit.quantities import NUMBER, SHARE
 from gxsim.simulation.storage.statements import ROUGH
 
-CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # the worst first
-ROUNDED = 0.01  # how far off a stated amount may be that does not say "about"; chosen
-NOISE = 1e-9  # of floating point
+CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # worst first
+ROUNDED = 0.01  # relative tolerance of a stated amount without "about"; chosen
+NOISE = 1e-9  # floating-point tolerance
 
 
 class Judged(NamedTuple):
@@ -25,52 +25,58 @@ class Judged(NamedTuple):
 
     @property
     def value(self) -> str:
-        """gxsim's value, written as the stated one is."""
+        """The actual value, formatted like the stated one."""
         return "unknown" if self.measured.value is None else self.assertion.shown(self.measured.value)
 
     @property
     def agrees(self) -> bool:
-        """Whether the input as it is has the stated value, be it chosen or not."""
+        """Whether the input has the stated value, regardless of whether that input is assumed."""
         return _verdict(self.assertion, replace(self.measured, depends_on="", bounds=None)) == HOLDS
 
     @property
     def depends_on(self) -> str:
-        """What would decide it; empty where it is decided."""
+        """The missing input that would decide the verdict, or an empty string if it is decided."""
+        if self.verdict != DEPENDS:
+            return ""
         open_input = " and ".join(filter(None, (self.measured.depends_on, self.measured.holding_depends_on)))
-        return (open_input or "where in its range the value lies") * (self.verdict == DEPENDS)
+        return open_input or "where in its range the value lies"
 
 
 def judged(assertion: Assertion, measured: Measured) -> Judged:
-    """*assertion* with its verdict."""
+    """Compare *assertion* with what was *measured*, and attach the verdict."""
     verdict = _verdict(assertion, measured)
     return Judged(assertion, measured, DEPENDS if verdict == HOLDS and measured.holding_depends_on else verdict)
 
 
 def worst(verdicts: Iterable[str]) -> str:
-    """The verdict on a statement whose assertions have these."""
+    """Return the worst of *verdicts*, which is the verdict on the whole claim."""
     return min(verdicts, key=VERDICTS.index)
 
 
 def allowed(assertion: Assertion) -> Range:
-    """The values that agree with an *assertion* about a number."""
+    """Return the range of values that satisfy a numeric *assertion*, including its tolerance."""
     assert isinstance(assertion.stated, tuple)
     (low, high), bound = assertion.stated, assertion.bound
-    is_exact = bound in (AT_MOST, AT_LEAST) or assertion.kind is NUMBER
-    slack = ROUGH if bound == ABOUT else NOISE if is_exact else ROUNDED
+    if bound == ABOUT:
+        slack = ROUGH
+    elif bound in (AT_MOST, AT_LEAST) or assertion.kind is NUMBER:
+        slack = NOISE
+    else:
+        slack = ROUNDED
     low, high = low - slack * _size(assertion, low), high + slack * _size(assertion, high)
     return -math.inf if bound == AT_MOST else low, math.inf if bound == AT_LEAST else high
 
 
 def _size(assertion: Assertion, end: float) -> float:
-    """What rounding is a part of: of 99.9 % that is the rest, as every nine counts."""
+    """Return the magnitude that the tolerance is relative to. For 99.9% this is the remaining 0.1%."""
     if math.isinf(end):
         return 0.0
     return min(abs(end), abs(1 - end)) if assertion.kind is SHARE else abs(end)
 
 
-def same_words(one: object, other: object) -> bool:
-    """Whether two texts differ in nothing but case, spaces, the kind of quotes, and the v before a version."""
-    return _plain(one) == _plain(other)
+def same_words(first: object, second: object) -> bool:
+    """Return True if two texts differ only in case, spaces, the kind of quotes, or the v before a version."""
+    return _plain(first) == _plain(second)
 
 
 def _plain(text: object) -> str:
@@ -78,6 +84,7 @@ def _plain(text: object) -> str:
 
 
 def _verdict(assertion: Assertion, measured: Measured) -> str:
+    """Compare the stated value with the measured one, or with its bounds if it depends on an open input."""
     stated, value = assertion.stated, measured.value
     if measured.depends_on or value is None:
         return _of_range(allowed(assertion), measured.bounds) if measured.bounds else DEPENDS
@@ -93,6 +100,7 @@ def _verdict(assertion: Assertion, measured: Measured) -> str:
 
 
 def _of_range(stated: Range, value: Range) -> str:
+    """Return HOLDS if *value* lies within *stated*, CONTRADICTED if they are disjoint, and otherwise DEPENDS."""
     if stated[0] <= value[0] and value[1] <= stated[1]:
         return HOLDS
     return CONTRADICTED if value[1] < stated[0] or stated[1] < value[0] else DEPENDS

@@ -1,1 +1,1 @@
-"""The metrics that a claim can name, one module per subject. ``audit.registry`` collects them."""
+"""The measures that a claim can call, one module per topic. Start with ``workloads``; ``audit.registry`` lists all."""

@@ -1,4 +1,4 @@
-"""What the monitoring does while nothing fails and in one failure, as measures."""
+"""Measures of alert behavior, in the baseline and during one failure."""
 
 import math
 import re
@@ -26,13 +26,13 @@ from gxsim.util.units import human_duration, listed
 
 Row = dict[str, Any]
 _FULL_DISK = re.compile(r"disk of (\S+) at (100|\d?\d)%")
-# Beginnings of the names that gxsim gives to the series of a Model, and that no known program exports.
+# Prefixes of the metrics that gxsim derives from a Model, and that no known program exports.
 OF_THE_MODEL = ("fabric_", "http_", "outbox_", "projector_", "database_query_")
 WITHOUT_NODES = not_measured("The input has no nodes, so nothing runs.", lacking="the nodes")
 
 
 class Seen(NamedTuple):
-    """The row of a *rule* in the table ``alert_rules``, and its rows in ``alerts`` that are due to the failure."""
+    """The row of a *rule* in the table ``alert_rules``, and its rows in ``alerts`` that the failure caused."""
 
     rule: Row
     alerts: list[Row]
@@ -44,7 +44,7 @@ def _runs(subject: Subject) -> AlertRuns:
 
 
 def _faults(runs: AlertRuns, failure: str) -> tuple[Fault, ...]:
-    """Those of a standard failure, or of ``disk of NODE at 90%``; raises ValueError."""
+    """Build the faults of a standard *failure*, or of ``disk of NODE at 90%``. Raises ValueError."""
     state = runs.start.settled
     if disk := _FULL_DISK.fullmatch(failure):
         if disk[1] not in (nodes := [node.name for node in state.nodes]):
@@ -66,7 +66,7 @@ def _faults(runs: AlertRuns, failure: str) -> tuple[Fault, ...]:
 
 
 def _tables(subject: Subject, failure: str) -> dict[str, list[Row]]:
-    """The rows of the tables of ``gxsim alerts`` for one *failure*, or for none."""
+    """Return the rows of the ``gxsim alerts`` tables for one *failure*, or for the baseline if it is empty."""
     runs = subject.once(_runs)
     outcomes = runs.outcomes(runs.run(_faults(runs, failure))) if failure else []
     tables = by_name(*alert_tables(runs.calm, outcomes, is_matrix=not failure))
@@ -74,67 +74,76 @@ def _tables(subject: Subject, failure: str) -> dict[str, list[Row]]:
 
 
 def _of_alert(measure: Callable[[Seen, str], Measured], subject: Subject, alert: str, failure: str = "") -> Measured:
-    """*measure* of what *alert* does in *failure*, where gxsim can tell."""
+    """Simulate *failure* and apply *measure* to the outcome of *alert*, if the input allows it."""
     if not (written := rule_named(subject, alert)):
         return WITHOUT_RULES
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
     tables = subject.once(_tables, failure)
     rule = next(row for row in tables["alert_rules"] if row["alert"] == alert)
-    command = "" if _FULL_DISK.fullmatch(failure) else subject.command("alerts", *["--matrix"] * bool(failure))
+    if _FULL_DISK.fullmatch(failure):
+        command = ""
+    else:
+        command = subject.command("alerts", "--matrix") if failure else subject.command("alerts")
     if rule["verdict"] == UNKNOWN:
         return not_measured(f"{alert}: {rule['why']}.", lacking="series that gxsim does not simulate", command=command)
     alerts = [row for row in tables["alerts"] if row["alert"] == alert and row["failure"]]
     return replace(measure(Seen(rule, alerts, command), failure), read_from=(written.source,))
 
 
-def _story(seen: Seen, failure: str) -> str:
-    """When the alert fires for *failure*, or why it does not."""
-    rule = seen.rule
-    if not seen.alerts:
+def _story(outcome: Seen, failure: str) -> str:
+    """Describe when the alert fires after *failure*, or why it does not."""
+    rule = outcome.rule
+    if not outcome.alerts:
         return f"No alert for {failure}: {rule['why']}."
-    more = f"; {rule['why']}" * (rule["verdict"] == FIRES and bool(rule["why"]))
+    more = f"; {rule['why']}" if rule["verdict"] == FIRES and rule["why"] else ""
     return f"{rule['alert']} fires {human_duration(rule['least_after_s'])} after {failure}{more}."
 
 
-def _fires_for(seen: Seen, failure: str) -> Measured:
-    return Measured(value=bool(seen.alerts), evidence=_story(seen, failure), command=seen.command)
+def _fires_for(outcome: Seen, failure: str) -> Measured:
+    """Measure whether the alert fires during *failure*."""
+    return Measured(value=bool(outcome.alerts), evidence=_story(outcome, failure), command=outcome.command)
 
 
-def _fires_after(seen: Seen, failure: str) -> Measured:
-    after_s = seen.rule["least_after_s"] if seen.alerts else math.inf
-    return Measured(value=after_s, evidence=_story(seen, failure), command=seen.command)
+def _fires_after(outcome: Seen, failure: str) -> Measured:
+    """Measure the time from *failure* until the alert fires, which is infinite if it never does."""
+    after_s = outcome.rule["least_after_s"] if outcome.alerts else math.inf
+    return Measured(value=after_s, evidence=_story(outcome, failure), command=outcome.command)
 
 
-def _notified_of(seen: Seen, failure: str) -> Measured:
-    if not (sent := [row for row in seen.alerts if row["notified_after_s"] is not None]):
-        why = next((f"No one is notified: {row['why_not']}." for row in seen.alerts if row["why_not"]), "")
-        is_unknown = any(row["notifications"] is None for row in seen.alerts)
+def _notified_of(outcome: Seen, failure: str) -> Measured:
+    """Measure which receivers are notified of the alert during *failure*."""
+    if not (sent := [row for row in outcome.alerts if row["notified_after_s"] is not None]):
+        why = next((f"No one is notified: {row['why_not']}." for row in outcome.alerts if row["why_not"]), "")
+        is_unknown = any(row["notifications"] is None for row in outcome.alerts)
         return Measured(
             value=None if is_unknown else frozenset(),
-            evidence=why or _story(seen, failure),
-            command=seen.command,
-            depends_on="the Alertmanager, which the input does not show" * is_unknown,
+            evidence=why or _story(outcome, failure),
+            command=outcome.command,
+            depends_on="the Alertmanager, which the input does not show" if is_unknown else "",
         )
     first = min(sent, key=lambda row: row["notified_after_s"])
     after = human_duration(first["notified_after_s"])
     evidence = f"{first['receiver']} is notified of {first['alert']} {after} after {failure}."
-    return Measured(value=frozenset(row["receiver"] for row in sent), evidence=evidence, command=seen.command)
+    return Measured(value=frozenset(row["receiver"] for row in sent), evidence=evidence, command=outcome.command)
 
 
-def _fires_without_need(seen: Seen, _: str) -> Measured:
-    is_needless = seen.rule["verdict"] == WITHOUT_NEED
-    why = seen.rule["why"] if is_needless else "it is silent while nothing fails"
-    return Measured(value=is_needless, evidence=f"I{why[1:]}.", command=seen.command)
+def _fires_without_need(outcome: Seen, _: str) -> Measured:
+    """Measure whether the alert fires in the baseline."""
+    is_false_alarm = outcome.rule["verdict"] == WITHOUT_NEED
+    why = outcome.rule["why"] if is_false_alarm else "it is silent while nothing fails"
+    return Measured(value=is_false_alarm, evidence=f"I{why[1:]}.", command=outcome.command)
 
 
-def _needs_correction(seen: Seen, _: str) -> Measured:
-    problem = seen.rule["problem"]
-    evidence = f"{seen.rule['alert']}: {problem or 'no known defect'}."
-    return Measured(value=bool(problem), evidence=evidence, command=seen.command)
+def _needs_correction(outcome: Seen, _: str) -> Measured:
+    """Measure whether the alert's rule has a known defect."""
+    problem = outcome.rule["problem"]
+    evidence = f"{outcome.rule['alert']}: {problem or 'no known defect'}."
+    return Measured(value=bool(problem), evidence=evidence, command=outcome.command)
 
 
 def _is_scraped(subject: Subject, metric: str) -> Measured:
+    """Measure whether Prometheus has series of *metric* in the baseline."""
     if metric in MISNAMED:
         return Measured(value=False, evidence=f"No program exports {metric}; the name is {MISNAMED[metric]}.")
     if not alerting_rules(subject.once(setup_of)):
@@ -142,8 +151,10 @@ def _is_scraped(subject: Subject, metric: str) -> Measured:
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
     names, replicas = {metric, f"{metric}_count"}, subject.once(_runs).calm.watch.replicas
-    series = (one for replica in replicas for name in names for one in replica.scraped.store.named(name))
-    if not (jobs := sorted({dict(one.labels).get("job", "a recording rule") for one in series})):
+    series = (
+        sample_series for replica in replicas for name in names for sample_series in replica.scraped.store.named(name)
+    )
+    if not (jobs := sorted({dict(sample_series.labels).get("job", "a recording rule") for sample_series in series})):
         is_known = any(names & exporter.metrics.keys() for exporter in EXPORTERS)
         why = f"No target has {metric} in a run without faults." if is_known else f"gxsim does not simulate {metric}."
         return not_measured(why, lacking="what the programs export")

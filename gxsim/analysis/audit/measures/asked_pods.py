@@ -1,4 +1,4 @@
-"""The pods and nodes that the arguments of a measure name, and what is open about them."""
+"""Resolve the pod and node arguments of measures, and track which results depend on an assumed placement."""
 
 import math
 from collections import Counter
@@ -28,7 +28,7 @@ REQUESTS, LIMITS = "requests", "limits"
 
 
 class Resource(NamedTuple):
-    """*name* is that in manifests, where *scale* amounts are one base unit of *kind*."""
+    """A resource with its *name* in manifests. *scale* manifest amounts make one base unit of *kind*."""
 
     name: str
     kind: Kind
@@ -39,7 +39,7 @@ CPU, MEMORY = Resource("cpu", CORES, 1000), Resource("memory", BYTES, 1)
 
 
 class AskedPod(NamedTuple):
-    """A pod of ``namespace/workload``: its *row* in the state or NOT_CREATED, and its *node* if it has one."""
+    """A pod that ``namespace/workload`` requests. *row* is its row in the state or NOT_CREATED; *node* may be empty."""
 
     workload: str
     kind: str
@@ -48,16 +48,20 @@ class AskedPod(NamedTuple):
     node: str = ""
 
     def amount(self, resource: Resource, counting: str) -> float:
-        """Its requests or limits in the base unit; a container without a limit makes that of the pod infinite."""
+        """Return the pod's requests or limits, as *counting* says, in the base unit.
+
+        An unlimited container gives inf.
+        """
         template, name = self.template, resource.name
         if counting == REQUESTS:
             return template.requests.get(name, 0) / resource.scale
-        as_a_whole = ((template.manifest.get("spec") or {}).get("resources") or {}).get(LIMITS) or ()
-        is_limited = name in as_a_whole or all(name in container.limits for container in template.containers)
+        pod_limits = ((template.manifest.get("spec") or {}).get("resources") or {}).get(LIMITS) or ()
+        is_limited = name in pod_limits or all(name in container.limits for container in template.containers)
         return template.limits.get(name, math.inf) / resource.scale if is_limited else math.inf
 
 
 def _by_workload(subject: Subject) -> dict[str, list[AskedPod]]:
+    """Group all desired pods by workload, including the replicas that were never created."""
     state, pods = subject.placed.state, dict[str, list[AskedPod]]()
     for row in np.flatnonzero(state.pod_active).tolist():
         node = "" if state.pod_node[row] == PENDING else state.nodes[state.pod_node[row]].name
@@ -75,36 +79,36 @@ def _by_workload(subject: Subject) -> dict[str, list[AskedPod]]:
 
 
 def matching_pods(subject: Subject, patterns: str) -> list[AskedPod]:
-    """The pods that the workloads which match any of the *patterns* ask for, admitted or not."""
-    own = patterns.split()
+    """Return the desired pods, admitted or not, of the workloads that match the space-separated *patterns*."""
+    globs = patterns.split()
     known = subject.once(_by_workload)
-    return [pod for name, pods in known.items() if any(fnmatchcase(name, one) for one in own) for pod in pods]
+    return [pod for name, pods in known.items() if any(fnmatchcase(name, glob) for glob in globs) for pod in pods]
 
 
 def is_available(state: ClusterState, pod: int) -> bool:
-    """Of a *pod* on a node; one that gxsim has placed is taken to get ready."""
+    """Return True if the scheduled *pod* is Ready on a running node. Pods that gxsim placed are assumed Ready."""
     is_ready = state.pod_ready[pod] or state.pod_origin[pod] != ORIGIN_SNAPSHOT
     return bool(is_ready and not state.node_down[state.pod_node[pod]])
 
 
 def named_pods(subject: Subject, patterns: str) -> list[AskedPod]:
-    """As ``matching_pods``; raises ValueError for a pattern that matches no workload."""
+    """Return the desired pods that match *patterns*. Raises ValueError if a pattern matches no workload."""
     named_workloads(subject, patterns)
     return matching_pods(subject, patterns)
 
 
-def named_workloads(subject: Subject, patterns: str, further: Iterable[str] = ()) -> set[str]:
-    """The workloads, and *further* names, that match any of the *patterns*; ValueError for one that matches none."""
-    known, found = sorted({*subject.once(_by_workload), *further}), set[str]()
+def named_workloads(subject: Subject, patterns: str, extra_names: Iterable[str] = ()) -> set[str]:
+    """Return the workloads and *extra_names* that match *patterns*. Raises ValueError if a pattern matches none."""
+    known, workloads = sorted({*subject.once(_by_workload), *extra_names}), set[str]()
     for pattern in patterns.split():
-        if not (own := {name for name in known if fnmatchcase(name, pattern)}) and pattern != "*":
+        if not (matches := {name for name in known if fnmatchcase(name, pattern)}) and pattern != "*":
             raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, known)}")
-        found |= own
-    return found
+        workloads |= matches
+    return workloads
 
 
 def unmatched(subject: Subject, patterns: str) -> str:
-    """That one of the *patterns* matches no workload, with the nearest name; empty where each matches one."""
+    """Return the error message for a pattern that matches no workload, or "" if all *patterns* match."""
     try:
         named_workloads(subject, patterns)
     except ValueError as error:
@@ -113,47 +117,47 @@ def unmatched(subject: Subject, patterns: str) -> str:
 
 
 def amount_lines(subject: Subject, pods: Iterable[AskedPod], resource: Resource, counting: str) -> Lines:
-    """Where the requests or limits of *pods* are written."""
+    """Locate the requests or limits of *resource* in the manifests of *pods*."""
     return container_lines(subject, (pod.workload for pod in pods), "resources", counting, resource.name)
 
 
 def named_nodes(subject: Subject, patterns: str) -> list[int]:
-    """The rows of the nodes that match any of the *patterns*; raises ValueError for one that matches none."""
+    """Return the rows of the nodes that match *patterns*. Raises ValueError if a pattern matches none."""
     names, rows = [node.name for node in subject.placed.state.nodes], set[int]()
     for pattern in patterns.split() or [""]:
-        if not (own := {row for row, name in enumerate(names) if fnmatchcase(name, pattern)}):
+        if not (matches := {row for row, name in enumerate(names) if fnmatchcase(name, pattern)}):
             raise ValueError(f"no node matches {pattern!r}; {unknown_name(pattern, names)}")
-        rows |= own
+        rows |= matches
     return sorted(rows)
 
 
 def node_names(subject: Subject, patterns: str) -> frozenset[str]:
-    """The names of ``named_nodes``."""
+    """Return the names of the nodes that match *patterns*. Raises ValueError if a pattern matches none."""
     return frozenset(subject.placed.state.nodes[row].name for row in named_nodes(subject, patterns))
 
 
 def check_word(word: str, known: Collection[str]) -> None:
-    """Raise ValueError unless *word* is one of those *known*."""
+    """Raise ValueError unless *word* is in *known*."""
     if word not in known:
         raise ValueError(f"unknown word {word!r}; {unknown_name(word, known)}")
 
 
 def allowed_nodes(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
-    """(nodes,) True where node name, node selector and required node affinity let a pod of *template* run."""
+    """Return a mask of the nodes that nodeName, nodeSelector and required node affinity allow for *template*."""
     nodes = NodeTable(subject.placed.state)
     allowed = nodes.named([template.node_name]) if template.node_name else required_nodes(nodes, template)
     return np.ones(nodes.count, bool) if allowed is None else allowed
 
 
 def preferred_nodes(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
-    """(nodes,) True for those of the allowed nodes that the preferred node affinity of *template* scores highest."""
+    """Return a mask of the allowed nodes that the preferred node affinity of *template* scores highest."""
     allowed = allowed_nodes(subject, template)
     scores = preference(NodeTable(subject.placed.state), template.preferred_node_terms)
     return allowed & (scores == scores[allowed].max(initial=0))
 
 
 def _given(subject: Subject) -> dict[str, str]:
-    """BY_INPUT or BY_PLACEMENT for the pods and Deployments of which these name the nodes."""
+    """Map each pod or Deployment whose node is configured to the source of that, BY_INPUT or BY_PLACEMENT."""
     case = subject.case
     entries = case.placement.pods if case.placement else ()
     placed = {f"{entry.namespace}/{entry.pod or entry.deployment}": BY_PLACEMENT for entry in entries}
@@ -161,21 +165,22 @@ def _given(subject: Subject) -> dict[str, str]:
 
 
 def placed_by(subject: Subject, pod: AskedPod) -> str:
-    """What decides the node of a *pod* that has one."""
-    given = subject.once(_given)
-    source = given.get(subject.placed.state.pod_key(pod.row)) or given.get(pod.workload, BY_SCHEDULER)
+    """Return what decided the node of the scheduled *pod*: BY_INPUT, BY_RULE, BY_PLACEMENT or BY_SCHEDULER."""
+    configured = subject.once(_given)
+    source = configured.get(subject.placed.state.pod_key(pod.row)) or configured.get(pod.workload, BY_SCHEDULER)
     if source == BY_INPUT:
         return source
-    only = np.flatnonzero(subject.once(preferred_nodes, pod.template)).tolist()
-    return BY_RULE if pod.kind == "DaemonSet" or only == [subject.placed.state.node_index[pod.node]] else source
+    best_nodes = np.flatnonzero(subject.once(preferred_nodes, pod.template)).tolist()
+    return BY_RULE if pod.kind == "DaemonSet" or best_nodes == [subject.placed.state.node_index[pod.node]] else source
 
 
 def unless_input_lacks(subject: Subject, pods: Iterable[AskedPod], measured: Measured) -> Measured:
-    """*measured*, which rests on where *pods* run; it depends where one is Pending and the input lacks a kind."""
+    """Mark *measured* as dependent on missing input if one of *pods* is Pending and the input is incomplete."""
     if not any(pod.row != NOT_CREATED and not pod.node for pod in pods):
         return measured
     lacking = [note.subject for note in subject.placed.beginning.notes if note.missing]
-    lacking += ["nodes"] * (not subject.placed.state.nodes)
+    if not subject.placed.state.nodes:
+        lacking.append("nodes")
     open_input = f"the {listed(lacking, 2)} that the input lacks"
     return replace(measured, depends_on=open_input, bounds=None) if lacking else measured
 
@@ -183,24 +188,27 @@ def unless_input_lacks(subject: Subject, pods: Iterable[AskedPod], measured: Mea
 def summed(
     subject: Subject, pods: Sequence[AskedPod], amounts: Sequence[float], nodes: Collection[str], evidence: str
 ) -> Measured:
-    """The sum of the *amounts* of the *pods* on these *nodes*; it is open where the scheduler chose their nodes."""
+    """Sum the *amounts* of those *pods* that run on *nodes*. Pods that the scheduler placed make it a range."""
     on_nodes = [(pod, amount) for pod, amount in zip(pods, amounts, strict=True) if pod.node]
     total = sum(amount for pod, amount in on_nodes if pod.node in nodes)
     has_others = any(node.ready and node.name not in nodes for node in subject.placed.state.nodes)
-    least = most = 0.0
+    lower = upper = 0.0
     for pod, amount in on_nodes:
-        is_open = (has_others or pod.node not in nodes) and placed_by(subject, pod) == BY_SCHEDULER
-        least += amount if pod.node in nodes and not is_open else 0
-        most += amount if pod.node in nodes or is_open else 0
+        can_move = (has_others or pod.node not in nodes) and placed_by(subject, pod) == BY_SCHEDULER
+        lower += amount if pod.node in nodes and not can_move else 0
+        upper += amount if pod.node in nodes or can_move else 0
     measured = Measured(value=total, evidence=evidence)
-    measured = measured if least == most else replace(measured, depends_on=BY_SCHEDULER, bounds=(least, most))
+    measured = measured if lower == upper else replace(measured, depends_on=BY_SCHEDULER, bounds=(lower, upper))
     return unless_input_lacks(subject, pods, measured)
 
 
 def as_far_as_shown(subject: Subject, patterns: str, measured: Measured) -> Measured:
-    """A sum over the workloads of *patterns*, as a lower bound where a snapshot has some namespaces only."""
+    """Turn the sum *measured* into a lower bound if *patterns* reach beyond the namespaces of the snapshot."""
     shown = subject.case.cluster.exported_namespaces
     if not shown or all(pattern.partition("/")[0] in shown for pattern in patterns.split()):
         return measured
-    least = measured.bounds[0] if measured.bounds else measured.value if isinstance(measured.value, int | float) else 0
-    return replace(measured, depends_on=f"namespaces other than {listed(sorted(shown), 2)}", bounds=(least, math.inf))
+    if measured.bounds:
+        lower = measured.bounds[0]
+    else:
+        lower = measured.value if isinstance(measured.value, int | float) else 0
+    return replace(measured, depends_on=f"namespaces other than {listed(sorted(shown), 2)}", bounds=(lower, math.inf))

@@ -1,4 +1,4 @@
-"""What the network policies allow, as measures."""
+"""Measures of the connections that NetworkPolicies allow."""
 
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
@@ -43,8 +43,8 @@ def _written(subject: Subject) -> Written:
     return Written(subject.case)
 
 
-def _between(measure: Callable[..., Measured], subject: Subject, source: str, target: str, *more: str) -> Measured:
-    """*measure* of the parties that *source* and *target* name, where the input has them and their policies."""
+def _between(measure: Callable[..., Measured], subject: Subject, source: str, target: str, *arguments: str) -> Measured:
+    """Resolve the *source* and *target* patterns and apply *measure* to them, if the input has their policies."""
     parties = subject.once(_connections).parties
     if lacking := [*dict.fromkeys(filter(None, map(parties.lacking_namespace, f"{source} {target}".split())))]:
         return not_measured(f"The input has no workload in {listed(lacking)}.", lacking="their manifests")
@@ -54,26 +54,32 @@ def _between(measure: Callable[..., Measured], subject: Subject, source: str, ta
             raise ValueError("expected a name on both sides, such as shop/web, shop/* or outside")
         if lacks_policies(subject.case.cluster, [*sources, *targets]):
             return WITHOUT_POLICIES
-        return measure(subject, (sources, targets), *more)
+        return measure(subject, (sources, targets), *arguments)
     except ScenarioError as error:
         raise ValueError(error.problem) from None
 
 
 def _command(subject: Subject, source: Party, target: Party, ports: str = "") -> str:
-    return subject.command("reach", "--from", source.key, "--to", target.key, *("--port", ports) * bool(ports))
+    """Build the ``gxsim reach`` command for one pair."""
+    port_option = ("--port", ports) if ports else ()
+    return subject.command("reach", "--from", source.key, "--to", target.key, *port_option)
 
 
 def _all_are(expected: str, subject: Subject, sides: Sides, ports: str = "") -> Measured:
-    """Whether each pair of *sides* has the *expected* verdict."""
+    """Measure whether every source-target pair of *sides* has the *expected* verdict, optionally on *ports*."""
     connections, written = subject.once(_connections), subject.once(_written)
     groups = list(pairs_by_verdict(connections, written, sides, asked=read_ports(ports) if ports else None, where=""))
-    wrong = sorted((one for one in groups if one.verdict != expected), key=lambda one: one.verdict == UNKNOWN)
+    wrong = sorted((group for group in groups if group.verdict != expected), key=lambda group: group.verdict == UNKNOWN)
     verdict, source, target, asked, _ = (wrong or groups)[0]
-    pair = f"{source.key} → {target.key}" + f" on {ports}" * bool(ports)
+    pair = f"{source.key} → {target.key}"
+    if ports:
+        pair += f" on {ports}"
     command = _command(subject, source, target, ports)
     if not wrong:
-        others = sum(one.pairs for one in groups) - 1
-        evidence = f"{pair} is {expected}" + f", like {counted(others, 'other pair')}" * bool(others)
+        others = sum(group.pairs for group in groups) - 1
+        evidence = f"{pair} is {expected}"
+        if others:
+            evidence += f", like {counted(others, 'other pair')}"
         return Measured(value=True, evidence=f"{evidence}.", command=command)
     why = connection_of(connections, written, source=source, target=target, asked=asked).why
     if verdict == UNKNOWN:
@@ -82,44 +88,51 @@ def _all_are(expected: str, subject: Subject, sides: Sides, ports: str = "") -> 
 
 
 def _open_ports(subject: Subject, sides: Sides) -> Measured:
+    """Measure the ports that are open for every source-target pair of *sides*."""
     codes, ports = subject.once(_connections).matrix(*sides)
-    own = [ports[code] for code in np.unique(codes).tolist()]
-    certain, pairs = of_all(own).certain, product(*sides)
+    port_sets = [ports[code] for code in np.unique(codes).tolist()]
+    certain, pairs = of_all(port_sets).certain, product(*sides)
     first = next((pair for pair in pairs if pair[0].key != pair[1].key), (sides[0][0], sides[1][0]))
-    others = f", like {counted(codes.size - 1, 'other pair')}," * (codes.size > 1)
+    others = f", like {counted(codes.size - 1, 'other pair')}," if codes.size > 1 else ""
     return Measured(
         value=_port_names(certain),
         evidence=f"{first[0].key} → {first[1].key}{others} has these ports open: {certain}.",
         command=_command(subject, *first),
-        depends_on="" if all(one.possible == certain for one in own) else "the pair: some have more ports open",
+        depends_on=""
+        if all(port_set.possible == certain for port_set in port_sets)
+        else "the pair: some have more ports open",
     )
 
 
 def _port_names(ports: PortSet) -> frozenset[str]:
-    """``443``, ``3001-3007``, ``53/UDP``."""
-    return frozenset(
-        f"{first}{f'-{last}' * (last > first)}{f'/{protocol}' * (protocol != 'TCP')}"
-        for protocol, first, last in ports.ranges()
-    )
+    """Format each range of *ports* as in ``443``, ``3001-3007`` or ``53/UDP``."""
+    names = set[str]()
+    for protocol, first, last in ports.ranges():
+        span = f"{first}-{last}" if last > first else str(first)
+        names.add(span if protocol == "TCP" else f"{span}/{protocol}")
+    return frozenset(names)
 
 
 def _denies_by_default(subject: Subject, patterns: str) -> Measured:
+    """Measure whether policies isolate ingress and egress of an unlabeled pod in each matching namespace."""
     connections = subject.once(_connections)
-    known, chosen = connections.parties.namespaces, dict[str, None]()
+    known, namespaces = connections.parties.namespaces, dict[str, None]()
     for pattern in patterns.split() or [""]:
-        if not (found := [name for name in known if fnmatchcase(name, pattern)]):
+        if not (matches := [name for name in known if fnmatchcase(name, pattern)]):
             raise ValueError(f"no namespace with a workload matches {pattern!r}; {unknown_name(pattern, known)}")
-        chosen |= dict.fromkeys(found)
-    pods = [Party(Vertex(POD, name, ""), (End(namespace=name),)) for name in chosen]
+        namespaces |= dict.fromkeys(matches)
+    pods = [Party(Vertex(POD, name, ""), (End(namespace=name),)) for name in namespaces]
     if lacks_policies(subject.case.cluster, pods):
         return WITHOUT_POLICIES
     is_closed = [all(connections.is_isolated(pod, side) for side in (INGRESS, EGRESS)) for pod in pods]
-    if opened := [name for name, closed in zip(chosen, is_closed, strict=True) if not closed]:
-        evidence = f"In {listed(opened)}, policies leave the ingress or egress of a pod without labels unrestricted."
+    if unrestricted := [name for name, closed in zip(namespaces, is_closed, strict=True) if not closed]:
+        evidence = (
+            f"In {listed(unrestricted)}, policies leave the ingress or egress of a pod without labels unrestricted."
+        )
     else:
-        evidence = f"In {listed([*chosen])}, policies restrict ingress and egress even of a pod without labels."
-    command = subject.command("reach", "-n", (opened or [*chosen])[0])
-    return Measured(value=not opened, evidence=evidence, command=command)
+        evidence = f"In {listed([*namespaces])}, policies restrict ingress and egress even of a pod without labels."
+    command = subject.command("reach", "-n", (unrestricted or [*namespaces])[0])
+    return Measured(value=not unrestricted, evidence=evidence, command=command)
 
 
 MEASURES = {

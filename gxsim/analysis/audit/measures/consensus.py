@@ -1,4 +1,4 @@
-"""Consensus groups before anything goes wrong: their majority, what they may lose, and their heartbeat."""
+"""Measures of healthy consensus groups: their quorum, fault tolerance and heartbeat."""
 
 from functools import partial
 from typing import Any
@@ -19,7 +19,7 @@ def _groups(subject: Subject) -> dict[str, dict[str, Any]]:
 
 
 def _group(subject: Subject, name: str) -> dict[str, Any]:
-    """Its row of the table ``consensus_groups``."""
+    """Return the row of the group *name* in the table ``consensus_groups``. Raises ValueError."""
     groups = subject.once(_groups)
     if name not in groups:
         problem = (
@@ -30,26 +30,30 @@ def _group(subject: Subject, name: str) -> dict[str, Any]:
 
 
 def _count(column: str, subject: Subject, name: str) -> Measured:
+    """Measure a *column* of the table ``consensus_groups`` for the group *name*."""
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
     row = _group(subject, name)
     members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
     evidence = f"{row['needed']} of {row['members']} form a quorum and {row['up']} are up, so any {members} can fail"
-    evidence += f"; of their {row['nodes']} nodes {'only ' * (nodes < members)}{nodes}."
+    evidence += f"; of their {row['nodes']} nodes {'only ' if nodes < members else ''}{nodes}."
     return Measured(value=row[column], evidence=evidence, command=subject.command("quorum"))
 
 
 def _heartbeat(subject: Subject, name: str) -> Measured:
+    """Measure the heartbeat interval of the group *name*. It is only an input, so the verdict is "depends"."""
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
     row = _group(subject, name)
     if row["heartbeat_s"] is None:
         return not_measured(f"The timers of {name} are unknown.", lacking="the consensusGroups of a Model")
-    own, default = row["heartbeat_s"], PROFILES[row["protocol"]].tick_s
-    usual = f"default of {row['protocol']} is {human_duration(default)}."
+    heartbeat_s, default_s = row["heartbeat_s"], PROFILES[row["protocol"]].tick_s
+    default_text = f"default of {row['protocol']} is {human_duration(default_s)}."
     return Measured(
-        value=own,
-        evidence=f"The Model has {human_duration(own)} as an input; the {usual}" if own != default else f"The {usual}",
+        value=heartbeat_s,
+        evidence=f"The Model has {human_duration(heartbeat_s)} as an input; the {default_text}"
+        if heartbeat_s != default_s
+        else f"The {default_text}",
         depends_on="the group's own configuration",
         command=subject.command("quorum"),
     )

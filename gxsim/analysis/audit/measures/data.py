@@ -1,4 +1,4 @@
-"""Data on volumes: how it grows, how long it is kept, how it is copied, and what a failure loses of it."""
+"""Measures of stored data: growth, retention, backups, replication and data loss."""
 
 import math
 import re
@@ -7,9 +7,8 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import TypeVar
 
-from gxsim.analysis.audit.chosen import AS_GIVEN, is_chosen
 from gxsim.analysis.audit.lines import Lines, container_lines, entry_lines, model_lines
-from gxsim.analysis.audit.measure import Measure, Measured, Range, not_measured
+from gxsim.analysis.audit.measure import AS_GIVEN, Measure, Measured, Range, is_chosen, not_measured
 from gxsim.analysis.audit.measures.volumes import forecast_command, workloads_of
 from gxsim.analysis.audit.quantities import BYTES, DURATION, NUMBER, shown_range
 from gxsim.analysis.audit.subject import Subject
@@ -32,29 +31,36 @@ def _cluster(subject: Subject) -> figures.Cluster:
 
 
 def _exposures(subject: Subject) -> dict[tuple[str, str, Loss], Exposure]:
+    """Compute the data loss of each workload, keyed by namespace, workload and kind of failure."""
     return in_force(exposures(subject.placed.state, subject.case.model, Ends()))
 
 
 def _about(entries: Iterable[Entry], workloads: Iterable[str]) -> list[Entry]:
-    """The *entries* of the Model that speak of any of the *workloads*."""
-    return [own for own in entries if any(fnmatchcase(one, f"{own.namespace}/{own.workload}") for one in workloads)]
+    """Return the Model *entries* that apply to any of the *workloads*."""
+    return [
+        entry
+        for entry in entries
+        if any(fnmatchcase(workload, f"{entry.namespace}/{entry.workload}") for workload in workloads)
+    ]
 
 
-def _growth_of(subject: Subject, patterns: str, names: str = "") -> list[Growth]:
+def _growth_of(subject: Subject, patterns: str, name: str = "") -> list[Growth]:
+    """Return the growth entries of the matching workloads, optionally only those called *name*."""
     entries = _about(subject.once(_cluster).model.growth, workloads_of(subject, patterns))
     known = sorted({entry.name for entry in entries})
-    if entries and names and names not in known:
-        raise ValueError(f"no growth of {patterns} is named {names!r}; {unknown_name(names, known)}")
-    return [entry for entry in entries if names in ("", entry.name)]
+    if entries and name and name not in known:
+        raise ValueError(f"no growth of {patterns} is named {name!r}; {unknown_name(name, known)}")
+    return [entry for entry in entries if name in ("", entry.name)]
 
 
 def _samples_of(subject: Subject, patterns: str) -> list[SampleStore]:
+    """Return the Model's Prometheus sample store if it belongs to a matching workload, as a list."""
     monitoring = subject.case.model.monitoring
     return _about([monitoring.store] if monitoring and monitoring.store else [], workloads_of(subject, patterns))
 
 
 def _backups_of(subject: Subject, patterns: str, name: str = "") -> list[Backup]:
-    """For each workload the backup of this *name*, or else the one that counts for a restore."""
+    """Return, for each matching workload, its backup called *name*, or else the one that a restore would use."""
     workloads = sorted(workloads_of(subject, patterns))
     backups = _about(subject.case.model.backups, workloads)
     known = sorted({backup.name for backup in backups})
@@ -64,19 +70,19 @@ def _backups_of(subject: Subject, patterns: str, name: str = "") -> list[Backup]
     return list(dict.fromkeys(first for workload in workloads for first in _about(named, [workload])[:1]))
 
 
-def _lines(subject: Subject, part: str, entries: Iterable[Growth | Backup], field: str) -> Lines:
-    """Where a *field* of these *entries* of a *part* of the Model is written."""
-    keys = ({"name": one.name, "namespace": one.namespace, "workload": one.workload} for one in entries)
-    return tuple(line for key in keys for line in entry_lines(subject, part, field, **key))
+def _lines(subject: Subject, section: str, entries: Iterable[Growth | Backup], field: str) -> Lines:
+    """Locate *field* in these *entries* of the Model's list *section*."""
+    keys = ({"name": entry.name, "namespace": entry.namespace, "workload": entry.workload} for entry in entries)
+    return tuple(line for key in keys for line in entry_lines(subject, section, field, **key))
 
 
-def _lacks(part: str, patterns: str) -> Measured:
-    return not_measured(f"The Model has no {part} for {patterns}.", lacking=f"{part} in the Model")
+def _lacks(section: str, patterns: str) -> Measured:
+    return not_measured(f"The Model has no {section} for {patterns}.", lacking=f"{section} in the Model")
 
 
 def _without_backup(subject: Subject, patterns: str, value: float) -> Measured:
-    """*value* where the Model says of each workload that it has no backup; else that is unknown."""
-    stores = [_about(subject.case.model.stores, [one])[:1] for one in sorted(workloads_of(subject, patterns))]
+    """Return *value* if the Model says that no matching workload has a backup. Otherwise the result is unknown."""
+    stores = [_about(subject.case.model.stores, [workload])[:1] for workload in sorted(workloads_of(subject, patterns))]
     if not (stores and all(first and first[0].no_backup for first in stores)):
         return _lacks("backups", patterns)
     return Measured(
@@ -85,17 +91,19 @@ def _without_backup(subject: Subject, patterns: str, value: float) -> Measured:
 
 
 def _chosen_amounts(entries: Sequence[Growth]) -> str:
-    """What is chosen of *entries*, for ``depends_on``."""
+    """Describe the growth *entries* whose amounts are assumed, for ``depends_on``. Return "" if none are."""
     names = sorted({entry.name for entry in entries if is_chosen(entry.source)})
     return f"the amount of {listed(names, 3)}, {AS_GIVEN}" if names else ""
 
 
 def _around(ranges: Iterable[Range]) -> Range:
+    """Return the smallest range that contains all *ranges*."""
     lows, highs = zip(*ranges, strict=True)
     return min(lows), max(highs)
 
 
 def _daily_growth(subject: Subject, patterns: str, name: str) -> Measured:
+    """Measure the bytes per day that the growth entry *name* adds to each volume of the matching workloads."""
     if not (entries := _growth_of(subject, patterns, name)):
         return _lacks("growth", patterns)
     rates = _around(entry.per_day_bytes for entry in entries)
@@ -108,39 +116,43 @@ def _daily_growth(subject: Subject, patterns: str, name: str) -> Measured:
 
 
 def _monthly_growth(subject: Subject, patterns: str) -> Measured:
+    """Measure the bytes per month that all volumes of the matching workloads grow by, before retention."""
     cluster, workloads = subject.once(_cluster), workloads_of(subject, patterns)
-    own = [place for place in cluster.places if f"{place.namespace}/{place.workload}" in workloads]
-    cluster, entries = replace(cluster, places=own), _growth_of(subject, patterns)
-    entries = [entry for entry in entries if entry.per_day_bytes[1] and any(place.grows(entry) for place in own)]
+    volumes = [volume for volume in cluster.places if f"{volume.namespace}/{volume.workload}" in workloads]
+    cluster, entries = replace(cluster, places=volumes), _growth_of(subject, patterns)
+    entries = [entry for entry in entries if entry.per_day_bytes[1] and any(volume.grows(entry) for volume in volumes)]
     if not (month := figures.growth_of_all(cluster, entries)):
         return _lacks("growth", patterns)
-    stated = figures.growth_of_all(cluster, [entry for entry in entries if not is_chosen(entry.source)])
-    how = month.how if len(entries) <= 2 else f"{len(entries)} entries of growth on {len(own)} volumes"
+    measured_growth = figures.growth_of_all(cluster, [entry for entry in entries if not is_chosen(entry.source)])
+    how = month.how if len(entries) <= 2 else f"{len(entries)} entries of growth on {len(volumes)} volumes"
     return Measured(
         value=month.amount,
         evidence=f"In the Model, {how} add {span(*month.amount)} a month.",
         depends_on=_chosen_amounts(entries),
-        bounds=(stated.amount[0] if stated else 0.0, math.inf),
+        bounds=(measured_growth.amount[0] if measured_growth else 0.0, math.inf),
         command=forecast_command(subject),
     )
 
 
 def _kept_data(subject: Subject, patterns: str) -> Measured:
+    """Measure the bytes that retention leaves on a volume of the matching workloads."""
     cluster, entries = subject.once(_cluster), _growth_of(subject, patterns)
-    kept, chosen = figures.kept_growth(cluster, entries), _chosen_amounts(entries)
+    kept, assumed = figures.kept_growth(cluster, entries), _chosen_amounts(entries)
     for store in _samples_of(subject, patterns):
         kept = figures.kept_samples(cluster)
-        chosen = f"the number of series, {AS_GIVEN}" * any(is_chosen(own.source) for own in store.series)
+        has_assumed_series = any(is_chosen(series.source) for series in store.series)
+        assumed = f"the number of series, {AS_GIVEN}" if has_assumed_series else ""
     if kept is None:
         return _lacks("growth", patterns)
     evidence = f"The volume keeps {kept.how} = {span(*kept.amount)}."
-    return Measured(value=kept.amount, evidence=evidence, depends_on=chosen, command=forecast_command(subject))
+    return Measured(value=kept.amount, evidence=evidence, depends_on=assumed, command=forecast_command(subject))
 
 
 def _retention(subject: Subject, patterns: str) -> Measured:
+    """Measure how long the matching workloads keep data: from Prometheus's flag, or else from the Model."""
     workloads = workloads_of(subject, patterns)
-    own = (one for one in subject.placed.state.cluster.workloads if one.key in workloads)
-    flags = [flag for one in own if (flag := _RETENTION.search(command_line(one.template)))]
+    matching = (workload for workload in subject.placed.state.cluster.workloads if workload.key in workloads)
+    flags = [flag for workload in matching if (flag := _RETENTION.search(command_line(workload.template)))]
     if flags and len(flags) == len(workloads):
         times_s = [duration_s(flag[1]) for flag in flags]
         evidence, lines = f"The pod runs with {flags[0][0]}.", container_lines(subject, sorted(workloads), "args")
@@ -159,106 +171,120 @@ def _retention(subject: Subject, patterns: str) -> Measured:
 
 
 def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measured:
+    """Measure the time between backups of the matching workloads."""
     if not (backups := _backups_of(subject, patterns, name)):
         return _without_backup(subject, patterns, math.inf)
     every_s = _around((backup.every_s, backup.every_s) for backup in backups)
-    lost = human_duration(max(backup.every_s + backup.copy_s[1] for backup in backups))
+    max_loss = human_duration(max(backup.every_s + backup.copy_s[1] for backup in backups))
     namespaces = {backup.namespace for backup in backups}
-    has_job = any(own.cron and own.namespace in namespaces for own in subject.placed.state.cluster.workloads)
+    has_job = any(
+        workload.cron and workload.namespace in namespaces for workload in subject.placed.state.cluster.workloads
+    )
     evidence = f"The interval is an input of the Model{'' if has_job else ', and no CronJob is there'}"
-    evidence += f"; a restore loses up to {lost}"
+    evidence += f"; a restore loses up to {max_loss}"
     evidence += "." if all(backup.off_node for backup in backups) else ", and a disk failure also destroys the copies."
     return Measured(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=forecast_command(subject))
 
 
 def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
+    """Measure how many backups of the matching workloads are retained."""
     if not (backups := _backups_of(subject, patterns, name)):
         return _without_backup(subject, patterns, 0)
-    back = figures.reach(backups[0])
+    period = figures.reach(backups[0])
     return Measured(
         value=_around((backup.keep, backup.keep) for backup in backups),
-        evidence=f"The number is an input of the Model: {back.how} reach back {human_duration(back.amount[0])}.",
+        evidence=f"The number is an input of the Model: {period.how} reach back {human_duration(period.amount[0])}.",
         depends_on=_BACKUP_IS_INPUT,
         read_from=_lines(subject, "backups", backups, "keep"),
     )
 
 
 def _backup_reach(subject: Subject, patterns: str, name: str = "") -> Measured:
+    """Measure the shortest period that the retained backups of a matching workload cover."""
     if not (backups := _backups_of(subject, patterns, name)):
         return _without_backup(subject, patterns, 0)
-    back, backup = min(((figures.reach(own), own) for own in backups), key=lambda pair: pair[0].amount)
-    evidence = f"The Model's {backup.name} has {back.how} = {human_duration(back.amount[0])}."
-    return Measured(value=back.amount, evidence=evidence, command=forecast_command(subject))
+    coverage, backup = min(((figures.reach(backup), backup) for backup in backups), key=lambda pair: pair[0].amount)
+    evidence = f"The Model's {backup.name} has {coverage.how} = {human_duration(coverage.amount[0])}."
+    return Measured(value=coverage.amount, evidence=evidence, command=forecast_command(subject))
 
 
 def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
+    """Measure the total size of the retained backups of the largest matching volume."""
     cluster, backups = subject.once(_cluster), _backups_of(subject, patterns, name)
     if not backups or not all(figures.saved_by(cluster, backup) for backup in backups):
         return _lacks("growth" if backups else "backups", patterns)
     size = max(figures.kept_copies(cluster, backup) for backup in backups)
-    chosen = _chosen_amounts([entry for backup in backups for entry in figures.saved_by(cluster, backup)])
-    return Measured(
-        value=size.amount,
-        evidence=f"{size.how} = {span(*size.amount)}.",
-        depends_on=chosen or f"the size of a copy, {AS_GIVEN}" * any(is_chosen(own.source) for own in backups),
-        command=forecast_command(subject),
-    )
+    assumed = _chosen_amounts([entry for backup in backups for entry in figures.saved_by(cluster, backup)])
+    if not assumed and any(is_chosen(backup.source) for backup in backups):
+        assumed = f"the size of a copy, {AS_GIVEN}"
+    evidence = f"{size.how} = {span(*size.amount)}."
+    return Measured(value=size.amount, evidence=evidence, depends_on=assumed, command=forecast_command(subject))
 
 
 def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
+    """Measure the longest time to restore a backup of the matching workloads."""
     cluster, restores = subject.once(_cluster), []
     for backup in _backups_of(subject, patterns, name):
         store, saved = figures.store_of(cluster, backup), figures.saved_by(cluster, backup)
-        if not (store and saved and (took := figures.restore(cluster, backup, store))):
+        if not (store and saved and (duration := figures.restore(cluster, backup, store))):
             why = f"The Model does not say how much {backup.name} holds, or how fast it restores."
             return not_measured(why, lacking="growth and restoreRate in the Model")
-        rate = f"the rate of a restore, {AS_GIVEN}" * is_chosen(store.source)
-        restores.append((took, _chosen_amounts(saved) or rate))
+        rate = f"the rate of a restore, {AS_GIVEN}" if is_chosen(store.source) else ""
+        restores.append((duration, _chosen_amounts(saved) or rate))
     if not restores:
         return _lacks("backups", patterns)
-    took, _ = max(restores, key=lambda restore: restore[0].amount[1])
+    duration, _ = max(restores, key=lambda restore: restore[0].amount[1])
     return Measured(
-        value=took.amount,
-        evidence=f"{took.how} take {shown_range(DURATION, *took.amount)}.",
-        depends_on=next((chosen for _, chosen in restores if chosen), ""),
+        value=duration.amount,
+        evidence=f"{duration.how} take {shown_range(DURATION, *duration.amount)}.",
+        depends_on=next((assumed for _, assumed in restores if assumed), ""),
         command=forecast_command(subject),
     )
 
 
 def _exposed(subject: Subject, patterns: str, loss: str) -> list[Exposure]:
-    """What a *loss* costs each of these workloads that has a volume; nothing unless the Model says it of all."""
+    """Return the data loss that the failure *loss* causes for each matching workload with a volume.
+
+    Return [] unless the Model describes all of them.
+    """
     workloads, known = workloads_of(subject, patterns), subject.once(_exposures)
-    holders = {f"{place.namespace}/{place.workload}" for place in subject.once(_cluster).places} & workloads
-    found = [own for own in known.values() if own.loss == loss and f"{own.namespace}/{own.workload}" in holders]
-    return found if len(found) == len(holders) else []
+    holders = {f"{volume.namespace}/{volume.workload}" for volume in subject.once(_cluster).places} & workloads
+    exposures = [
+        exposure
+        for exposure in known.values()
+        if exposure.loss == loss and f"{exposure.namespace}/{exposure.workload}" in holders
+    ]
+    return exposures if len(exposures) == len(holders) else []
 
 
 def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
-    losses = {own.split(",")[0]: own for own in LOSSES[:-1]}
+    """Measure the longest window of acknowledged writes that the failure *loss* destroys (the RPO)."""
+    losses = {title.split(",")[0]: title for title in LOSSES[:-1]}
     if loss not in losses:
         raise ValueError(f"unknown loss {loss!r}; expected one of {', '.join(losses)}")
     exposed = _exposed(subject, patterns, losses[loss])
-    if not exposed or any(own.is_unknown for own in exposed):
+    if not exposed or any(exposure.is_unknown for exposure in exposed):
         return _lacks("backups" if exposed else "stores", patterns)
-    worst = max(exposed, key=lambda own: own.lost_s.max())
+    worst = max(exposed, key=lambda exposure: exposure.lost_s.max())
     return Measured(
         value=(float(worst.lost_s.min()), float(worst.lost_s.max())),
         evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
         f"{worst.how}.",
-        depends_on=f"how it keeps its data, {AS_GIVEN}" * is_chosen(worst.store.source),
+        depends_on=f"how it keeps its data, {AS_GIVEN}" if is_chosen(worst.store.source) else "",
         command=forecast_command(subject),
     )
 
 
 def _data_replicas(subject: Subject, patterns: str) -> Measured:
+    """Measure how many other pods hold a copy of the data of each matching workload."""
     if not (exposed := _exposed(subject, patterns, "disk lost")):
         return _lacks("stores", patterns)
-    least = min(exposed, key=lambda own: own.store.replicas)
+    weakest = min(exposed, key=lambda exposure: exposure.store.replicas)
     return Measured(
-        value=_around((own.store.replicas, own.store.replicas) for own in exposed),
+        value=_around((exposure.store.replicas, exposure.store.replicas) for exposure in exposed),
         of_each=True,
-        evidence=f"The Model gives {least.workload} {least.store.replicas or 'no'} replicas; "
-        f"when its disk is lost, {least.how}.",
+        evidence=f"The Model gives {weakest.workload} {weakest.store.replicas or 'no'} replicas; "
+        f"when its disk is lost, {weakest.how}.",
         command=forecast_command(subject),
     )
 

@@ -1,4 +1,4 @@
-"""How long a write to a ledger takes while nothing fails, and how long it takes at least."""
+"""Measures of ledger write latency in the baseline, with lower bounds."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -7,9 +7,8 @@ from functools import partial
 from numpy.typing import NDArray
 
 from gxsim.analysis.audit.baseline_run import CALM_S, open_delays, straight
-from gxsim.analysis.audit.chosen import is_chosen
 from gxsim.analysis.audit.lines import entry_lines
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
+from gxsim.analysis.audit.measure import Measure, Measured, is_chosen, not_measured
 from gxsim.analysis.audit.measures.latency import INSTANT_S, P99, SAMPLED, at_least, calm_health, in_ms, named
 from gxsim.analysis.audit.quantities import DURATION
 from gxsim.analysis.audit.subject import Subject
@@ -27,7 +26,7 @@ from gxsim.util.rng import Streams
 from gxsim.util.units import human_duration, listed
 
 QUANTILES = {"p50": 0.5, P99: 0.99}
-FASTEST_RATE = 5.0  # chosen: commands a second, enough for a quantile; none of them waits for another
+FASTEST_RATE = 5.0  # commands per second; chosen as enough for a quantile, but too few to queue
 FREE = LedgerCosts(
     submit_s=INSTANT_S,
     endorse_s=INSTANT_S,
@@ -42,10 +41,10 @@ FREE = LedgerCosts(
 
 
 def _at_its_fastest(model: Model) -> Model:
-    """*model* with straight fibre, stages that cost nothing, and a block for each command; the poll stays."""
+    """Return *model* with minimum delays, instant stages and one block per command. The outbox poll is kept."""
     ledgers = tuple(
         replace(
-            one,
+            ledger,
             rate=FASTEST_RATE,
             costs=FREE,
             waits_for_commit=False,
@@ -53,21 +52,24 @@ def _at_its_fastest(model: Model) -> Model:
             max_message_count=1,
             max_inflight_blocks=1000,
         )
-        for one in model.ledgers
+        for ledger in model.ledgers
     )
     return replace(model, ledgers=ledgers, network=model.network and straight(model.network))
 
 
 def _series(subject: Subject, is_fastest: bool) -> dict[str, LedgerSeries]:
-    """The channels whose orderers are there in the calm run, by their names."""
+    """Simulate baseline writes, and return the series of each channel that has orderers, by name.
+
+    With *is_fastest*, use the minimum latency that physics allows.
+    """
     case, health, streams = subject.case, subject.once(calm_health), Streams(subject.case.scenario.seed)
     case.check_names("ledger")
     case = replace(case, model=_at_its_fastest(case.model)) if is_fastest else case
     with case.located():
         histories, _ = consensus_tables(case, health.timeline, streams, with_answers=False)
-        alone = list(channels(case, health, histories, streams))
-    rates, series = [write_rate(case.model, one.ledger) for one in alone], {}
-    for channel, rate in zip(sharing_peers(alone, rates), rates, strict=True):
+        separate = list(channels(case, health, histories, streams))
+    rates, series = [write_rate(case.model, channel.ledger) for channel in separate], {}
+    for channel, rate in zip(sharing_peers(separate, rates), rates, strict=True):
         name = channel.ledger.name
         sent_s = poisson(rate, CALM_S, streams.take(f"ledger/{name}/commands"))
         series[name] = ledger_series(channel, sent_s, CALM_S, rng=streams.take(f"ledger/{name}"))
@@ -79,9 +81,10 @@ def _quantile(histogram: NDArray, probability: float) -> float | None:
 
 
 def _of_channel(measure: Callable[..., Measured], subject: Subject, name: str, *arguments: str) -> Measured:
+    """Look up the channel *name* and apply *measure* to it. Raises ValueError for an unknown name."""
     if not (ledgers := subject.case.model.ledgers):
         return not_measured("No Model describes a channel.", lacking="the channel (ledgers of a Model)")
-    return measure(subject, named(name, {one.name: one for one in ledgers}, "channel"), *arguments)
+    return measure(subject, named(name, {ledger.name: ledger for ledger in ledgers}, "channel"), *arguments)
 
 
 def _without_writes(ledger: Ledger) -> Measured:
@@ -90,6 +93,7 @@ def _without_writes(ledger: Ledger) -> Measured:
 
 
 def _outbox_poll(subject: Subject, ledger: Ledger) -> Measured:
+    """Measure the interval at which the submitters of *ledger* poll the outbox."""
     waits = f"a command waits {in_ms(ledger.poll_s / 2)} for that on average"
     evidence = f"In the Model the submitters of {ledger.name} poll every {in_ms(ledger.poll_s)}; {waits}."
     lines = entry_lines(subject, "ledgers", "poll", name=ledger.name)
@@ -97,31 +101,36 @@ def _outbox_poll(subject: Subject, ledger: Ledger) -> Measured:
 
 
 def _block_interval(subject: Subject, ledger: Ledger) -> Measured:
+    """Measure the median time between two blocks of *ledger* in the baseline."""
     series = subject.once(_series, False).get(ledger.name)
     if series is None or (value_s := _quantile(series.block_intervals, 0.5)) is None:
         return _without_writes(ledger)
     inputs = next(input_table(subject.case.model, [ledger]).rows())
-    chosen = "the rate of writes, which is assumed"
+    assumed = "the rate of writes, which is assumed"
     if inputs["contradicted_by"]:
-        chosen += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
+        assumed += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
     return Measured(
         value=value_s,
         evidence=f"A block is cut {human_duration(ledger.batch_timeout_s)} after its first write, or when full, and "
         f"none without one; the Model has {inputs['writes_per_s']:.3g} writes/s.",
         command=subject.command("ledger", "-v"),
-        depends_on=chosen * is_chosen(inputs["source"]),
+        depends_on=assumed if is_chosen(inputs["source"]) else "",
     )
 
 
 def _write_latency(subject: Subject, ledger: Ledger, span: str, statistic: str = "p50") -> Measured:
+    """Measure the p50 or p99 of the write latency *span* of *ledger* in the baseline."""
     named(span, LATENCIES, "latency")
     probability, network = named(statistic, QUANTILES, "statistic"), subject.case.model.network
     series = subject.once(_series, False).get(ledger.name)
     if series is None or (value_s := _quantile(series.histograms[span], probability)) is None:
         return _without_writes(ledger)
     least_s = _quantile(subject.once(_series, True)[ledger.name].histograms[span], probability) or 0.0
-    causes = [f"the poll of {in_ms(ledger.poll_s)}"] * (LATENCIES[span][0] == "created_s")
-    causes += ["light in straight fibre"] * (network is not None)
+    causes = []
+    if LATENCIES[span][0] == "created_s":
+        causes.append(f"the poll of {in_ms(ledger.poll_s)}")
+    if network is not None:
+        causes.append("light in straight fibre")
     least = f"With {listed(causes)} alone it takes {in_ms(least_s)} ({statistic})"
     delays = open_delays(network) if network else "the delays between nodes"
     return Measured(

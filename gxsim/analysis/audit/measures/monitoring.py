@@ -1,4 +1,4 @@
-"""How the monitoring is set up, as measures: scrapes, rules, routes and dashboards."""
+"""Measures of the monitoring configuration: scrape jobs, rules, routes and dashboards."""
 
 import json
 from collections.abc import Iterator
@@ -16,125 +16,142 @@ from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.monitoring.config.monitoring_programs import PROMETHEUS_SIGNS, programs_of
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.diagnosis.watch import alerting_rules
-from gxsim.monitoring.promql.durations import duration_ms
+from gxsim.monitoring.promql.go_time import duration_ms
+from gxsim.monitoring.promql.series import QueryError
 from gxsim.monitoring.promql.syntax import Binary, Expression, Number, duration_text, parse, selectors
-from gxsim.monitoring.promql.vectors import QueryError
 from gxsim.util.units import human_duration, listed
 
 RETENTION = "storage.tsdb.retention.time"
-SECONDS_IN = {"_seconds": 1.0, "_milliseconds": 1e-3}  # by the unit in the name of a metric
+SECONDS_IN = {"_seconds": 1.0, "_milliseconds": 1e-3}  # by the unit suffix of a metric name
 WITHOUT_RULES = not_measured("The input has no alerting rule.", lacking="the rules of Prometheus")
 WITHOUT_ROUTES = not_measured("The input has no routes of an Alertmanager.", lacking="Alertmanager's configuration")
 
 
 def setup_of(subject: Subject) -> MonitoringSetup:
-    """Its monitoring; for ``Subject.once``."""
+    """Read the monitoring configuration of *subject*. Call it through ``cached``."""
     return monitoring_setup(subject.case)
 
 
 def rule_named(subject: Subject, alert: str) -> Rule | None:
-    """The rule of *alert*; None where the input has no rules. Raises ValueError unless there is exactly one."""
+    """Return the rule of *alert*, or None if the input has no rules. Raises ValueError unless exactly one matches."""
     rules = alerting_rules(subject.once(setup_of))
-    own = [rule for rule in rules if rule.name == alert]
-    if rules and not own:
+    matching = [rule for rule in rules if rule.name == alert]
+    if rules and not matching:
         raise ValueError(f"the input has no such alert; {unknown_name(alert, [rule.name for rule in rules])}")
-    if len(own) > 1:
-        raise ValueError(f"{len(own)} rules have this name; expected one")
-    return own[0] if own else None
+    if len(matching) > 1:
+        raise ValueError(f"{len(matching)} rules have this name; expected one")
+    return matching[0] if matching else None
 
 
 def _scrape_interval(subject: Subject, pattern: str) -> Measured:
+    """Measure the scrape interval of each Prometheus job that matches *pattern*."""
     jobs = [job for prometheus in subject.once(setup_of).prometheuses for job in prometheus.jobs if job.source]
     if not jobs:
         return not_measured("The input does not say what Prometheus scrapes.", lacking="Prometheus's configuration")
-    if not (own := [job for job in jobs if any(fnmatchcase(job.job_name, one) for one in pattern.split())]):
+    if not (matching := [job for job in jobs if any(fnmatchcase(job.job_name, glob) for glob in pattern.split())]):
         raise ValueError(f"no job matches; {unknown_name(pattern, [job.job_name for job in jobs])}")
-    intervals_s = sorted({job.interval_s for job in own})
+    intervals_s = sorted({job.interval_s for job in matching})
     every = listed([*map(human_duration, intervals_s)])
-    evidence = f"Prometheus scrapes {listed([job.job_name for job in own], 3)} every {every}."
-    lines = tuple(job.source for job in own)
+    evidence = f"Prometheus scrapes {listed([job.job_name for job in matching], 3)} every {every}."
+    lines = tuple(job.source for job in matching)
     return Measured(value=(intervals_s[0], intervals_s[-1]), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _metrics_retention(subject: Subject) -> Measured:
-    programs = [one for one in programs_of(subject.case.cluster, PROMETHEUS_SIGNS) if RETENTION in one.options]
+    """Measure the retention time in the flags of each Prometheus."""
+    programs = [
+        program for program in programs_of(subject.case.cluster, PROMETHEUS_SIGNS) if RETENTION in program.options
+    ]
     if not programs:
         return not_measured(f"No Prometheus of the input has --{RETENTION}.", lacking="the options of Prometheus")
     try:
-        kept_s = [duration_ms(one.options[RETENTION]) / 1000 for one in programs]
+        kept_s = [duration_ms(program.options[RETENTION]) / 1000 for program in programs]
     except (ValueError, OverflowError) as error:
         return not_measured(f"--{RETENTION} is {error}, which is no duration.", lacking="the value of this option")
     evidence = f"{programs[0].subject} runs with --{RETENTION}={programs[0].options[RETENTION]}."
-    lines = tuple(one.source for one in programs)
+    lines = tuple(program.source for program in programs)
     return Measured(value=(min(kept_s), max(kept_s)), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _alert_rule(subject: Subject, alert: str) -> Measured:
+    """Measure the expression of *alert* with its ``for`` duration, as one line."""
     if not (rule := rule_named(subject, alert)):
         return WITHOUT_RULES
-    text = " ".join(rule.expr.split()) + f" for {duration_text(round(1000 * rule.for_s))}" * bool(rule.for_s)
+    text = " ".join(rule.expr.split())
+    if rule.for_s:
+        text += f" for {duration_text(round(1000 * rule.for_s))}"
     return Measured(value=text, evidence=f"The rule is in {rule.source.rpartition('/')[2]}.", read_from=(rule.source,))
 
 
 def _comparisons(subject: Subject, metric: str) -> Iterator[tuple[Rule, Expression, str, float]]:
-    """Each rule that compares a value of *metric* with a number, with that value, the operator and the number."""
+    """Yield (rule, expression, operator, number) for each rule that compares *metric* with a number."""
     for rule in alerting_rules(subject.once(setup_of)):
         with suppress(QueryError):
             match parse(rule.expr):
                 case Binary(operator=">" | ">=" | "<" | "<=" as operator, left=value, right=Number(value=bound)):
-                    if any(one.name.removesuffix("_bucket") == metric for one in selectors(value)):
+                    if any(selector.name.removesuffix("_bucket") == metric for selector in selectors(value)):
                         yield rule, value, operator, bound
 
 
 def _threshold(kind: Kind, subject: Subject, metric: str) -> Measured:
+    """Measure the thresholds that alerting rules apply to *metric*, as a number, duration or share (*kind*)."""
     scale = next((size for unit, size in SECONDS_IN.items() if metric.endswith(unit)), None)
     if kind is DURATION and scale is None:
         raise ValueError(f"expected a metric whose name ends with {' or '.join(SECONDS_IN)}")
-    if not (found := list(_comparisons(subject, metric))):
+    if not (comparisons := list(_comparisons(subject, metric))):
         return not_measured(f"No rule of Prometheus compares {metric}.", lacking="alerts outside Prometheus")
-    rule, value, operator, bound = found[0]
+    rule, value, operator, bound = comparisons[0]
     if kind is SHARE and not (isinstance(value, Binary) and value.operator == "/"):
         why = f"{rule.name} compares {metric} with {bound:g}, and not as a share of anything."
         return not_measured(why, lacking="alerts outside Prometheus")
-    bounds = [1 - one if kind is SHARE and "<" in sign else one for _, _, sign, one in found]
+    bounds = [1 - threshold if kind is SHARE and "<" in sign else threshold for _, _, sign, threshold in comparisons]
     scale = scale if scale and kind is DURATION else 1.0
     evidence = f"{rule.name} fires for a {'share' if kind is SHARE else 'value'} of {metric} {operator} {bound:g}."
     return Measured(value=(scale * min(bounds), scale * max(bounds)), evidence=evidence, read_from=(rule.source,))
 
 
 def _routings(subject: Subject) -> list[Routing]:
-    routings = (one.routing for each in subject.once(setup_of).prometheuses for one in each.alertmanagers)
-    return [one for one in routings if one and not one.lacks_root]
+    """Return the configuration of each Alertmanager that has a root route."""
+    routings = (
+        alertmanager.routing
+        for prometheus in subject.once(setup_of).prometheuses
+        for alertmanager in prometheus.alertmanagers
+    )
+    return [routing for routing in routings if routing and not routing.lacks_root]
 
 
 def _routes(subject: Subject, labels: str) -> list[Route]:
-    """Those that notify of an alert with *labels*, written ``severity=critical team=shop``."""
-    pairs = [one.partition("=") for one in labels.split()]
+    """Return the routes that an alert with *labels*, written as ``severity=critical team=shop``, ends at."""
+    pairs = [label.partition("=") for label in labels.split()]
     if not all(name and sign for name, sign, _ in pairs):
         raise ValueError("expected labels such as severity=critical, with spaces between")
-    roots = (one.route for one in _routings(subject))
+    roots = (routing.route for routing in _routings(subject))
     return [path[-1] for root in roots for path in root.paths({name: value for name, _, value in pairs})]
 
 
 def _time_of_route(field: str, subject: Subject, labels: str = "") -> Measured:
+    """Measure a timer *field*, such as ``group_wait``, of the routes of an alert with *labels*."""
     if not (routes := _routes(subject, labels)):
         return WITHOUT_ROUTES
     times_s = sorted({getattr(route, f"{field}_s") for route in routes})
     which = f"route of {labels}" if labels else "default route"
     evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
-    lines = tuple(one.source for one in _routings(subject))
+    lines = tuple(routing.source for routing in _routings(subject))
     return Measured(value=(times_s[0], times_s[-1]), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _routed_to(subject: Subject, labels: str = "") -> Measured:
+    """Measure the receivers of an alert with *labels*."""
     if not (receivers := frozenset(route.receiver for route in _routes(subject, labels))):
         return WITHOUT_ROUTES
     evidence = f"Alertmanager routes an alert with {labels or 'no labels'} to {listed(sorted(receivers))}."
-    return Measured(value=receivers, evidence=evidence, read_from=tuple(one.source for one in _routings(subject)))
+    return Measured(
+        value=receivers, evidence=evidence, read_from=tuple(routing.source for routing in _routings(subject))
+    )
 
 
 def _dashboards(subject: Subject) -> dict[str, tuple[str, str]]:
-    """The ConfigMap with the JSON of each dashboard and its line, by its title in lower case."""
+    """Map the lowercase title of each Grafana dashboard to the ConfigMap that holds it, and to its ``file:line``."""
     holders = {}
     for document in subject.case.objects:
         if document.identity and document.identity[1] == "ConfigMap":
@@ -147,8 +164,9 @@ def _dashboards(subject: Subject) -> dict[str, tuple[str, str]]:
 
 
 def _has_dashboard(subject: Subject, title: str) -> Measured:
-    if found := subject.once(_dashboards).get(title.casefold()):
-        holder, line = found
+    """Measure whether a ConfigMap holds the dashboard *title*. If none does, the result is unknown."""
+    if location := subject.once(_dashboards).get(title.casefold()):
+        holder, line = location
         return Measured(value=True, evidence=f"ConfigMap {holder} has the dashboard {title!r}.", read_from=(line,))
     why = f"No ConfigMap has a dashboard {title!r}; Grafana may have it in its own database."
     return not_measured(why, lacking="the dashboards that Grafana stores")

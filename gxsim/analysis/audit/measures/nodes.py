@@ -1,4 +1,4 @@
-"""The nodes: how many there are, how large, which software they run, and how much of them is not requested."""
+"""Measures of nodes: their count, capacity, software versions and headroom."""
 
 import re
 from dataclasses import replace
@@ -24,7 +24,7 @@ from gxsim.analysis.audit.subject import Subject
 from gxsim.util.units import counted, listed
 
 DISK, PODS = Resource("ephemeral-storage", BYTES, 1), Resource("pods", NUMBER, 1)
-# The field of status.nodeInfo, and what of it is the version: without the suffix of a distribution or a code name.
+# The field of status.nodeInfo, and a pattern for its version without distribution suffix or code name.
 SOFTWARE = {
     "kubelet": ("kubeletVersion", re.compile(r"[^-+]+")),
     "runtime": ("containerRuntimeVersion", re.compile(r"(?<=://)[^-+]+")),
@@ -34,12 +34,18 @@ SOFTWARE = {
 
 
 def _count(subject: Subject, patterns: str = "*") -> Measured:
-    nodes = [node for node in subject.placed.state.nodes if any(fnmatchcase(node.name, p) for p in patterns.split())]
+    """Measure the number of nodes that match *patterns*, Ready or not."""
+    nodes = [
+        node
+        for node in subject.placed.state.nodes
+        if any(fnmatchcase(node.name, pattern) for pattern in patterns.split())
+    ]
     evidence = f"The input has {counted(len(nodes), 'node')}, {sum(node.ready for node in nodes)} of them Ready."
     return Measured(value=len(nodes), evidence=evidence, command=subject.command("place"))
 
 
 def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_each: bool) -> Measured:
+    """Measure the capacity of *resource* on the matching nodes: per node, or summed over the Ready ones."""
     nodes = [subject.placed.state.nodes[row] for row in named_nodes(subject, patterns)]
     sizes = {
         node.name: (node.capacity or node.allocatable).get(resource.name, 0) / resource.scale
@@ -49,37 +55,37 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
     if lacking := [name for name, size in sizes.items() if not size]:
         why = f"The input has no capacity of {resource.name} for {listed(lacking, 2)}."
         return not_measured(why, lacking="status.capacity of the nodes")
-    least, most = min(sizes.values(), default=0), max(sizes.values(), default=0)
-    each = " to ".join(dict.fromkeys(map(resource.kind.show, (least, most))))
+    smallest, largest = min(sizes.values(), default=0), max(sizes.values(), default=0)
+    each = " to ".join(dict.fromkeys(map(resource.kind.show, (smallest, largest))))
     evidence = f"The capacity of {resource.name} is {each} on each of "
     command = subject.command("place") if resource in (CPU, MEMORY) else ""
     lines = object_lines(subject, "Node", sizes, "status", "capacity", resource.name)
     if of_each:
         evidence += f"{counted(len(sizes), 'node')}."
-        return Measured(value=(least, most), of_each=True, evidence=evidence, command=command, read_from=lines)
+        return Measured(value=(smallest, largest), of_each=True, evidence=evidence, command=command, read_from=lines)
     used = {pod.node for pod in matching_pods(subject, "*") if pod.kind != "DaemonSet"}
     idle = [name for name in sizes if name not in used]
-    asked = node_names(subject, patterns)
-    if others := [node.name for node in subject.placed.state.nodes if node.name not in asked]:
+    selected = node_names(subject, patterns)
+    if others := [node.name for node in subject.placed.state.nodes if node.name not in selected]:
         evidence += f"{listed([*sizes], 3)}; the statement omits {listed(others, 2)}, which the input has too."
         return Measured(value=sum(sizes.values()), evidence=evidence, read_from=lines)
-    evidence += counted(len(sizes), "Ready node") + (
-        f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
-    )
+    evidence += counted(len(sizes), "Ready node")
+    evidence += f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
     return Measured(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
 
 
 def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
+    """Measure the version of *software* on the nodes. *numbers* limits it to that many dot-separated components."""
     check_word(software, SOFTWARE)
     if numbers and not (numbers.isdecimal() and int(numbers)):
         raise ValueError(f"expected how many numbers of the version count, such as 2, got {numbers!r}")
     field, pattern = SOFTWARE[software]
     statuses = [document.value.get("status") or {} for document in subject.case.objects if document.kind == "Node"]
     written = sorted({str((status.get("nodeInfo") or {}).get(field) or "") for status in statuses})
-    found = [match[0].strip() for text in written if (match := pattern.search(text))]
-    if not found or len(found) < len(written):
+    full_versions = [match[0].strip() for text in written if (match := pattern.search(text))]
+    if not full_versions or len(full_versions) < len(written):
         return not_measured(f"Not every node of the input has status.nodeInfo.{field}.", lacking=f"the nodes' {field}")
-    versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in found})
+    versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in full_versions})
     return Measured(
         value=", ".join(versions),
         evidence=f"The {field} of the nodes is {listed(written, 2)}.",
@@ -88,22 +94,23 @@ def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
 
 
 def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Measured:
+    """Measure the fraction of the allocatable *resource* of the matching Ready nodes that no pod requests."""
     names, pods = node_names(subject, patterns), matching_pods(subject, "*")
     ready = [node for node in subject.placed.state.nodes if node.name in names and node.ready]
-    offered = sorted(node.allocatable.get(resource.name, 0) / resource.scale for node in ready)
-    if not (total := sum(offered)):
+    allocatable = sorted(node.allocatable.get(resource.name, 0) / resource.scale for node in ready)
+    if not (total := sum(allocatable)):
         return Measured(value=0.0, evidence=f"No Ready node of {patterns} offers {resource.name}.")
     amounts = [pod.amount(resource, REQUESTS) for pod in pods]
-    taken = as_far_as_shown(subject, "*", summed(subject, pods, amounts, {node.name for node in ready}, ""))
-    assert isinstance(taken.value, int | float)
-    evidence = f"{resource.kind.show(taken.value)} of {resource.kind.show(total)} {resource.name} is requested"
-    if sum(offered[:-2]):
-        one, two = (max(0, 1 - taken.value / sum(offered[:-lost])) for lost in (1, 2))
-        evidence += f"; by these sums {one:.0%} is free without the largest node, {two:.0%} without two"
+    requested = as_far_as_shown(subject, "*", summed(subject, pods, amounts, {node.name for node in ready}, ""))
+    assert isinstance(requested.value, int | float)
+    evidence = f"{resource.kind.show(requested.value)} of {resource.kind.show(total)} {resource.name} is requested"
+    if sum(allocatable[:-2]):
+        n_minus_1, n_minus_2 = (max(0, 1 - requested.value / sum(allocatable[:-failed])) for failed in (1, 2))
+        evidence += f"; by these sums {n_minus_1:.0%} is free without the largest node, {n_minus_2:.0%} without two"
     return replace(
-        taken,
-        value=1 - taken.value / total,
-        bounds=taken.bounds and (max(0.0, 1 - taken.bounds[1] / total), 1 - taken.bounds[0] / total),
+        requested,
+        value=1 - requested.value / total,
+        bounds=requested.bounds and (max(0.0, 1 - requested.bounds[1] / total), 1 - requested.bounds[0] / total),
         evidence=f"{evidence}.",
         command=subject.command("place"),
     )

@@ -1,4 +1,4 @@
-"""Where pods run, and where their rules let them run."""
+"""Measures of where pods run, and where their scheduling rules allow them to run."""
 
 import math
 from collections import Counter
@@ -31,7 +31,7 @@ NodesOf = Callable[[Subject, PodTemplate], NDArray[np.bool_]]
 
 
 def _chosen_by(subject: Subject, pods: Sequence[AskedPod]) -> str:
-    """What decides the nodes of *pods* where neither the input nor a rule does."""
+    """Return what placed *pods* where neither the input nor a rule did (the Placement, the scheduler), or ""."""
     return listed(sorted({placed_by(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
 
 
@@ -40,61 +40,64 @@ def _explain(subject: Subject, pod: AskedPod) -> str:
 
 
 def _nodes_of(subject: Subject, patterns: str) -> Measured:
+    """Measure the nodes on which the pods of the matching workloads run."""
     pods = named_pods(subject, patterns)
-    names, chosen_by = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
+    names, source = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
     evidence = f"{patterns} runs on {listed(sorted(names), 3) if names else 'no node'}"
-    evidence += f" by {chosen_by}; no scheduling rule requires it." if chosen_by else "."
-    measured = Measured(value=names, evidence=evidence, depends_on=chosen_by, command=subject.command("place", "-v"))
+    evidence += f" by {source}; no scheduling rule requires it." if source else "."
+    measured = Measured(value=names, evidence=evidence, depends_on=source, command=subject.command("place", "-v"))
     return unless_input_lacks(subject, pods, measured)
 
 
 def _preferred_to_others(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
-    """None where all allowed nodes score alike: a pod that is pinned to a node does not prefer it."""
+    """Return a mask of the nodes that *template* prefers to other allowed ones. A pinned pod prefers none."""
     best = preferred_nodes(subject, template)
     return best & bool((allowed_nodes(subject, template) & ~best).any())
 
 
-def _by_rule(nodes_of: NodesOf, verb: str, subject: Subject, patterns: str) -> Measured:
+def _by_rule(node_mask: NodesOf, verb: str, subject: Subject, patterns: str) -> Measured:
+    """Measure the nodes that *node_mask* selects for any matching pod. *verb* describes the rule in the evidence."""
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
     state = subject.placed.state
-    rows = np.flatnonzero(np.any([subject.once(nodes_of, pod.template) for pod in pods], axis=0)).tolist()
+    rows = np.flatnonzero(np.any([subject.once(node_mask, pod.template) for pod in pods], axis=0)).tolist()
     names = frozenset(state.nodes[row].name for row in rows)
     which = "every node equally" if len(names) == len(state.nodes) > 1 else listed(sorted(names) or ["no node"], 3)
     evidence = f"The node affinity of {counted(len(pods), 'pod')} {verb} {which}"
-    if nodes_of is allowed_nodes and len(names) == 1:
+    if node_mask is allowed_nodes and len(names) == 1:
         evidence += "; without that node they stay Pending."
     elif not names:
-        evidence += " to another that it allows." if nodes_of is _preferred_to_others else "."
+        evidence += " to another that it allows." if node_mask is _preferred_to_others else "."
     else:
         evidence += f"; {sum(pod.node in names for pod in pods)} run there."
     return Measured(value=names, evidence=evidence, command=_explain(subject, pods[0]))
 
 
-def _repels(subject: Subject, own: PodTemplate, other: PodTemplate) -> bool:
-    """Whether a required anti-affinity of *own* keeps *other* off its node, whichever that is."""
+def _repels(subject: Subject, template: PodTemplate, other: PodTemplate) -> bool:
+    """Return True if a required anti-affinity of *template* keeps *other* off its node, whichever node that is."""
     cluster = subject.case.cluster
     return any(
         term.covers(other.namespace, cluster.namespaces.get(other.namespace, {}))
-        and term.selects(own.labels, other.labels)
+        and term.selects(template.labels, other.labels)
         and all(term.topology_key in node.labels for node in cluster.nodes)
-        for term in own.pod_anti_affinity.required
+        for term in template.pod_anti_affinity.required
     )
 
 
 def _kept_apart(subject: Subject, patterns: str) -> Measured:
+    """Measure whether required anti-affinity keeps all matching pods on different nodes."""
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
     alike = dict[object, list[AskedPod]]()
     for pod in pods:
         alike.setdefault((pod.workload, pod.template.pod_anti_affinity), []).append(pod)
-    samples = [pod for own in alike.values() for pod in own[:2]]
+    samples = [pod for group in alike.values() for pod in group[:2]]
     together = (
-        (one, other)
-        for place, one in enumerate(samples)
-        for other in samples[:place]
-        if not (one.kind == "DaemonSet" and one.workload == other.workload)
-        and not (_repels(subject, one.template, other.template) or _repels(subject, other.template, one.template))
+        (first, second)
+        for index, first in enumerate(samples)
+        for second in samples[:index]
+        if not (first.kind == "DaemonSet" and first.workload == second.workload)
+        and not (_repels(subject, first.template, second.template) or _repels(subject, second.template, first.template))
     )
     lines = workload_lines(subject, (pod.workload for pod in pods), "spec", "template", "spec", "affinity")
     if pair := next(together, None):
@@ -107,19 +110,20 @@ def _kept_apart(subject: Subject, patterns: str) -> Measured:
 
 
 def _most_per_node(subject: Subject, patterns: str) -> Measured:
+    """Measure the largest number of matching pods on one node."""
     pods = named_pods(subject, patterns)
     by_node = Counter(pod.node for pod in pods if pod.node)
     evidence = f"{counted(by_node.total(), 'pod')} on {counted(len(by_node), 'node')}"
-    now = Measured(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
-    now = unless_input_lacks(subject, pods, now)
+    measured = Measured(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
+    measured = unless_input_lacks(subject, pods, measured)
     if subject.once(_kept_apart, patterns).value:
-        return replace(now, evidence=f"{evidence}; required rules allow no two on one.")
-    if not (chosen_by := _chosen_by(subject, pods)):
-        return replace(now, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
-    evidence += f" by {chosen_by}; no required anti-affinity keeps replacement pods apart."
+        return replace(measured, evidence=f"{evidence}; required rules allow no two on one.")
+    if not (source := _chosen_by(subject, pods)):
+        return replace(measured, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
+    evidence += f" by {source}; no required anti-affinity keeps replacement pods apart."
     allowed = np.any([subject.once(allowed_nodes, pod.template) for pod in pods], axis=0)
-    least = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # however they are spread
-    return replace(now, evidence=evidence, depends_on=chosen_by, bounds=(least, by_node.total()))
+    lower = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # even with a perfect spread
+    return replace(measured, evidence=evidence, depends_on=source, bounds=(lower, by_node.total()))
 
 
 _PODS = ("PODS",)

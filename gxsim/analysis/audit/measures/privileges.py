@@ -1,4 +1,4 @@
-"""What ServiceAccounts and containers may do, as measures."""
+"""Measures of the RBAC permissions of ServiceAccounts, and of container security contexts."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -25,62 +25,77 @@ def _inspection(subject: Subject) -> Inspection:
 
 
 def _matches(key: str, patterns: str) -> bool:
-    """Whether one of *patterns* matches ``namespace/name``, or the name if it has no slash."""
-    return any(fnmatchcase(key if "/" in one else key.partition("/")[2], one) for one in patterns.split())
+    """Return True if one of *patterns* matches *key*. A pattern without a slash ignores the namespace."""
+    return any(fnmatchcase(key if "/" in pattern else key.partition("/")[2], pattern) for pattern in patterns.split())
 
 
 def _accounts(subject: Subject, patterns: str) -> Measured:
+    """Measure the number of ServiceAccounts that match *patterns*."""
     cluster = subject.case.cluster
     if cluster.lacks(ACCOUNT):
         return not_measured("The snapshot does not show the ServiceAccounts.", lacking="the ServiceAccounts")
-    keys = sorted(one.key for one in stated_accounts(cluster) if _matches(one.key, patterns))
+    keys = sorted(account.key for account in stated_accounts(cluster) if _matches(account.key, patterns))
     if not keys:
-        nearest = unknown_name(patterns, [one.key for one in stated_accounts(cluster)])
+        nearest = unknown_name(patterns, [account.key for account in stated_accounts(cluster)])
         unmatched = f"no account matches {patterns!r}; {nearest}"
         return Measured(value=0, evidence=f"No account matches {patterns}.", unmatched=unmatched)
-    evidence = f"The input has the account{'s' * (len(keys) > 1)} {listed(keys, 3)}."
+    evidence = f"The input has the account{'s' if len(keys) > 1 else ''} {listed(keys, 3)}."
     return Measured(value=len(keys), evidence=evidence, command=subject.command("can-i", "--list", "--as", keys[0]))
 
 
-def _accounts_with(is_meant: Callable[[Grant, str], bool], words: str, subject: Subject, patterns: str) -> Measured:
-    """How many accounts have a grant that *is_meant*, given their namespace; *words* say what it lets them do."""
+def _accounts_with(predicate: Callable[[Grant, str], bool], action: str, subject: Subject, patterns: str) -> Measured:
+    """Measure how many matching accounts have a grant for which ``predicate(grant, namespace)`` is true.
+
+    *action* describes what such a grant allows, for the evidence.
+    """
     permissions, all_accounts = subject.once(_inspection).permissions, _accounts(subject, patterns)
     if all_accounts.value is None:
         return all_accounts
     if not all_accounts.value:
-        known = [one.key for one in stated_accounts(subject.case.cluster)]
+        known = [account.key for account in stated_accounts(subject.case.cluster)]
         raise ValueError(f"no account matches {patterns!r}; {unknown_name(patterns, known)}")
     if missing := permissions.missing:
         return not_measured(f"The snapshot lacks the kinds {listed(missing)}.", lacking="the roles and bindings")
-    accounts = sorted(one for one in stated_accounts(subject.case.cluster) if _matches(one.key, patterns))
-    grants = {one: [grant for grant in permissions.grants(one) if is_meant(grant, one.namespace)] for one in accounts}
-    if not (found := [one for one in accounts if grants[one]]):
-        return Measured(value=0, evidence=f"No binding lets {patterns} {words}.", command=all_accounts.command)
-    evidence = f"{grants[found[0]][0].binding} lets the account {found[0].key} {words}."
+    accounts = sorted(account for account in stated_accounts(subject.case.cluster) if _matches(account.key, patterns))
+    grants = {
+        account: [grant for grant in permissions.grants(account) if predicate(grant, account.namespace)]
+        for account in accounts
+    }
+    if not (holders := [account for account in accounts if grants[account]]):
+        return Measured(value=0, evidence=f"No binding lets {patterns} {action}.", command=all_accounts.command)
+    evidence = f"{grants[holders[0]][0].binding} lets the account {holders[0].key} {action}."
     return Measured(
-        value=len(found), evidence=evidence, command=subject.command("can-i", "--list", "--as", found[0].key)
+        value=len(holders), evidence=evidence, command=subject.command("can-i", "--list", "--as", holders[0].key)
     )
 
 
 def _is_elsewhere(grant: Grant, namespace: str) -> bool:
-    """What every cluster gives to all accounts, such as discovery, does not count."""
+    """Return True if *grant* reaches outside *namespace*. Built-in grants such as discovery do not count."""
     return grant.namespace != namespace and bool(grant.rule.resources) and not grant.is_built_in
 
 
 def _settings(subject: Subject, patterns: str, *steps: str) -> Iterator[tuple[str, Any]]:
-    """The workload of each container, and a field of its securityContext, or else of that of its pod."""
+    """Yield (workload, value) for the securityContext field at *steps* of each container, or else of its pod."""
     groups = subject.once(_inspection).groups
     for pattern in patterns.split() or [""]:
         if not any(_matches(group.name, pattern) for group in groups):
-            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, [one.name for one in groups])}")
-    for group in (one for one in groups if _matches(one.name, patterns)):
+            raise ValueError(
+                f"no workload matches {pattern!r}; {unknown_name(pattern, [group.name for group in groups])}"
+            )
+    for group in (group for group in groups if _matches(group.name, patterns)):
         pod = pod_security_checks.Subject(group.template.manifest, subject.once(_inspection).minor)
-        of_pod, *of_containers = pod.of_contexts(*steps)
-        yield from ((group.name, of_pod.value if one.value is None else one.value) for one in of_containers)
+        pod_setting, *container_settings = pod.of_contexts(*steps)
+        yield from (
+            (group.name, pod_setting.value if setting.value is None else setting.value)
+            for setting in container_settings
+        )
 
 
 def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], str, Lines]:
-    """The values that containers have in a field, None where it is not set, a sentence on them, and their lines."""
+    """Return the distinct values of a securityContext field, a sentence on them, and their source lines.
+
+    None stands for containers that do not set the field.
+    """
     workloads = defaultdict[Any, list[str]](list)
     for name, value in _settings(subject, patterns, *steps):
         workloads[tuple(value) if isinstance(value, list) else value].append(name)
@@ -92,15 +107,18 @@ def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], 
 
 
 def _containers(workloads: list[str]) -> str:
-    """Those of which *workloads* has the workload of each."""
+    """Count containers in words, given the name of each one's workload in *workloads*."""
     names = sorted(set(workloads))
     return f"{counted(len(workloads), 'container')} of {counted(len(names), 'workload') if names[1:] else names[0]}"
 
 
 def _as_written(value: Any) -> str:
+    """Format a field value as in YAML, or as ``not set``."""
     if isinstance(value, tuple):
         return f"[{', '.join(value)}]"
-    return "not set" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+    if value is None:
+        return "not set"
+    return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def _runs_as_non_root(subject: Subject, patterns: str) -> Measured:
@@ -121,9 +139,12 @@ def _allows_privilege_escalation(subject: Subject, patterns: str) -> Measured:
 
 
 def _dropped_capabilities(subject: Subject, patterns: str) -> Measured:
+    """Measure the capabilities that every matching container drops."""
     values, evidence, lines = _by_value(subject, patterns, "capabilities", "drop")
     return Measured(
-        value=frozenset.intersection(*(frozenset(one or ()) for one in values)), evidence=evidence, read_from=lines
+        value=frozenset.intersection(*(frozenset(dropped or ()) for dropped in values)),
+        evidence=evidence,
+        read_from=lines,
     )
 
 

@@ -1,4 +1,4 @@
-"""ResourceQuotas: their bounds, and what the workloads of their namespace need of them."""
+"""Measures of ResourceQuotas, and of how much of them workloads need."""
 
 import math
 from dataclasses import replace
@@ -27,7 +27,10 @@ from gxsim.util.units import counted
 
 
 def _bound(subject: Subject, namespace: str, kind: Kind, keys: tuple[str, ...]) -> Measured:
-    """The lowest bound under any of the *keys*; a quota with scopes bounds only some pods, and is left out."""
+    """Measure the lowest hard limit under any of *keys* in *namespace*.
+
+    Scoped quotas cover only some pods, and are skipped.
+    """
     cluster = subject.case.cluster
     written = [dict(quota) for quota in cluster.quotas if namespace_of(quota) == namespace]
     shown_namespaces = cluster.exported_namespaces or {namespace}
@@ -48,46 +51,55 @@ def _bound(subject: Subject, namespace: str, kind: Kind, keys: tuple[str, ...]) 
 
 
 def _of_resource(resource: Resource, subject: Subject, namespace: str, counting: str) -> Measured:
+    """Measure the quota of *namespace* on the requests or limits of *resource*."""
     check_word(counting, (REQUESTS, LIMITS))
-    keys = (f"{counting}.{resource.name}", *[resource.name] * (counting == REQUESTS))
+    keys: tuple[str, ...] = (f"{counting}.{resource.name}",)
+    if counting == REQUESTS:
+        keys += (resource.name,)
     return _bound(subject, namespace, resource.kind, keys)
 
 
 def _of_objects(subject: Subject, namespace: str, plural: str) -> Measured:
+    """Measure the quota of *namespace* on the number of objects called *plural*, such as ``pods``."""
     return _bound(subject, namespace, NUMBER, (plural, f"count/{plural}"))
 
 
 def _claims(subject: Subject, patterns: str) -> Measured:
-    claims = claims_of(subject, patterns)
-    refused = sum(key not in subject.placed.state.storage.claims for key in claims)
-    evidence = f"{patterns} requests {counted(len(claims), 'PVC')}"
-    evidence += f"; the pods of {refused} rejected PVCs never start." if refused else "."
-    command = subject.command("place") if refused else forecast_command(subject)
-    return as_far_as_shown(subject, patterns, Measured(value=len(claims), evidence=evidence, command=command))
+    """Measure the number of PVCs that the matching workloads request, admitted or not."""
+    pvcs = claims_of(subject, patterns)
+    rejected = sum(key not in subject.placed.state.storage.claims for key in pvcs)
+    evidence = f"{patterns} requests {counted(len(pvcs), 'PVC')}"
+    evidence += f"; the pods of {rejected} rejected PVCs never start." if rejected else "."
+    command = subject.command("place") if rejected else forecast_command(subject)
+    return as_far_as_shown(subject, patterns, Measured(value=len(pvcs), evidence=evidence, command=command))
 
 
 def _in_rollouts(resource: Resource, subject: Subject, patterns: str, counting: str) -> Measured:
+    """Measure the requests or limits of the matching pods during rollouts.
+
+    The range goes from the largest surge of one Deployment to the surges of all at once.
+    """
     check_word(counting, (REQUESTS, LIMITS))
     pods = named_pods(subject, patterns)
-    each = {pod.workload: pod.amount(resource, counting) for pod in pods if pod.kind == "Deployment"}
+    per_pod = {pod.workload: pod.amount(resource, counting) for pod in pods if pod.kind == "Deployment"}
     surges = [
-        each[key] * more
+        per_pod[key] * surge_pods
         for workload in subject.case.cluster.workloads
         if workload.kind == "Deployment" and workload.update_strategy == "RollingUpdate"
-        if (key := workload.key) in each
-        if (more := resolve(workload.max_surge, workload.replicas, math.ceil))
+        if (key := workload.key) in per_pod
+        if (surge_pods := resolve(workload.max_surge, workload.replicas, math.ceil))
     ]
     steady = sum(pod.amount(resource, counting) for pod in pods)
-    one, every = steady + max(surges, default=0), steady + sum(surges)
-    amounts = [shown(resource.kind, amount) for amount in (steady, one, every)]
+    with_one, with_all = steady + max(surges, default=0), steady + sum(surges)
+    amounts = [shown(resource.kind, amount) for amount in (steady, with_one, with_all)]
     evidence = (
         f"The {resource.name} {counting} are {amounts[0]} normally, {amounts[1]} in one rollout "
         f"and {amounts[2]} with all {len(surges)} at once."
     )
-    lines = *amount_lines(subject, pods, resource, counting), *workload_lines(subject, each, "spec", "strategy")
-    needed = Measured(value=(one, every), evidence=evidence, read_from=lines)
-    if one < every:
-        needed = replace(needed, depends_on="how many Deployments roll out at once", bounds=(one, every))
+    lines = *amount_lines(subject, pods, resource, counting), *workload_lines(subject, per_pod, "spec", "strategy")
+    needed = Measured(value=(with_one, with_all), evidence=evidence, read_from=lines)
+    if with_one < with_all:
+        needed = replace(needed, depends_on="how many Deployments roll out at once", bounds=(with_one, with_all))
     return as_far_as_shown(subject, patterns, needed)
 
 

@@ -1,4 +1,4 @@
-"""Recovery: how soon pods are back after a failure, how many stay during an update, and what that means for uptime."""
+"""Measures of recovery: restart and rescheduling times, availability during updates, and uptime."""
 
 import math
 from collections.abc import Iterator
@@ -28,11 +28,11 @@ from gxsim.util.units import counted, human_duration, listed
 
 TARGETS = ("node", "pod", "disk", "region")
 _RATES = "how often nodes, disks and pods fail: faults with mtbf and mttr"
-ENOUGH_OUTAGES = 10  # in each run, for its share of time to say something; chosen
+ENOUGH_OUTAGES = 10  # per run, before its availability is meaningful; chosen
 
 
 class Floor(NamedTuple):
-    """The fewest pods that a *workload* of so many *replicas* keeps in an *update*, and its budget in a *drain*."""
+    """The fewest available pods of a *workload* during an *update*, and during a *drain* as limited by its PDBs."""
 
     workload: str
     replicas: int
@@ -42,6 +42,7 @@ class Floor(NamedTuple):
 
 
 def _lost(result: Result, workloads: set[str]) -> list[dict[str, Any]]:
+    """Return the rows of the ``pods`` table for the pods of *workloads* that went down in the run."""
     return [row for row in result.tables["pods"].rows() if row["workload"] in workloads]
 
 
@@ -50,19 +51,21 @@ def _times(times_s: list[float]) -> str:
 
 
 def _restarts(result: Result, workloads: set[str]) -> Iterator[tuple[float, dict[str, Any]]]:
-    """For each lost pod how long until its containers were started again, inf if they were not, and its row."""
+    """Yield (time until its containers started again, row) for each failed pod. The time is inf if they never did."""
     starts = {row["object"]: row for row in result.tables["events"].rows() if row["reason"] == "Started"}
     for row in _lost(result, workloads):
         event = starts.get(f"{namespace_in(row['workload'])}/{row['pod']}", {})
         times_s = (event.get("first_s", -math.inf), event.get("last_s", -math.inf), math.inf)
         start_s = min(time_s for time_s in times_s if time_s >= row["lost_s"])
-        most_s = row["without_s"] if math.isfinite(start_s) else math.inf  # of many starts an event has only two
-        yield min(start_s - row["lost_s"], most_s), row
+        # an Event keeps only the first and last of many starts
+        upper_s = row["without_s"] if math.isfinite(start_s) else math.inf
+        yield min(start_s - row["lost_s"], upper_s), row
 
 
 def _restarted(subject: Subject, patterns: str) -> Measured:
+    """Measure the longest time from the failure of a matching pod until its containers start again."""
     workloads, results = workloads_of(subject, patterns), subject.once(played_with_seeds)
-    by_run = [own for result in results if (own := [*_restarts(result, workloads)])]
+    by_run = [restarts for result in results if (restarts := [*_restarts(result, workloads)])]
     if not by_run:
         return not_measured(f"No pod of {patterns} fails in the run.", lacking="a scenario in which one fails")
     slowest = [max(restarts, key=lambda restart: restart[0]) for restarts in by_run]
@@ -77,32 +80,35 @@ def _restarted(subject: Subject, patterns: str) -> Measured:
 
 
 def _rescheduled(subject: Subject, patterns: str) -> Measured:
+    """Measure the longest time until a matching pod from a failed node serves on another node."""
     workloads, results = workloads_of(subject, patterns), subject.once(played_with_seeds)
     by_run = []
     for result in results:
         nodes = set(result.tables["node_losses"].columns["node"])
         by_run.append([row for row in _lost(result, workloads) if row["node"] in nodes and row["kind"] != "DaemonSet"])
-    if not (by_run := [*filter(None, by_run)]):  # the seed also breaks ties of the scheduler
+    if not (by_run := [*filter(None, by_run)]):  # seeds also break scheduler ties, so some runs may hit no such pod
         return not_measured(
             f"No node with a pod of {patterns} fails in the run.", lacking="a scenario in which one fails"
         )
-    rows = [row for own in by_run for row in own]
+    rows = [row for run_rows in by_run for row in run_rows]
     moved_s = [row["without_s"] for row in rows if row["outcome"] == "moved"]
-    stay = [row for row in by_run[0] if row["outcome"] != "moved"]
-    tied = [row for row in stay if row["cause"] == "volume"]
-    parts = [f"{len(by_run[0]) - len(stay)} moved, answering after {_times(moved_s)}"] if moved_s else []
-    if tied:
-        waits = _times([row["without_s"] for row in tied])
-        parts.append(f"{len(tied)} waited {waits} for the node that has the volumes")
-    if others := len(stay) - len(tied):
+    not_moved = [row for row in by_run[0] if row["outcome"] != "moved"]
+    pinned = [row for row in not_moved if row["cause"] == "volume"]
+    parts = [f"{len(by_run[0]) - len(not_moved)} moved, answering after {_times(moved_s)}"] if moved_s else []
+    if pinned:
+        waits = _times([row["without_s"] for row in pinned])
+        parts.append(f"{len(pinned)} waited {waits} for the node that has the volumes")
+    if others := len(not_moved) - len(pinned):
         parts.append(f"{others} had not moved when the node came back or the run ended")
-    least_s = math.inf if tied else min(max(row["without_s"] for row in own) for own in by_run)
-    moves_s = [max(row["without_s"] if row["outcome"] == "moved" else math.inf for row in own) for own in by_run]
-    is_open = not tied and len(moved_s) < len(rows)
+    least_s = math.inf if pinned else min(max(row["without_s"] for row in run_rows) for run_rows in by_run)
+    moves_s = [
+        max(row["without_s"] if row["outcome"] == "moved" else math.inf for row in run_rows) for run_rows in by_run
+    ]
+    is_inconclusive = not pinned and len(moved_s) < len(rows)
     measured = Measured(
-        value=(math.inf, math.inf) if tied else (min(moves_s), max(moves_s)),
+        value=(math.inf, math.inf) if pinned else (min(moves_s), max(moves_s)),
         evidence=f"Of the lost pods {'; '.join(parts)}.",
-        depends_on="a scenario in which the node is down for longer" * is_open,
+        depends_on="a scenario in which the node is down for longer" if is_inconclusive else "",
         bounds=(least_s, math.inf),
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
@@ -111,50 +117,56 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
 
 
 def _floor(subject: Subject, workload: Workload) -> Floor:
+    """Compute the fewest available pods of *workload* under its update strategy and under its PDBs."""
     state, replicas = subject.placed.state, workload.replicas
     if workload.update_strategy == "Recreate":
-        away = replicas
+        max_unavailable = replicas
     elif workload.kind == "Deployment":
-        away = bounds(replicas, workload.max_surge, workload.max_unavailable)[1]
+        max_unavailable = bounds(replicas, workload.max_surge, workload.max_unavailable)[1]
     elif subject.case.model.control_plane.max_unavailable_stateful_set:
-        away = max(1, resolve(workload.max_unavailable, replicas, math.floor))
+        max_unavailable = max(1, resolve(workload.max_unavailable, replicas, math.floor))
     else:
-        away = 1
+        max_unavailable = 1
     strategy = "strategy" if workload.kind == "Deployment" else "updateStrategy"
     kept, lines = [0], workload_lines(subject, [workload.key], "spec", strategy)
-    for budget in selecting(state, workload.namespace, workload.template.labels):
-        status = budget_status(state, budget)  # it may cover other workloads too, and all evictions may hit this one
+    for pdb in selecting(state, workload.namespace, workload.template.labels):
+        status = budget_status(state, pdb)  # the PDB may cover other workloads, but all evictions may hit this one
         kept.append(replicas - max(status.expected_pods - status.desired_healthy, 0))
-        lines += object_lines(subject, "PodDisruptionBudget", [budget.key], "spec")
+        lines += object_lines(subject, "PodDisruptionBudget", [pdb.key], "spec")
     pods = matching_pods(subject, workload.key)
     up = sum(is_available(state, pod.row) for pod in pods if pod.node)
-    return Floor(workload.name, replicas, min(max(replicas - away, 0), up), min(max(kept), up), lines)
+    return Floor(workload.name, replicas, min(max(replicas - max_unavailable, 0), up), min(max(kept), up), lines)
 
 
 def _stay_available(subject: Subject, patterns: str) -> Measured:
+    """Measure the fewest pods that any matching workload keeps available in an update or a drain."""
     names, workloads = workloads_of(subject, patterns), subject.placed.state.cluster.workloads
     floors = [
-        _floor(subject, own)
-        for own in workloads
-        if own.key in names and own.kind in ("Deployment", "StatefulSet") and own.replicas
+        _floor(subject, workload)
+        for workload in workloads
+        if workload.key in names and workload.kind in ("Deployment", "StatefulSet") and workload.replicas
     ]
     if not floors:
         raise ValueError(f"no Deployment or StatefulSet with pods matches {patterns!r}")
-    least = min(floors, key=lambda own: min(own.update, own.drain))
-    evidence = f"{least.workload} keeps {least.update} of {least.replicas} in an update, {least.drain} in a drain"
-    if blocking := [own.workload for own in floors if own.drain == own.replicas]:
+    weakest = min(floors, key=lambda floor: min(floor.update, floor.drain))
+    evidence = (
+        f"{weakest.workload} keeps {weakest.update} of {weakest.replicas} in an update, {weakest.drain} in a drain"
+    )
+    if blocking := [floor.workload for floor in floors if floor.drain == floor.replicas]:
         evidence += f"; no pod of {listed(blocking, 2)} can be evicted"
-    measured = Measured(value=min(least.update, least.drain), evidence=f"{evidence}.", read_from=least.read_from)
+    measured = Measured(value=min(weakest.update, weakest.drain), evidence=f"{evidence}.", read_from=weakest.read_from)
     return unless_input_lacks(subject, matching_pods(subject, patterns), measured)
 
 
 def _rate_of(subject: Subject, target: str) -> FailureRate | None:
+    """Return the Model's failure rate for *target*, or None. Raises ValueError for an unknown target."""
     if target not in TARGETS:
         raise ValueError(f"unknown target {target!r}; {unknown_name(target, TARGETS)}")
     return next((rate for rate in subject.case.model.failure_rates if rate.target == target), None)
 
 
 def _repair_time(subject: Subject, target: str) -> Measured:
+    """Measure the MTTR of *target*. It is only an input, so the verdict is "depends"."""
     rate, lacking = _rate_of(subject, target), f"how long the repair of a {target} takes in operation"
     if rate is None:
         return not_measured(f"The Model's failureRates have no {target}.", lacking=lacking)
@@ -164,6 +176,7 @@ def _repair_time(subject: Subject, target: str) -> Measured:
 
 
 def _daily_failures(subject: Subject, target: str) -> Measured:
+    """Measure the fraction of *target* components that fail per day. It is only an input, so it depends."""
     rate, lacking = _rate_of(subject, target), f"how often a {target} fails in operation"
     if rate is None or rate.mtbf_s is None:
         return not_measured(f"The Model's failureRates have no mtbf of a {target}.", lacking=lacking)
@@ -175,16 +188,20 @@ def _daily_failures(subject: Subject, target: str) -> Measured:
 
 
 def _least_available(result: Result, pattern: str) -> dict[str, Any]:
-    """The row of ``uptime`` for the Service that fails longest of those that match."""
+    """Return the ``uptime`` row of the matching Service with the most downtime. Raises ValueError if none matches."""
     with_pods = set(result.tables["services"].columns["service"])
     rows = [row for row in result.tables["uptime"].rows() if row["kind"] == SERVICE and row["object"] in with_pods]
-    if not (own := [row for row in rows if fnmatchcase(row["object"], pattern)]):
+    if not (matching := [row for row in rows if fnmatchcase(row["object"], pattern)]):
         raise ValueError(f"no Service with pods matches {pattern!r}; {unknown_name(pattern, sorted(with_pods))}")
-    return max(own, key=lambda row: row["failing_s"])
+    return max(matching, key=lambda row: row["failing_s"])
 
 
 def _availability(subject: Subject, pattern: str) -> Measured:
-    """That of the runs where the scenario says how often things fail, else at the Model's rates; else none."""
+    """Measure the availability of the worst Service that matches *pattern*.
+
+    Use simulated runs if the Scenario's faults have an MTBF, or else the Model's failure rates. Without either it is
+    unknown.
+    """
     if not any(fault.mtbf_s for fault in subject.case.scenario.faults):
         nodes = _rate_of(subject, "node")
         return in_the_long_run(subject, pattern) if nodes and nodes.mtbf_s else _cost_of_one_failure(subject, pattern)
@@ -192,12 +209,14 @@ def _availability(subject: Subject, pattern: str) -> Measured:
     rows = [_least_available(result, pattern) for result in results]
     shares, fewest = [row["available_percent"] / 100 for row in rows], min(row["outages"] for row in rows)
     horizon = human_duration(subject.case.scenario.horizon_s)
-    doubt = "inferred dependencies, which may add downtime" * any(row["may_fail_s"] for row in rows)
+    caveat = "inferred dependencies, which may add downtime" if any(row["may_fail_s"] for row in rows) else ""
     return Measured(
         value=(min(shares), max(shares)),
         evidence=f"At the scenario's rates {rows[0]['object']} fails {fewest} times or more in {horizon} "
         f"({counted(len(rows), 'run')}); no other failure counts.",
-        depends_on=doubt if fewest >= ENOUGH_OUTAGES else f"random variation, until a run has {ENOUGH_OUTAGES} outages",
+        depends_on=caveat
+        if fewest >= ENOUGH_OUTAGES
+        else f"random variation, until a run has {ENOUGH_OUTAGES} outages",
         bounds=(0.0, max(shares)) if fewest >= ENOUGH_OUTAGES else None,
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
@@ -205,7 +224,7 @@ def _availability(subject: Subject, pattern: str) -> Measured:
 
 
 def _cost_of_one_failure(subject: Subject, pattern: str) -> Measured:
-    """No value; the evidence says what the failures of the scenario mean if they come once a year or a month."""
+    """Return no value, with evidence on the availability if the Scenario's failure came yearly or monthly."""
     result = subject.once(played)
     tables, worst = result.tables, _least_available(result, pattern)
     name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2

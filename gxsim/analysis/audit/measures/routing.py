@@ -1,11 +1,10 @@
-"""Where requests go: regions of nodes, the node that DNS answers, the edge's limit and ports, the choice of a pod."""
+"""Measures of request routing: node regions, DNS answers, edge rate limits, NodePorts and load balancing."""
 
 import math
 
 from gxsim.analysis.audit.baseline_run import calm_run
-from gxsim.analysis.audit.chosen import is_chosen
 from gxsim.analysis.audit.lines import entry_lines, object_lines
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
+from gxsim.analysis.audit.measure import Measure, Measured, is_chosen, not_measured
 from gxsim.analysis.audit.measures.latency import calm_health, in_ms, named
 from gxsim.analysis.audit.quantities import NUMBER, RATE, TEXT
 from gxsim.analysis.audit.subject import Subject
@@ -20,6 +19,7 @@ BALANCING = {"random": "random, iptables", "roundRobin": "round robin, IPVS"}  #
 
 
 def _node_region(subject: Subject, name: str) -> Measured:
+    """Measure the region label of the node *name*."""
     network = subject.case.model.network
     label = network.region_label if network else str(REGION)
     region = named(name, {node.name: node for node in subject.case.cluster.nodes}, "node").labels.get(label)
@@ -30,28 +30,30 @@ def _node_region(subject: Subject, name: str) -> Measured:
 
 
 def _entry_node(subject: Subject, name: str) -> Measured:
+    """Measure the node that DNS gives the population *name*, or ``any`` behind a load balancer."""
     model = subject.case.model
     if not model.populations:
         return not_measured("No Model says where users are.", lacking="the answers of DNS (populations of a Model)")
-    node = named(name, {one.name: one for one in model.populations}, "population").edge
+    node = named(name, {population.name: population for population in model.populations}, "population").edge
     lines = entry_lines(subject, "populations", "edge", name=name)
     if not node:
         return Measured(
             value="any", evidence=f"In the Model a load balancer spreads {name} over all nodes.", read_from=lines
         )
-    moves = (model.dns is not None and changes(model.dns)) or any(
+    fails_over = (model.dns is not None and changes(model.dns)) or any(
         edge.health_check and node in edge.nodes for edge in model.edges
     )
-    failing = "they go to another node when it fails" if moves else "they have no other node while it is down"
+    on_failure = "they go to another node when it fails" if fails_over else "they have no other node while it is down"
     return Measured(
-        value=node, evidence=f"In the Model DNS answers the users {name} with {node}; {failing}.", read_from=lines
+        value=node, evidence=f"In the Model DNS answers the users {name} with {node}; {on_failure}.", read_from=lines
     )
 
 
 def _edge_rate_limit(subject: Subject, name: str) -> Measured:
+    """Measure the requests per second that the edge *name* allows from one address."""
     if not subject.case.model.edges:
         return not_measured("No Model has a proxy in front of the cluster.", lacking="the proxy (edges of a Model)")
-    edge = named(name, {one.name: one for one in subject.case.model.edges}, "edge")
+    edge = named(name, {edge.name: edge for edge in subject.case.model.edges}, "edge")
     lines = entry_lines(subject, "edges", "rateLimit", name=name)
     if edge.rate_limit is None:
         return Measured(value=math.inf, evidence=f"The edge {name} of the Model has no rate limit.", read_from=lines)
@@ -62,10 +64,11 @@ def _edge_rate_limit(subject: Subject, name: str) -> Measured:
 
 
 def _route_port(subject: Subject, name: str) -> Measured:
+    """Measure the NodePort of the first Service on the request path *name*, or 0 if it has none."""
     model, health = subject.case.model, subject.once(calm_health)
     if not model.paths:
         return not_measured("No Model has request paths.", lacking="the routes of the proxy (paths of a Model)")
-    steps, services = named(name, {one.name: one for one in model.paths}, "path").steps, health.own.services
+    steps, services = named(name, {path.name: path for path in model.paths}, "path").steps, health.own.services
     service = next((services[step] for step in steps if step in services), None)
     if service is None:
         return not_measured(f"The path {name} leads to no Service of the input.", lacking="the Service of the path")
@@ -92,6 +95,7 @@ def _route_port(subject: Subject, name: str) -> Measured:
 
 
 def _balancing(subject: Subject, name: str) -> Measured:
+    """Measure how connections to the Service *name* are assigned to its pods."""
     service = named(name, subject.once(calm_health).own.services, "Service")
     station = subject.case.model.station_of(name)
     lines = (
@@ -100,7 +104,7 @@ def _balancing(subject: Subject, name: str) -> Measured:
     )
     if station and station.upstream:
         evidence = f"In the Model the callers of {name} choose a pod themselves, as an nginx upstream does."
-        depends_on = "the assumed upstream" * is_chosen(station.upstream.source)
+        depends_on = "the assumed upstream" if is_chosen(station.upstream.source) else ""
         return Measured(value=station.upstream.policy, evidence=evidence, depends_on=depends_on, read_from=lines)
     if service.headless:
         return not_measured(f"{name} is headless: kube-proxy has no part in its calls.", lacking="what its callers do")

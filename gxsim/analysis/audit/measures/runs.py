@@ -1,4 +1,4 @@
-"""What a Scenario can expect, as measures of its run."""
+"""Expose the metrics of Scenario expectations as measures, read from simulated runs."""
 
 import math
 from collections.abc import Sequence
@@ -19,14 +19,14 @@ from gxsim.model.spec import expectation
 from gxsim.util.units import human_duration
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
-SEEDS = 3  # of what hangs on chance, such as the phase of a probe or a tie of the scheduler; chosen
-_WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing is made to fail
+SEEDS = 3  # runs per Scenario, to cover random probe phases and scheduler ties; chosen
+_WITHOUT_FAULTS = (  # measures that are meaningful in a run without faults
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
     *("ready", "not_ready", "not_ready_for", "members"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )
-_UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # until a pod answers again
+_UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # these end when a pod serves again
 _ADDING_UP = (
     "restarts",
     "degraded",
@@ -36,97 +36,102 @@ _ADDING_UP = (
     "without_success",
     "projector_lag",
     "projection_age",
-)  # while they last
+)  # these grow for as long as the condition lasts
 
 
 def played(subject: Subject) -> Result:
-    """The run of its scenario; for ``Subject.once``."""
+    """Simulate the Scenario of *subject*. Call it through ``cached``."""
     return simulate(subject.case)
 
 
 def played_with_seeds(subject: Subject) -> list[Result]:
-    """The runs of ``gxsim run --runs``; the first alone without a fault, or with a data plane, which takes long."""
+    """Simulate the Scenario with ``SEEDS`` seeds. Run it only once without faults, or with a slow data plane."""
     scenario, first = subject.case.scenario, subject.once(played)
-    further = range(1, SEEDS) if scenario.faults and not scenario.data_plane else ()
-    return [first, *(simulate(subject.case, seed=scenario.seed + later) for later in further)]
+    offsets = range(1, SEEDS) if scenario.faults and not scenario.data_plane else ()
+    return [first, *(simulate(subject.case, seed=scenario.seed + offset) for offset in offsets)]
 
 
 def _played_longer(subject: Subject) -> Result:
+    """Simulate the Scenario with twice its horizon."""
     scenario = subject.case.scenario
     return simulate(replace(subject.case, scenario=replace(scenario, horizon_s=2 * scenario.horizon_s)))
 
 
 def run_command(subject: Subject, results: Sequence[Result]) -> str:
-    """The command that plays *results*; none without a Scenario, which it needs."""
+    """Build the ``gxsim run`` command that reproduces *results*. Return "" if the input has no Scenario."""
     if subject.case.document is None:
         return ""
     return subject.command("run", *(("--runs", str(len(results))) if results[1:] else ()))
 
 
 def open_placement(subject: Subject) -> str:
-    """The placement, where gxsim chose it and it decides which pods the faults hit; else empty."""
-    hits_places = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
+    """Describe the placement as an open input if gxsim chose it and the faults hit nodes. Else return ""."""
+    hits_nodes = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
     pods = (pod for pod in matching_pods(subject, "*") if pod.node)
-    is_open = hits_places and any(placed_by(subject, pod) == BY_SCHEDULER for pod in pods)
-    return "where the pods run, which a snapshot or a Placement provides" * is_open
+    is_open = hits_nodes and any(placed_by(subject, pod) == BY_SCHEDULER for pod in pods)
+    return "where the pods run, which a snapshot or a Placement provides" if is_open else ""
 
 
 def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
+    """Measure the expectation metric *name*. The result depends on missing input if that leaves pods Pending."""
     measured = _of_runs(name, subject, argument)
     return measured if measured.value is None else unless_input_lacks(subject, matching_pods(subject, "*"), measured)
 
 
 def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
+    """Measure the range of the metric *name* over the seeds, and record what keeps it from being conclusive."""
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
         return not_measured("No failure is simulated.", lacking="a failure: name a Scenario with faults under scenario")
     results = subject.once(played_with_seeds)
     command = run_command(subject, results)
 
-    def asked(result: Result, comparison: str, value: float | str) -> Verdict:
-        own = expectation.Expectation(text="", measure=name, argument=argument, comparison=comparison, value=value)
+    def evaluate(result: Result, comparison: str, value: float | str) -> Verdict:
+        probe = expectation.Expectation(text="", measure=name, argument=argument, comparison=comparison, value=value)
         try:
-            return judge((own,), result.tables)[0]
+            return judge((probe,), result.tables)[0]
         except ExpectationError as error:
             raise ValueError(error.cause) from None
 
-    seen = [asked(result, ">=", "" if kind is TEXT else 0.0) for result in results]
-    if why := next((one.why_unknown for one in seen if one.why_unknown), ""):
+    verdicts = [evaluate(result, ">=", "" if kind is TEXT else 0.0) for result in results]
+    if why := next((verdict.why_unknown for verdict in verdicts if verdict.why_unknown), ""):
         return not_measured(f"The run is inconclusive: {why}.", lacking="the scenario", command=command)
     evidence, placed = _evidence(name, argument, results), open_placement(subject)
-    if isinstance(seen[0].observed, str):
-        words = " or ".join(sorted({str(one.observed) for one in seen}))
-        chance = "chance" if len({str(run.observed) for run in seen}) > 1 else ""
-        return Measured(value=words, evidence=evidence, command=command, depends_on=chance, holding_depends_on=placed)
-    values = [float(one.observed) / (100 if kind is SHARE else 1) for one in seen]
+    if isinstance(verdicts[0].observed, str):
+        words = " or ".join(sorted({str(verdict.observed) for verdict in verdicts}))
+        variation = "chance" if len({str(run.observed) for run in verdicts}) > 1 else ""
+        return Measured(
+            value=words, evidence=evidence, command=command, depends_on=variation, holding_depends_on=placed
+        )
+    values = [float(verdict.observed) / (100 if kind is SHARE else 1) for verdict in verdicts]
     low, high = min(values), max(values)
     value = low if low == high else (low, high)
     measured = Measured(value=value, evidence=evidence, command=command, holding_depends_on=placed)
     for comparison, bounds in (("<=", (low, math.inf)), (">=", (0.0, high))):
-        for result, one in zip(results, seen, strict=True):
-            if doubt := _doubt(asked(result, comparison, one.observed)):
-                return replace(measured, depends_on=doubt, bounds=bounds)
-    if name in _ADDING_UP and values[0] and asked(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
+        for result, verdict in zip(results, verdicts, strict=True):
+            if caveat := _doubt(evaluate(result, comparison, verdict.observed)):
+                return replace(measured, depends_on=caveat, bounds=bounds)
+    if name in _ADDING_UP and values[0] and evaluate(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
         return replace(measured, depends_on="the horizon, with which it grows", bounds=(low, math.inf))
     return with_start_ups(subject, _lost(name, argument, results), measured) if name in _UNTIL_BACK else measured
 
 
 def _lost(name: str, argument: str, results: Sequence[Result]) -> list[str]:
-    """The workloads whose lost pods may decide the measure *name*."""
-    lost = (workload for result in results for workload in result.tables["pods"].columns["workload"])
-    return [workload for workload in lost if name != "without" or fnmatchcase(workload, argument)]
+    """Return the workloads whose failed pods may decide the metric *name*."""
+    failed = (workload for result in results for workload in result.tables["pods"].columns["workload"])
+    return [workload for workload in failed if name != "without" or fnmatchcase(workload, argument)]
 
 
 def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
-    """What happens in the runs, and what of it is measured."""
+    """Describe what the metric *name* measures in *results*."""
     scenario = results[0].case.scenario
     where = f"In {len(results)} runs of {scenario.name}" if results[1:] else f"In the run of {scenario.name}"
     rows = (row for result in results for row in result.tables["pods"].rows()) if name == "without" else ()
-    if lost := [row for row in rows if fnmatchcase(row["workload"], argument)]:
-        worst = max(lost, key=lambda row: row["without_s"])
+    if failed := [row for row in rows if fnmatchcase(row["workload"], argument)]:
+        worst = max(failed, key=lambda row: row["without_s"])
         end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
-        away = f"{human_duration(worst['without_s'])} ({end})"
-        return f"{where} a pod of {worst['workload']} is down for up to {away}, its start-up included."
+        downtime = f"{human_duration(worst['without_s'])} ({end})"
+        return f"{where} a pod of {worst['workload']} is down for up to {downtime}, its start-up included."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):
@@ -135,15 +140,16 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
 
 
 def _doubt(verdict: Verdict) -> str:
-    """What keeps the value of a run from being a bound."""
+    """Describe what keeps the observed value of *verdict* from being a bound, or return ""."""
     if verdict.may_fail_s:
         first, *others = verdict.may_fail_s
-        return f"the inferred dependencies of {first}" + f" and {len(others)} more" * bool(others)
+        more = f" and {len(others)} more" if others else ""
+        return f"the inferred dependencies of {first}{more}"
     return f"the scenario: {verdict.why_unknown}" if verdict.why_unknown else ""
 
 
 MEASURES = {
-    name: Measure(_KINDS[unit], ("NAME",) * takes_name, meaning, partial(_observed, name))
+    name: Measure(_KINDS[unit], ("NAME",) if takes_name else (), meaning, partial(_observed, name))
     for name, (takes_name, unit, meaning) in expectation.MEASURES.items()
-    if name != expectation.OF_SCRAPES  # its table is made only for a Scenario that expects it
+    if name != expectation.OF_SCRAPES  # its table exists only if a Scenario expects it
 }

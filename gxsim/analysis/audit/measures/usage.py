@@ -1,4 +1,4 @@
-"""What pods and nodes use. Only measurements decide: usage that a Model states is an input."""
+"""Measures of CPU and memory usage. Only measured usage decides a claim; usage in a Model is an assumption."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -34,32 +34,40 @@ Entries = Sequence[Usage | HostUsage | None]
 
 
 def _entries(subject: Subject, pods: Sequence[AskedPod]) -> list[Usage | None]:
+    """Return the usage of each of *pods*, with None where it is unknown."""
     usage = PodUsage(subject.case.model.usage)
     return [usage.of_pod(subject.placed.state, pod.row) for pod in pods]
 
 
 def _usage_lines(subject: Subject, entries: Sequence[Usage | None]) -> Iterator[str]:
-    for one in filter(None, {id(one): one for one in entries}.values()):
-        yield from entry_lines(subject, "usage", namespace=one.namespace, workload=one.workload, source=one.source)
+    """Locate the distinct usage *entries* in the Model."""
+    for entry in filter(None, {id(entry): entry for entry in entries}.values()):
+        yield from entry_lines(
+            subject, "usage", namespace=entry.namespace, workload=entry.workload, source=entry.source
+        )
 
 
 def _sum(resource: Resource, entries: Entries) -> float:
-    return sum(one.cpu_milli if resource is CPU else one.memory_bytes for one in entries if one) / resource.scale
+    """Sum the usage of *resource* over the known *entries*, in the base unit."""
+    return (
+        sum(entry.cpu_milli if resource is CPU else entry.memory_bytes for entry in entries if entry) / resource.scale
+    )
 
 
-def _used(resource: Resource, entries: Entries, most: float, evidence: str) -> Measured:
-    """The sum of the *entries*, which cannot be above *most*."""
+def _used(resource: Resource, entries: Entries, upper: float, evidence: str) -> Measured:
+    """Measure the total usage of *entries*. If some are not measured, it lies between the measured part and *upper*."""
     if entries and not any(entries):
         unknown = not_measured(f"The input has no usage; {TAKE_USAGE}.", lacking=ABSENT)
-        return replace(unknown, bounds=(0.0, most))
+        return replace(unknown, bounds=(0.0, upper))
     used = Measured(value=_sum(resource, entries), evidence=evidence)
-    measured = [one for one in entries if one and one.source.startswith(MEASURED)]
+    measured = [entry for entry in entries if entry and entry.source.startswith(MEASURED)]
     if len(measured) == len(entries):
         return used
-    return replace(used, depends_on=STATED if all(entries) else ABSENT, bounds=(_sum(resource, measured), most))
+    return replace(used, depends_on=STATED if all(entries) else ABSENT, bounds=(_sum(resource, measured), upper))
 
 
 def _of_pods(resource: Resource, subject: Subject, patterns: str) -> Measured:
+    """Measure the total usage of *resource* by the matching pods."""
     pods = [pod for pod in named_pods(subject, patterns) if pod.node]
     requests, limits = (sum(pod.amount(resource, counting) for pod in pods) for counting in (REQUESTS, LIMITS))
     evidence = f"The {counted(len(pods), 'pod')} request {shown(resource.kind, requests)} of {resource.name}, "
@@ -73,6 +81,7 @@ def _of_pods(resource: Resource, subject: Subject, patterns: str) -> Measured:
 
 
 def _of_requests(resource: Resource, subject: Subject, patterns: str) -> Measured:
+    """Measure the usage of *resource* by the matching pods as a fraction of their requests."""
     requests = sum(pod.amount(resource, REQUESTS) for pod in named_pods(subject, patterns) if pod.node)
     if not requests:
         return not_measured(f"No running pod of {patterns} requests {resource.name}.", lacking="requests")
@@ -80,25 +89,32 @@ def _of_requests(resource: Resource, subject: Subject, patterns: str) -> Measure
 
 
 def _capacity(resource: Resource, subject: Subject, patterns: str) -> float:
+    """Return the total capacity of *resource* on the matching nodes, in the base unit."""
     nodes = [subject.placed.state.nodes[row] for row in named_nodes(subject, patterns)]
     return sum((node.capacity or node.allocatable).get(resource.name, 0) for node in nodes) / resource.scale
 
 
 def _of_nodes(resource: Resource, subject: Subject, patterns: str = "*") -> Measured:
+    """Measure the usage of *resource* on the matching nodes, including processes outside pods."""
     case, nodes = subject.case, [subject.placed.state.nodes[row] for row in named_nodes(subject, patterns)]
     names = {node.name for node in nodes}
     pods = _entries(subject, [pod for pod in matching_pods(subject, "*") if pod.node in names])
-    hosts = [host_usage_of(case.model.host_usage, n.labels) or case.cluster.measured.hosts.get(n.name) for n in nodes]
+    hosts = [
+        host_usage_of(case.model.host_usage, node.labels) or case.cluster.measured.hosts.get(node.name)
+        for node in nodes
+    ]
     capacity, show = _capacity(resource, subject, patterns), resource.kind.show
     evidence = (
         f"{sum(map(bool, pods))} of {counted(len(pods), 'pod')} have a usage, {show(_sum(resource, pods))} in all, "
         f"and {show(_sum(resource, hosts))} is used outside pods, of {show(capacity)} {resource.name}."
     )
     used = _used(resource, [*pods, *hosts], capacity, evidence)
-    return as_far_as_shown(subject, "*", replace(used, command=subject.command("headroom", "-v") * any(pods)))
+    command = subject.command("headroom", "-v") if any(pods) else ""
+    return as_far_as_shown(subject, "*", replace(used, command=command))
 
 
 def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when: str = "") -> Measured:
+    """Measure the usage of *resource* as a fraction of node capacity. It is unknown for a time of day *when*."""
     if not (capacity := _capacity(resource, subject, patterns)):
         return not_measured(f"{patterns} has no capacity of {resource.name}.", lacking="status.capacity of the nodes")
     share = _as_share(_of_nodes(resource, subject, patterns), capacity)
@@ -111,11 +127,13 @@ def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when
 
 
 def _as_share(used: Measured, whole: float) -> Measured:
+    """Divide the value and the bounds of *used* by *whole*."""
     value = used.value / whole if isinstance(used.value, int | float) else None
     return replace(used, value=value, bounds=used.bounds and (used.bounds[0] / whole, used.bounds[1] / whole))
 
 
 def _measures(resource: Resource) -> dict[str, Measure]:
+    """Build the usage measures of *resource*, by name."""
     name, kind = resource.name, resource.kind
     return {
         f"{name}_usage": Measure(kind, ("PODS",), f"The {name} that these pods use", partial(_of_pods, resource)),

@@ -1,4 +1,4 @@
-"""Workloads: how many pods they ask for, and the requests and limits of these."""
+"""Measures of workloads: their pod counts, requests and limits."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -34,7 +34,7 @@ MOST_TERMS = 5  # of a sum that is written out
 
 
 def without_pods(patterns: str) -> Measured:
-    """That there is no value, as the workloads of *patterns* have no pod."""
+    """Return an unknown result for workloads that have no pods."""
     return not_measured(f"{patterns} has no pod.", lacking="its pods")
 
 
@@ -43,12 +43,15 @@ def _names(pods: Sequence[AskedPod]) -> str:
 
 
 def _ending(pods: Sequence[AskedPod], nodes: str) -> str:
+    """Build the end of a sentence: the counts of missing and Pending *pods*, and the period."""
     counts = Counter("missing" if pod.row == NOT_CREATED else "Pending" for pod in pods if not pod.node)
     parts = (f"{word}: {counted(count, 'pod')}" for word, count in counts.items())
-    return "".join(f"; {'not counted, as ' * bool(nodes)}{part}" for part in parts) + "."
+    prefix = "not counted, as " if nodes else ""
+    return "".join(f"; {prefix}{part}" for part in parts) + "."
 
 
 def _total(subject: Subject, pods: list[AskedPod], amounts: list[float], nodes: str, evidence: str) -> Measured:
+    """Sum the *amounts* of *pods*, or only of those on the nodes that match *nodes* if it is not empty."""
     evidence += _ending(pods, nodes)
     if nodes:
         return summed(subject, pods, amounts, node_names(subject, nodes), evidence)
@@ -56,14 +59,17 @@ def _total(subject: Subject, pods: list[AskedPod], amounts: list[float], nodes: 
 
 
 def _on(subject: Subject, pods: list[AskedPod], nodes: str) -> list[AskedPod]:
+    """Return the *pods* on the nodes that match the patterns *nodes*, or all of them if it is empty."""
     names = node_names(subject, nodes) if nodes else None
     return [pod for pod in pods if names is None or pod.node in names]
 
 
 def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
+    """Measure the number of desired pods of the matching workloads, optionally only on the matching *nodes*."""
     pods = matching_pods(subject, patterns)
-    if own := _on(subject, pods, nodes):
-        evidence = f"{counted(len(own), 'pod')}{f' on {nodes}' * bool(nodes)}, of {_names(own)}"
+    if selected := _on(subject, pods, nodes):
+        where = f" on {nodes}" if nodes else ""
+        evidence = f"{counted(len(selected), 'pod')}{where}, of {_names(selected)}"
     else:
         evidence = f"No pod of {patterns} is {f'on {nodes}' if nodes else 'in the input'}"
         anywhere = " ".join(f"*/{pattern.rpartition('/')[2]}" for pattern in patterns.split())
@@ -75,6 +81,7 @@ def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
 
 
 def _ready(subject: Subject, patterns: str) -> Measured:
+    """Measure the number of Ready pods of the matching workloads."""
     pods = matching_pods(subject, patterns)
     ready = sum(is_available(subject.placed.state, pod.row) for pod in pods if pod.node)
     evidence = f"{ready} of the {len(pods)} pods of {patterns} have a node and are ready{_ending(pods, '')}"
@@ -84,6 +91,7 @@ def _ready(subject: Subject, patterns: str) -> Measured:
 
 
 def _kind(subject: Subject, patterns: str) -> Measured:
+    """Measure the kinds of the matching workloads, as comma-separated text."""
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
     kinds = ", ".join(sorted({pod.kind for pod in pods}))
@@ -92,6 +100,7 @@ def _kind(subject: Subject, patterns: str) -> Measured:
 
 
 def _of_each(resource: Resource, subject: Subject, patterns: str, counting: str) -> Measured:
+    """Measure the requests or limits of *resource* of each matching pod."""
     check_word(counting, (REQUESTS, LIMITS))
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
@@ -102,17 +111,18 @@ def _of_each(resource: Resource, subject: Subject, patterns: str, counting: str)
 
 
 def _sum(resource: Resource, subject: Subject, patterns: str, counting: str, nodes: str = "") -> Measured:
+    """Measure the total requests or limits of *resource* of the matching pods, optionally only on *nodes*."""
     check_word(counting, (REQUESTS, LIMITS))
     pods = named_pods(subject, patterns)
-    own = [pod.amount(resource, counting) for pod in _on(subject, pods, nodes)]
-    evidence = f"The {resource.name} {counting} are {_terms(resource, own)} = {shown(resource.kind, sum(own))}"
+    amounts = [pod.amount(resource, counting) for pod in _on(subject, pods, nodes)]
+    evidence = f"The {resource.name} {counting} are {_terms(resource, amounts)} = {shown(resource.kind, sum(amounts))}"
     total = _total(subject, pods, [pod.amount(resource, counting) for pod in pods], nodes, evidence)
     lines = amount_lines(subject, _on(subject, pods, nodes), resource, counting)
     return as_far_as_shown(subject, patterns, replace(total, read_from=lines))
 
 
 def _terms(resource: Resource, amounts: Sequence[float]) -> str:
-    """``3 × 500m + 2 × 250m``; the number of pods where that would be long."""
+    """Write *amounts* as a sum such as ``3 × 500m + 2 × 250m``, or as a pod count if that would be too long."""
     counts = sorted(Counter(amounts).items(), reverse=True)
     if not 0 < len(counts) <= MOST_TERMS:
         return f"those of {counted(len(amounts), 'pod')}"
