@@ -1,4 +1,4 @@
-"""A drain or a node loss that happened, pod by pod against what gxsim predicts from the snapshot before it."""
+"""Compare a real drain or node failure, pod by pod, with the prediction from the snapshot taken before it."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -39,8 +39,8 @@ from gxsim.util.units import human_duration, listed
 
 AS_PREDICTED, DIFFERS, OTHERWISE = "as predicted", "differs", "changed by something else"
 NOT_DECIDED = "not decided"
-STARTS_WITHIN_S = 300.0  # so long a new pod may take to be ready without a word
-LATE_S, LATE_SHARE = 2.0, 0.01  # how far an eviction may be from all that the seeds draw
+STARTS_WITHIN_S = 300.0  # a new pod may take this long to become Ready without counting as a difference
+LATE_S, LATE_SHARE = 2.0, 0.01  # tolerance of an eviction time beyond the range of all seeds
 NODE_CHANGES = TableSchema(
     "node_changes",
     "Node changes between the two snapshots",
@@ -79,10 +79,11 @@ COMPARED_PODS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Comparison(Answer):
-    """``nodes``: what was done to them; ``pods``: each one as predicted and as found, the differences first.
+    """The result of ``gxsim.compare``.
 
-    *before* and *after* are the two files, *swapped* where they were given in the other order. Of the namespaces that
-    only one of them covers, *left_out* has those that each lacks; their pods are not compared.
+    ``nodes`` lists the node changes. ``pods`` has each pod as predicted and as found, differences first. ``before`` and
+    ``after`` are the two files, and ``swapped`` is True if they were given in the other order. ``left_out`` maps each
+    file to the namespaces that only the other one covers; their pods are not compared.
     """
 
     before: str
@@ -95,14 +96,14 @@ class Comparison(Answer):
 
     @property
     def good(self) -> bool:
-        """Whether nothing differs from the prediction without a cause that the snapshots show."""
+        """Whether every pod matches the prediction, or differs for a reason that the snapshots show."""
         return DIFFERS not in self.pods.columns["verdict"]
 
 
 def are_snapshots(paths: Sequence[Path | str]) -> bool:
-    """Whether *paths* are two snapshots of a running cluster, each a file or a folder of files.
+    """Return True if *paths* are two snapshots of a running cluster, each a file or a folder.
 
-    Raises ScenarioError where only one of them is.
+    Raises ScenarioError if only one of them is a snapshot.
     """
     live = [path for path in paths if len(paths) <= 2 and _is_of_cluster(path)]
     others = [path for path in paths if path not in live]
@@ -117,10 +118,11 @@ def are_snapshots(paths: Sequence[Path | str]) -> bool:
 
 
 def _is_of_cluster(path: Path | str) -> bool:
+    """Return True if *path* contains objects that an API server returned."""
     contents = Inputs({})
     try:
         contents.add([path])
-    except ScenarioError:  # which the recordings' own readers explain
+    except ScenarioError:  # the readers of recordings report this error
         return False
     return any(document.is_live for document in contents.objects)
 
@@ -128,11 +130,52 @@ def _is_of_cluster(path: Path | str) -> bool:
 def compare(
     before: Path | str, after: Path | str, *, scheduler: Path | str | None = None, drained: str = ""
 ) -> Comparison:
-    """What became of a cluster between the snapshots *before* and *after*, against what gxsim predicts from the first.
+    """Compare what happened to a cluster between two snapshots with what gxsim predicts from the first.
 
-    Files in the wrong order are swapped. *scheduler* is a KubeSchedulerConfiguration file. *drained*
-    names a node that was drained in between, where the snapshots do not show it. Raises ScenarioError where
-    the files are not of one cluster, or nothing was done to its nodes between them.
+    The node changes, such as drains, failures and reboots, are inferred from the snapshots. New pods are matched by
+    workload, and must be on a node that kube-scheduler could have chosen. Pods of workloads that were scaled or
+    rolled out are listed, but do not count as differences.
+
+    Parameters
+    ----------
+    before, after : str or Path
+        Snapshots of one cluster. They are swapped if given in the wrong order.
+    scheduler : str or Path, optional
+        A KubeSchedulerConfiguration file.
+    drained : str, optional
+        A node that was drained between the snapshots, if they do not show it.
+
+    Returns
+    -------
+    Comparison
+        Has the tables ``nodes`` and ``pods``. ``good`` is True if no pod differs from the prediction.
+
+    Raises
+    ------
+    ScenarioError
+        If the files are not snapshots of one cluster, or no node changed between them.
+
+    Examples
+    --------
+    Normally both files come from ``gxsim snapshot``. Here, node ``b`` and its pod are deleted between them.
+
+    >>> import json, pathlib
+    >>> def save(file, nodes):
+    ...     items = []
+    ...     for name in nodes:
+    ...         metadata = {"name": name, "creationTimestamp": "2025-01-01T00:00:00Z"}
+    ...         status = {"allocatable": {"pods": "9"}, "conditions": [{"type": "Ready", "status": "True"}]}
+    ...         node = {"kind": "Node", "metadata": metadata | {"uid": f"node-{name}"}}
+    ...         pod = {"kind": "Pod", "metadata": metadata | {"uid": f"pod-{name}", "namespace": "shop"}}
+    ...         pod["spec"] = {"nodeName": name, "containers": [{"name": "web", "image": "nginx"}]}
+    ...         items += [node | {"status": status}, pod | {"status": {"phase": "Running", **status}}]
+    ...     items = [{"apiVersion": "v1", **item} for item in items]
+    ...     pathlib.Path(file).write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    >>> save("before.json", ["a", "b"])
+    >>> save("after.json", ["a"])
+    >>> result = gxsim.compare("before.json", "after.json")
+    >>> [(row["node"], row["change"]) for row in result.nodes.rows()], result.good
+    ([('b', 'deleted')], True)
     """
     files = [Snapshot.of(str(path), case_of(path, scheduler=scheduler)) for path in (before, after)]
     first, second = sorted(files, key=lambda file: file.taken_unix_s)
@@ -168,7 +211,7 @@ ORDER = (DIFFERS, NOT_DECIDED, AS_PREDICTED, OTHERWISE)
 
 
 class _Verdicts:
-    """Compares the pods of both snapshots with the predicted ones."""
+    """Compares each pod of the two snapshots with the prediction, and builds the rows of ``compared_pods``."""
 
     def __init__(self, runs: Runs):
         self.runs, self.pair = runs, runs.pair
@@ -176,54 +219,56 @@ class _Verdicts:
         self.choices: dict[int, Choice] = possible_nodes(runs)
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """One row for each pod that the first snapshot shows to be under way, and for each new or missing one."""
+        """Yield a row for each active pod of the first snapshot, and for each new or missing pod."""
         for row, pod in enumerate(self.pair.before.cluster.pods):
             if pod.phase not in OVER and self.pair.is_compared(pod.template.namespace):
                 yield self._known(row, pod)
         new = defaultdict[Place, list[int]](list)
         for pod_row in self.pair.new_pods:
             pod = self.pair.after.cluster.pods[pod_row]
-            place = self.pair.place_after(pod_row)
-            if pod.phase in OVER or pod.terminating or place.kind in RUNNING_TO_AN_END:
-                why = self._other(place) or "created and terminated between the snapshots"
-                yield self._row(place, state_found(pod), verdict=OTHERWISE, why=why, pod=pod.key)
-            elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and place not in self._ended:
-                yield self._unexpected(pod_row)  # it is older than what was done to the nodes
+            slot = self.pair.place_after(pod_row)
+            if pod.phase in OVER or pod.terminating or slot.kind in RUNNING_TO_AN_END:
+                why = self._other(slot) or "created and terminated between the snapshots"
+                yield self._row(slot, state_found(pod), verdict=OTHERWISE, why=why, pod=pod.key)
+            elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and slot not in self._ended:
+                yield self._unexpected(pod_row)  # it predates the node changes
             else:
-                new[place].append(pod_row)
+                new[slot].append(pod_row)
         yield from self._new(new)
 
     # ---- pods of the first snapshot -----------------------------------------------------------------------------
 
     def _known(self, row: int, pod: Pod) -> dict[str, Any]:
-        found, place, twin = state_found(self.pair.pods[row]), self.pair.before.place(row), self._twins.get(row, row)
+        """Build the row of a *pod* of the first snapshot, where it has the index *row*."""
+        actual, slot, twin = state_found(self.pair.pods[row]), self.pair.before.place(row), self._twins.get(row, row)
         states = self.predicted.states[twin]
-        if not pod.node_name:  # where it goes is the scheduler's choice
-            states = Counter({state._replace(node=found.node or state.node): n for state, n in states.items()})
+        if not pod.node_name:  # its node is the scheduler's choice
+            states = Counter({state._replace(node=actual.node or state.node): count for state, count in states.items()})
         why = ""
         if ended := self.runs.ended.get(row):
-            return self._row(place, found, found, verdict=OTHERWISE, why=ended.why, pod=pod.key, before=pod)
-        if found.status == TERMINATING and self._is_ending(row):
-            predicted, verdict = found, AS_PREDICTED
-        elif found in states:
-            predicted, verdict = found, AS_PREDICTED
-            if found.status == TERMINATING and (why := self._is_late(row)):
+            return self._row(slot, actual, actual, verdict=OTHERWISE, why=ended.why, pod=pod.key, before=pod)
+        if actual.status == TERMINATING and self._is_ending(row):
+            predicted, verdict = actual, AS_PREDICTED
+        elif actual in states:
+            predicted, verdict = actual, AS_PREDICTED
+            if actual.status == TERMINATING and (why := self._is_late(row)):
                 verdict = DIFFERS
-        elif (chance := self._of_unready_kubelet(row, found)) and not self._is_late(row):
-            predicted, verdict, why = found, AS_PREDICTED, chance
+        elif (randomness := self._of_unready_kubelet(row, actual)) and not self._is_late(row):
+            predicted, verdict, why = actual, AS_PREDICTED, randomness
         else:
             predicted, verdict = states.most_common(1)[0][0], DIFFERS
-            why = self._explained(row, pod, found, predicted, place)
+            why = self._explained(row, pod, actual, predicted, slot)
             verdict = OTHERWISE if why else DIFFERS
             if row in self._deleted_past_budget:
                 why = why or f"deleted although {self._deleted_past_budget[row]} blocks its eviction"
-        return self._row(place, found, predicted, verdict=verdict, why=why, pod=pod.key, before=pod)
+        return self._row(slot, actual, predicted, verdict=verdict, why=why, pod=pod.key, before=pod)
 
     @cached_property
     def _twins(self) -> dict[int, int]:
-        """Pods that fared as another one should have: which of several a drain evicts first is left to chance.
+        """Pairs of pod rows in which the first pod got the outcome predicted for the second, an equivalent pod.
 
-        It asks for all evictions at once (evictPods in k8s.io/kubectl pkg/drain/drain.go); a budget may let some go.
+        A drain requests all evictions at once (evictPods in k8s.io/kubectl pkg/drain/drain.go), so it is random which
+        of them a PDB allows.
         """
         alike = defaultdict[tuple[Place, str], list[int]](list)
         for row, pod in enumerate(self.pair.before.cluster.pods):
@@ -231,212 +276,222 @@ class _Verdicts:
                 alike[self.pair.before.place(row), pod.node_name].append(row)
         twins = dict[int, int]()
         for rows in alike.values():
-            free = list(rows)
+            unmatched = list(rows)
             for row in rows:
-                found = state_found(self.pair.pods[row])
-                other = next((one for one in free if found in self.predicted.states[one]), None)
+                actual = state_found(self.pair.pods[row])
+                other = next((candidate for candidate in unmatched if actual in self.predicted.states[candidate]), None)
                 if other is not None:
                     twins[row] = other
-                    free.remove(other)
+                    unmatched.remove(other)
         return twins
 
     def _is_ending(self, row: int) -> bool:
-        """Whether a pod that is deleted in all runs has time left to end: how long it takes is its own matter."""
+        """Return True if the pod *row* is predicted to be gone, and is still within its termination grace period."""
         pod = self.pair.pods[row]
         if pod is None or pod.deleted_unix_s is None or PodState(GONE) not in self.predicted.states[row]:
             return False
         return pod.deleted_unix_s + (pod.deletion_grace_s or 0.0) > self.pair.after.taken_unix_s - LATE_S
 
-    def _of_unready_kubelet(self, row: int, found: PodState) -> str:
-        """What a kubelet that reports NotReady decides about a pod: whether it is Ready, and when it ends.
+    def _of_unready_kubelet(self, row: int, actual: PodState) -> str:
+        """Explain the state *actual* of the pod *row* by its NotReady kubelet, or return "".
 
-        It may be the container runtime that fails, or only the network. Empty where it decides nothing.
+        The container runtime may have failed, or only the network. The pod may therefore be Ready or not, and may
+        terminate late.
         """
         node = self.pair.before.cluster.pods[row].node_name
         later = self.pair.nodes.get(node)
         if later is None or later.condition != "False":
             return ""
         states = self.predicted.states[row]
-        if found.status == TERMINATING and PodState(GONE) in states:
+        if actual.status == TERMINATING and PodState(GONE) in states:
             return f"evicted pods on {node} may terminate late (kubelet not ready)"
-        if found.status in (IS_READY, NOT_READY) and {PodState(IS_READY, node), PodState(NOT_READY, node)} & {*states}:
+        if actual.status in (IS_READY, NOT_READY) and {PodState(IS_READY, node), PodState(NOT_READY, node)} & {*states}:
             return f"pods on {node} may or may not be Ready (kubelet not ready)"
         return ""
 
-    def _explained(self, row: int, pod: Pod, found: PodState, predicted: PodState, place: Place) -> str:
-        """What the snapshots show to have changed the pod in *row* beside the nodes; empty: nothing."""
-        if found.status in (GONE, TERMINATING, ENDED) and predicted.status not in (GONE, TERMINATING):
-            return self._other(place)
-        if place.kind in RUNNING_TO_AN_END and predicted.status in (GONE, ENDED):
-            return self._other(place)  # it runs longer than others did
+    def _explained(self, row: int, pod: Pod, actual: PodState, predicted: PodState, slot: Place) -> str:
+        """Return a cause other than the node changes for the difference between *actual* and *predicted*, or ""."""
+        if actual.status in (GONE, TERMINATING, ENDED) and predicted.status not in (GONE, TERMINATING):
+            return self._other(slot)
+        if slot.kind in RUNNING_TO_AN_END and predicted.status in (GONE, ENDED):
+            return self._other(slot)  # it runs longer than earlier pods did
         later = self.pair.pods[row]
-        if later and {found.status, predicted.status} == {IS_READY, NOT_READY} and later.restarts > pod.restarts:
+        if later and {actual.status, predicted.status} == {IS_READY, NOT_READY} and later.restarts > pod.restarts:
             return f"containers restarted {later.restarts - pod.restarts} times"
         return ""
 
     def _is_late(self, row: int) -> str:
-        """That a pod was deleted at another time than in any run; empty where it was not."""
+        """Describe how far the deletion time of the pod *row* is outside the predicted range.
+
+        Return "" if it is not.
+        """
         pod, times = self.pair.pods[row], self.predicted.deleted_s.get(row)
         if pod is None or pod.deleted_unix_s is None or times is None:
             return ""
-        found_s = pod.deleted_unix_s - self.runs.changed_unix_s(self.pair.before.cluster.pods[row].node_name)
-        early_s, late_s = times[0] - found_s, found_s - times[1]
+        actual_s = pod.deleted_unix_s - self.runs.changed_unix_s(self.pair.before.cluster.pods[row].node_name)
+        early_s, late_s = times[0] - actual_s, actual_s - times[1]
         off_s = max(early_s, late_s)
-        if off_s <= LATE_S + LATE_SHARE * abs(found_s):
+        if off_s <= LATE_S + LATE_SHARE * abs(actual_s):
             return ""
         return f"deleted {human_duration(round(off_s))} {'earlier' if early_s > 0 else 'later'} than predicted"
 
     # ---- new pods -----------------------------------------------------------------------------------------------
 
     def _new(self, new: dict[Place, list[int]]) -> Iterator[dict[str, Any]]:
-        """Rows of new pods, and of those that are missing; a quota that is spent lets in as many as fit, by chance."""
-        places = dict.fromkeys([*new, *(place for counts in self.predicted.new for place in counts)])
+        """Yield the rows of the *new* pods, given by slot, and of predicted pods that are missing.
+
+        An exhausted quota admits only some replacements, at random, so the slots of its namespace are counted together.
+        """
+        slots = dict.fromkeys([*new, *(slot for counts in self.predicted.new for slot in counts)])
         groups = defaultdict[str | Place, list[Place]](list)
-        for place in places:
-            namespace = namespace_in(place.workload)
+        for slot in slots:
+            namespace = namespace_in(slot.workload)
             if not self.pair.is_compared(namespace):
                 continue
-            contends = namespace in self.predicted.contended and self._lost[place]
-            groups[namespace if contends else place].append(place)
+            contends = namespace in self.predicted.contended and self._lost[slot]
+            groups[namespace if contends else slot].append(slot)
         for key, members in groups.items():
-            counts = [sum(counts[place] for place in members) for counts in self.predicted.new]
+            counts = [sum(counts[slot] for slot in members) for counts in self.predicted.new]
             quota = self.predicted.contended[key] if isinstance(key, str) else ""
             expected, surplus = list[int](), list[int]()
-            for place in members:
-                most = self._lost[place] if quota else max(counts)
-                expected += new[place][:most]
-                surplus += new[place][most:]
+            for slot in members:
+                limit = self._lost[slot] if quota else max(counts)
+                expected += new[slot][:limit]
+                surplus += new[slot][limit:]
             expected.sort(key=self._created_s)
             surplus += expected[max(counts) :]
-            chance = self._chance(members, quota, max(counts))
+            randomness = self._chance(members, quota, max(counts))
             for row in expected[: max(counts)]:
                 if self._other(self.pair.place_after(row)) or self._new_node(row):
                     surplus.append(row)
                 else:
-                    yield self._new_pod(row, chance)
+                    yield self._new_pod(row, randomness)
             yield from map(self._unexpected, surplus)
-            coming = sum(self._ending[place] for place in members)
-            for place in self._missing(members, new, min(counts) - len(expected) - coming):
-                why = self._other(place)
+            still_terminating = sum(self._ending[slot] for slot in members)
+            for slot in self._missing(members, new, min(counts) - len(expected) - still_terminating):
+                why = self._other(slot)
                 verdict = OTHERWISE if why else DIFFERS
-                yield self._row(place, None, PodState(self._status_of_new(place)), verdict=verdict, why=why or chance)
+                yield self._row(slot, None, PodState(self._status_of_new(slot)), verdict=verdict, why=why or randomness)
 
     @cached_property
     def _ended(self) -> set[Place]:
-        """Where pods ended by something else than what was done to the nodes, so that others replace them."""
+        """The slots of pods that ended for a reason other than the node changes, and therefore get replacements."""
         return {self.pair.before.place(row) for row in self.runs.ended}
 
     @cached_property
     def _lost(self) -> Counter[Place]:
-        """How many pods of each place are deleted in some run."""
+        """The number of pods per slot that some run deletes."""
         return Counter(self.pair.before.place(row) for row in self.predicted.deleted_s)
 
     @cached_property
     def _ending(self) -> Counter[Place]:
-        """Pods of StatefulSets that have not ended yet: until then none is made in their place."""
-        places = {row: self.pair.before.place(row) for row in range(len(self.pair.pods))}
-        return Counter(place for row, place in places.items() if place.kind == "StatefulSet" and self._takes_time(row))
+        """The number of StatefulSet pods per slot that are still terminating. They have no replacement yet."""
+        slots = {row: self.pair.before.place(row) for row in range(len(self.pair.pods))}
+        return Counter(slot for row, slot in slots.items() if slot.kind == "StatefulSet" and self._takes_time(row))
 
     def _takes_time(self, row: int) -> bool:
-        found = state_found(self.pair.pods[row])
-        return found.status == TERMINATING and (self._is_ending(row) or bool(self._of_unready_kubelet(row, found)))
+        """Return True if the pod *row* is Terminating, and may legitimately still be."""
+        actual = state_found(self.pair.pods[row])
+        return actual.status == TERMINATING and (self._is_ending(row) or bool(self._of_unready_kubelet(row, actual)))
 
     def _unexpected(self, row: int) -> dict[str, Any]:
-        """The row of a new pod that was not predicted."""
-        place, pod = self.pair.place_after(row), self.pair.after.cluster.pods[row]
-        found = state_found(pod)
-        if pod.node_name in self._drained and place.kind != "DaemonSet" and found.status in (IS_READY, NOT_READY):
+        """Build the row of a new pod that was not predicted. *row* is its index in the second snapshot."""
+        slot, pod = self.pair.place_after(row), self.pair.after.cluster.pods[row]
+        actual = state_found(pod)
+        if pod.node_name in self._drained and slot.kind != "DaemonSet" and actual.status in (IS_READY, NOT_READY):
             why = f"{pod.node_name} was drained"
-            return self._row(place, found, verdict=DIFFERS, why=why, pod=pod.key)
-        if why := self._other(place) or self._new_node(row):
-            return self._row(place, found, verdict=OTHERWISE, why=why, pod=pod.key)
-        budgets = {self.pair.before.place(pod): budget for pod, budget in self._deleted_past_budget.items()}
-        why = f"replaces a pod whose eviction {budgets[place]} blocks" if place in budgets else ""
-        return self._row(place, found, verdict=DIFFERS, why=why, pod=pod.key)
+            return self._row(slot, actual, verdict=DIFFERS, why=why, pod=pod.key)
+        if why := self._other(slot) or self._new_node(row):
+            return self._row(slot, actual, verdict=OTHERWISE, why=why, pod=pod.key)
+        pdbs = {self.pair.before.place(pod): pdb for pod, pdb in self._deleted_past_budget.items()}
+        why = f"replaces a pod whose eviction {pdbs[slot]} blocks" if slot in pdbs else ""
+        return self._row(slot, actual, verdict=DIFFERS, why=why, pod=pod.key)
 
     @cached_property
     def _deleted_past_budget(self) -> dict[int, str]:
-        """The budgets that refuse to let pods go which were deleted all the same, as by ``--disable-eviction``."""
-        state, budgets = self.runs.start.state, dict[int, str]()
+        """The blocking PDBs, by row, of pods that were deleted regardless, as with ``--disable-eviction``."""
+        state, pdbs = self.runs.start.state, dict[int, str]()
         for row, pod in enumerate(self.pair.before.cluster.pods):
             stays = pod.key in self.predicted.refused and PodState(GONE) not in self.predicted.states[row]
             if stays and state_found(self.pair.pods[row]).status in (GONE, TERMINATING):
-                budgets[row] = f"PDB {listed([budget.name for budget in covering(state, row)], 3)}"
-        return budgets
+                pdbs[row] = f"PDB {listed([pdb.name for pdb in covering(state, row)], 3)}"
+        return pdbs
 
     @cached_property
     def _drained(self) -> set[str]:
-        """The nodes that were drained and are still cordoned: whatever moved beside that, no pod may be left there."""
+        """The drained nodes that are still cordoned. No new pod should run there, whatever else has changed."""
         cordoned = {node.name for node in self.pair.after.cluster.nodes if node.unschedulable}
         return cordoned & {change.node for change in self.runs.changes if change.what == DRAINED}
 
     def _new_node(self, row: int) -> str:
-        """That a new pod is on a node that the first snapshot lacks; empty where it is not."""
+        """Return a message if the new pod *row* is on a node that the first snapshot lacks, otherwise ""."""
         name = self.pair.after.cluster.pods[row].node_name
         return f"{name} is a new node" if name and name not in self.pair.kept_nodes else ""
 
     def _chance(self, members: Sequence[Place], quota: str, count: int) -> str:
-        """What chance decides about the new pods of *members*, of which a *quota* lets in *count*."""
-        varying = [place for place in members if len({counts[place] for counts in self.predicted.new}) > 1]
+        """Describe the random choice among the slots *members* if *quota* admits only *count* new pods. May be ""."""
+        varying = [slot for slot in members if len({counts[slot] for counts in self.predicted.new}) > 1]
         if not quota or not varying:
             return ""
-        names = listed(sorted({name_in(place.workload) for place in varying}), 3)
+        names = listed(sorted({name_in(slot.workload) for slot in varying}), 3)
         return f"quota {quota} admits any {count} new pods of {names}"
 
     def _missing(self, members: Sequence[Place], new: dict[Place, list[int]], count: int) -> list[Place]:
-        """The places of *count* pods that were predicted and are not there: those that lack one most often."""
+        """Pick the slots of *count* predicted pods that are absent, preferring slots that lack one in most runs."""
         lacking = Counter[Place]()
         for counts in self.predicted.new:
-            for place in members:
-                lacking[place] += counts[place] - len(new[place])
+            for slot in members:
+                lacking[slot] += counts[slot] - len(new[slot])
         missing = []
         for _ in range(count):
-            place = max(lacking, key=lacking.__getitem__)
-            lacking[place] -= len(self.predicted.new)
-            missing.append(place)
+            slot = max(lacking, key=lacking.__getitem__)
+            lacking[slot] -= len(self.predicted.new)
+            missing.append(slot)
         return missing
 
-    def _status_of_new(self, place: Place) -> str:
-        """What a new pod of *place* is once it has had time to start."""
-        hindrance = self.predicted.hindrance(place)
-        return WAITS if hindrance == NO_NODE else NOT_READY if hindrance else IS_READY
+    def _status_of_new(self, slot: Place) -> str:
+        """Return the predicted status of a new pod of *slot* once it has had time to start."""
+        not_ready_reason = self.predicted.hindrance(slot)
+        if not_ready_reason == NO_NODE:
+            return WAITS
+        return NOT_READY if not_ready_reason else IS_READY
 
-    def _new_pod(self, row: int, chance: str) -> dict[str, Any]:
-        """The row of a new pod that was predicted: its node has to be one that the scheduler may choose."""
-        pod, place, choice = self.pair.after.cluster.pods[row], self.pair.place_after(row), self.choices.get(row)
-        found = state_found(pod)
+    def _new_pod(self, row: int, randomness: str) -> dict[str, Any]:
+        """Build the row of a predicted new pod, checking that the scheduler could have chosen its node."""
+        pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.place_after(row), self.choices.get(row)
+        actual = state_found(pod)
         best = choice.best if choice else ()
-        verdict, why = AS_PREDICTED, chance
+        verdict, why = AS_PREDICTED, randomness
         if choice is not None and not choice.possible:
             verdict = DIFFERS if choice.possible is False else NOT_DECIDED
             why = f"kube-scheduler may choose {listed(best, 3)}" if best else NO_NODE
-        status = WAITS if choice and not best else self._status_of_new(place)
-        if verdict == AS_PREDICTED and (odd := self._odd_start(pod, place, found.status)):
-            verdict, why = DIFFERS, odd
-        return self._row(place, found, PodState(status), verdict=verdict, why=why, pod=pod.key, nodes=best)
+        status = WAITS if choice and not best else self._status_of_new(slot)
+        if verdict == AS_PREDICTED and (anomaly := self._odd_start(pod, slot, actual.status)):
+            verdict, why = DIFFERS, anomaly
+        return self._row(slot, actual, PodState(status), verdict=verdict, why=why, pod=pod.key, nodes=best)
 
-    def _odd_start(self, pod: Pod, place: Place, status: str) -> str:
-        """That the new *pod* is Ready although it could not be, or the other way round; empty: it is as it may be."""
-        reasons, fails = {*self.predicted.hindered[place]}, pod.waiting not in ("", *STARTING)
-        if place in self._ended and pod.template.claims and not fails:
-            return ""  # nothing tells when the node of the one before gave its volumes up
-        lasting = reasons - {"", STARTS, NO_NODE}
+    def _odd_start(self, pod: Pod, slot: Place, status: str) -> str:
+        """Describe why the readiness of the new *pod* contradicts the prediction, or return "" if it does not."""
+        reasons, fails = {*self.predicted.hindered[slot]}, pod.waiting not in ("", *STARTING)
+        if slot in self._ended and pod.template.claims and not fails:
+            return ""  # it is unknown when the old node released the volumes
+        permanent = reasons - {"", STARTS, NO_NODE}
         if status == IS_READY:
-            return min(lasting, default="") if lasting == reasons else ""
+            return min(permanent, default="") if permanent == reasons else ""
         changed_s = max((change.since_unix_s or 0.0 for change in self.runs.changes), default=0.0)
         age_s = self.pair.after.taken_unix_s - max(pod.created_unix_s or 0.0, changed_s)
-        if status != NOT_READY or lasting or not (fails or (age_s > STARTS_WITHIN_S and STARTS not in reasons)):
+        if status != NOT_READY or permanent or not (fails or (age_s > STARTS_WITHIN_S and STARTS not in reasons)):
             return ""
         waits = f" ({pod.waiting})" if pod.waiting else ""
         return f"not Ready {human_duration(round(age_s))} after it was created{waits}"
 
     # ---- both ---------------------------------------------------------------------------------------------------
 
-    def _other(self, place: Place) -> str:
-        """What else was done to the workload of *place*; empty: nothing that the snapshots show."""
-        if place.kind == "Pod" and place.workload not in self._names_before:
+    def _other(self, slot: Place) -> str:
+        """Return the unrelated change to the workload of *slot* that the snapshots show, or "" if there is none."""
+        if slot.kind == "Pod" and slot.workload not in self._names_before:
             return "a new pod without a controller"
-        return self.pair.changes.get(place.key, "")
+        return self.pair.changes.get(slot.key, "")
 
     @cached_property
     def _names_before(self) -> set[str]:
@@ -447,8 +502,8 @@ class _Verdicts:
 
     def _row(
         self,
-        place: Place,
-        found: PodState | None,
+        slot: Place,
+        actual: PodState | None,
         predicted: PodState | None = None,
         *,
         verdict: str,
@@ -457,17 +512,23 @@ class _Verdicts:
         before: Pod | None = None,
         nodes: Sequence[str] = (),
     ) -> dict[str, Any]:
+        """Build a row of ``compared_pods``.
+
+        *before* is the pod in the first snapshot, and *nodes* are its possible nodes.
+        """
         expected = predicted or PodState("")
+        if not nodes and expected.node:
+            nodes = [expected.node]
         return {
             "pod": pod,
-            "workload": place.workload,
-            "kind": place.kind,
+            "workload": slot.workload,
+            "kind": slot.kind,
             "node": before.node_name if before else "",
             "new": before is None,
             "predicted": expected.status,
-            "predicted_nodes": list(nodes) or [expected.node] * bool(expected.node),
-            "found": found.status if found else "",
-            "found_node": found.node if found else "",
+            "predicted_nodes": list(nodes),
+            "found": actual.status if actual else "",
+            "found_node": actual.node if actual else "",
             "verdict": verdict,
             "why": why,
         }

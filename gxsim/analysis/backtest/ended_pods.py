@@ -1,4 +1,4 @@
-"""Pods that something else than a drain or a controller ended between two snapshots, as the second one shows."""
+"""Find pods that ended between two snapshots for a reason other than a drain or a controller."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,78 +23,81 @@ from gxsim.model.k8s.pod import Pod
 FORCED = "force-deleted; a failed node cannot confirm termination"
 EVICTED = "terminated by its kubelet, for example on disk pressure or shutdown"
 REPLACING = ("StatefulSet", "DaemonSet")  # kinds that delete their Failed pods
-SEEN_S = 30.0  # so long after the second snapshot shows a loss, the scheduler has seen it in each run
+SEEN_S = 30.0  # this long after the second snapshot shows a failure, the scheduler has seen it in every run
 
 
 class EndedPod(NamedTuple):
-    """*why* a pod ended, and when at about."""
+    """The reason why a pod ended, and the approximate Unix time."""
 
     why: str
     unix_s: float
 
 
 def ended_pods(pair: SnapshotPair, changes: Sequence[NodeChange]) -> Mapping[int, EndedPod]:
-    """Such pods by their row in the first snapshot.
+    """Find the pods that were force-deleted or evicted by their kubelet, keyed by their row in the first snapshot.
 
-    A pod of a lost node is Terminating until its kubelet answers: if it is gone, ``kubectl delete pod --force`` removed
-    it. A pod whose containers start again is Failed only if its kubelet evicted it. Those of StatefulSets and
-    DaemonSets are then replaced, so that only others of their node tell.
-    Source: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+    A pod on a failed node stays Terminating until its kubelet answers, so if it is gone, it was force-deleted. A pod
+    that always restarts is Failed only if its kubelet evicted it. StatefulSets and DaemonSets delete such pods, so
+    their eviction is inferred from other pods of the node. Source:
+    https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
     """
-    lost, evicting = _lost_nodes(pair, changes), _evicting_nodes(pair, changes)
-    drained = {change.node for change in changes if change.what in (DRAINED, UNCORDONED)} & lost.keys()
-    evicted = {row for node in drained for row in _evicted_before(pair, node, lost[node] - SEEN_S)}
-    shut_down = {pod.node_name for pod in pair.after.cluster.pods if _is_evicted(pod)}  # those of them that are lost
+    failed, evicting = _lost_nodes(pair, changes), _evicting_nodes(pair, changes)
+    drained = {change.node for change in changes if change.what in (DRAINED, UNCORDONED)} & failed.keys()
+    evicted = {row for node in drained for row in _evicted_before(pair, node, failed[node] - SEEN_S)}
+    shut_down = {pod.node_name for pod in pair.after.cluster.pods if _is_evicted(pod)}  # matters only for failed nodes
     ended = dict[int, EndedPod]()
-    for row, (pod, found) in enumerate(zip(pair.before.cluster.pods, pair.pods, strict=True)):
-        place = pair.before.place(row)
+    for row, (pod, later) in enumerate(zip(pair.before.cluster.pods, pair.pods, strict=True)):
+        slot = pair.before.place(row)
         is_compared = pair.is_compared(pod.template.namespace)
-        if pod.phase in OVER or pod.static or place.key in pair.changes or not is_compared:
+        if pod.phase in OVER or pod.static or slot.key in pair.changes or not is_compared:
             continue
         if row in evicted:
             continue
-        if found is None and pod.node_name in lost:
-            why = EVICTED if pod.node_name in shut_down and place.kind in REPLACING else FORCED
-            ended[row] = EndedPod(why, _replaced_unix_s(pair, row, lost[pod.node_name]))
-        elif _is_evicted(found) or (found is None and pod.node_name in evicting and place.kind in REPLACING):
-            exited_s = found.exited_unix_s if found else None
+        if later is None and pod.node_name in failed:
+            why = EVICTED if pod.node_name in shut_down and slot.kind in REPLACING else FORCED
+            ended[row] = EndedPod(why, _replaced_unix_s(pair, row, failed[pod.node_name]))
+        elif _is_evicted(later) or (later is None and pod.node_name in evicting and slot.kind in REPLACING):
+            exited_s = later.exited_unix_s if later else None
             ended[row] = EndedPod(EVICTED, exited_s or _replaced_unix_s(pair, row, pair.before.taken_unix_s))
     return ended
 
 
 def _lost_nodes(pair: SnapshotPair, changes: Sequence[NodeChange]) -> dict[str, float]:
-    """Nodes that end no pods, and since when; without those that are out of service, as the runs let their pods go."""
-    off = {change.node for change in changes if change.taint and change.taint.key == OUT_OF_SERVICE_KEY}
+    """Map each node that cannot terminate pods to the Unix time since when.
+
+    Nodes with the out-of-service taint are omitted, because the simulation removes their pods.
+    """
+    out_of_service = {change.node for change in changes if change.taint and change.taint.key == OUT_OF_SERVICE_KEY}
     return {
         change.node: max(change.since_unix_s or 0.0, pair.before.taken_unix_s) + SEEN_S
         for change in changes
-        if change.node not in off
+        if change.node not in out_of_service
         and (change.what in (LOST, STILL_LOST) or (change.what in (UNREADY, STILL_UNREADY) and change.ends_no_pods))
     }
 
 
-def _evicted_before(pair: SnapshotPair, node: str, lost_unix_s: float) -> Iterator[int]:
-    """The pods that a drain evicted from *node* before it was lost: all others were replaced later, if at all."""
+def _evicted_before(pair: SnapshotPair, node: str, failed_unix_s: float) -> Iterator[int]:
+    """Yield the rows of the pods that a drain evicted before *node* failed, judged by their early replacements."""
     pods = pair.after.cluster.pods
     replaced = Counter(
-        pair.place_after(row) for row in pair.new_pods if (pods[row].created_unix_s or 0.0) < lost_unix_s
+        pair.place_after(row) for row in pair.new_pods if (pods[row].created_unix_s or 0.0) < failed_unix_s
     )
     for row in left(pair, node):
-        place = pair.before.place(row)
-        if replaced[place] or place.kind == "Pod":
-            replaced[place] -= 1
+        slot = pair.before.place(row)
+        if replaced[slot] or slot.kind == "Pod":
+            replaced[slot] -= 1
             yield row
 
 
 def _evicting_nodes(pair: SnapshotPair, changes: Sequence[NodeChange]) -> set[str]:
-    """Nodes whose kubelet evicts pods, and to which nothing else was done that moves some.
+    """Return the nodes whose kubelet evicted pods: those under DiskPressure, and those with no other explanation.
 
-    One that shuts down for a reboot ends all of them (shutdownGracePeriod).
+    A graceful shutdown for a reboot also ends all pods (shutdownGracePeriod).
     """
-    pressed = {change.node for change in changes if change.taint == DISK_PRESSURE.taint}
+    under_pressure = {change.node for change in changes if change.taint == DISK_PRESSURE.taint}
     evicted = {pod.node_name for pod in pair.after.cluster.pods if _is_evicted(pod)}
     moved = {change.node for change in changes if change.what != REBOOTED}
-    return pressed | (evicted & pair.kept_nodes) - moved
+    return under_pressure | (evicted & pair.kept_nodes) - moved
 
 
 def _is_evicted(pod: Pod | None) -> bool:
@@ -102,7 +105,7 @@ def _is_evicted(pod: Pod | None) -> bool:
 
 
 def _replaced_unix_s(pair: SnapshotPair, row: int, since_unix_s: float) -> float:
-    """When the first pod in the place of the one in *row* was made since then; that moment if there is none."""
-    place, pods = pair.before.place(row), pair.after.cluster.pods
-    times = (pods[new].created_unix_s or 0.0 for new in pair.new_pods if pair.place_after(new) == place)
+    """Return when the first replacement of the pod *row* was created after *since_unix_s*, or that time if never."""
+    slot, pods = pair.before.place(row), pair.after.cluster.pods
+    times = (pods[new].created_unix_s or 0.0 for new in pair.new_pods if pair.place_after(new) == slot)
     return next((time_s for time_s in times if time_s >= since_unix_s), since_unix_s)

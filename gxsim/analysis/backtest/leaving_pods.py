@@ -1,7 +1,7 @@
-"""When pods leave their nodes between two snapshots, also those that neither of them shows.
+"""Track when pods leave their nodes between two snapshots, including pods that neither snapshot shows.
 
-Where nodes are drained one after the other, a pod that replaces one of the first may be on a node that is drained
-later: the second snapshot shows only what took its place there.
+If nodes are drained in turn, a replacement may land on a node that is drained later. The second snapshot then shows
+only the replacement's replacement.
 """
 
 from collections import Counter, defaultdict
@@ -19,11 +19,11 @@ STAYING = ("Pod", "DaemonSet", *RUNNING_TO_AN_END)  # kinds whose pods are not r
 
 
 class LeavingPods:
-    """The pods of *state* that leave their nodes; it starts as the first snapshot is."""
+    """Removes pods from *state* at the times at which they left their nodes. *state* starts as the first snapshot."""
 
     def __init__(self, runs: Runs, state: ClusterState):
         self.runs, self.state = runs, state
-        self._times_s = dict[int, float]()  # since 1970, by row of the state
+        self._times_s = dict[int, float]()  # Unix time of departure, by row of the state
         self._ended = set[int]()  # rows of pods that the second snapshot lacks
         self._left, self._since_unix_s, self._until_unix_s = list[int](), 0.0, 0.0
         for row, pod in enumerate(runs.pair.pods):
@@ -38,12 +38,12 @@ class LeavingPods:
                 self._times_s[row] = pod.deleted_unix_s or runs.changed_unix_s(node)
 
     def passes(self, row: int, until_unix_s: float) -> None:
-        """Take note that a pod is there until then, and gone in the second snapshot."""
+        """Schedule the pod *row* to exist until *until_unix_s*, and to be deleted then."""
         self._times_s[row] = until_unix_s
         self._ended.add(row)
 
     def leave(self, until_unix_s: float) -> None:
-        """Let all pods leave that do so until then."""
+        """Terminate or delete all pods that leave by *until_unix_s*."""
         self._since_unix_s, self._until_unix_s = self._until_unix_s, until_unix_s
         self._left = [row for row, time_s in self._times_s.items() if time_s <= until_unix_s]
         for row in self._left:
@@ -53,9 +53,10 @@ class LeavingPods:
                 self.state.delete(row)
 
     def unseen(self, later: Sequence[NodeChange]) -> list[tuple[int, int]]:
-        """New pods for those that left last and have no successor in the second snapshot, each with its node.
+        """Create the intermediate replacements that the second snapshot lacks, and return them as (row, node).
 
-        That is one of those that are emptied *later*: the best of them.
+        They replace the pods that left in the last step. Each goes to the best of the nodes that the *later* changes
+        empty.
         """
         emptied = {self.state.node_index[change.node]: change for change in later if change.what in EMPTYING}
         if not emptied:
@@ -73,7 +74,7 @@ class LeavingPods:
         return new
 
     def _without_successor(self, until_unix_s: float) -> list[int]:
-        """Those of the pods that left last for which the second snapshot has no new one from before *until_unix_s*."""
+        """Return the pods that left in the last step and have no replacement from before *until_unix_s*."""
         gone = defaultdict[WorkloadKey, list[int]](list)
         for row in self._left:
             kind, name = place_of(self.state, int(self.state.pod_owner[row]), self.state.pod_key(row), "").key

@@ -1,4 +1,4 @@
-"""What was done to the nodes of a cluster between two snapshots: lost, drained, deleted, back again."""
+"""Infer what happened to the nodes between two snapshots: failures, drains, deletions, reboots and recoveries."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -22,24 +22,24 @@ from gxsim.kube.controllers.node.node_lifecycle import NO_EXECUTE, TAINT_KEYS, U
 from gxsim.model.k8s.node import Node, Taint
 from gxsim.util.units import listed
 
-PLAYED_TAINTS = (UNSCHEDULABLE_KEY, *TAINT_KEYS.values())  # cordons and nodes not ready are changes of their own
+PLAYED_TAINTS = (UNSCHEDULABLE_KEY, *TAINT_KEYS.values())  # cordons and NotReady are reported as changes of their own
 LOST, STILL_LOST, BACK, AWAY = "lost", "still lost", "back", "away for a while"
-UNREADY, STILL_UNREADY = "not ready", "still not ready"  # says its kubelet, which a lost node does not have
+UNREADY, STILL_UNREADY = "not ready", "still not ready"  # reported by the kubelet, which a failed node cannot do
 DRAINED, CORDONED, DELETED, TAINTED = "drained", "cordoned", "deleted", "tainted"
 UNCORDONED, REBOOTED = "drained and uncordoned", "rebooted"
-SCHEDULABLE = "uncordoned"  # since the first snapshot, in which it was cordoned
-DRAINED_OR_LOST = "drained or lost"  # before it was rebooted or away; nothing tells which
-ENDS_WITHIN_S = 10.0  # after its grace period, if its kubelet ends a pod at all
-SHORT_S = 60.0  # how long a node was away that no pod has left; any time below the toleration of its pods will do
+SCHEDULABLE = "uncordoned"  # it was cordoned in the first snapshot
+DRAINED_OR_LOST = "drained or lost"  # before a reboot or outage; the snapshots cannot tell which
+ENDS_WITHIN_S = 10.0  # a working kubelet ends a pod this soon after its grace period
+SHORT_S = 60.0  # assumed outage of a node that no pod left; any time below the tolerations will do
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeChange:
-    """*what* became of a *node*, and since when the cluster shows it; None where nothing tells.
+    """*what* happened to a *node*, and since when the cluster shows it. Times are None if unknown.
 
-    A node that was away is back since then, and was marked NotReady at about *lost_unix_s*. One that is schedulable
-    again was uncordoned at *uncordoned_unix_s* at the latest. *taint* is the one that a tainted node got.
-    Without its container runtime, a kubelet that is not ready *ends_no_pods*.
+    For a node that was down temporarily, *since_unix_s* is its recovery and *failed_unix_s* is about when it became
+    NotReady. *uncordoned_unix_s* is the latest time at which it can have been uncordoned. *taint* is the taint that was
+    added. *cannot_terminate_pods* marks a NotReady kubelet whose container runtime is down.
     """
 
     node: str
@@ -52,39 +52,41 @@ class NodeChange:
 
 
 def node_changes(pair: SnapshotPair, drained: str = "") -> list[NodeChange]:
-    """What was done to nodes, the first change first; raises ScenarioError where nothing was, or nothing tells what.
+    """Infer the node changes between the snapshots, oldest first.
 
-    *drained* names a node that was drained in between, where the snapshots do not show it.
+    *drained* names a node that was drained although the snapshots do not show it. Raises ScenarioError if no node
+    changed, or if the changes cannot be reconstructed.
     """
     if drained and not pair.nodes.get(drained):
         raise ScenarioError("--drained", f"node {drained} is not in both snapshots")
-    changes = [change for name, found in pair.nodes.items() for change in _changes_of(pair, name, found, drained)]
+    changes = [change for name, later in pair.nodes.items() for change in _changes_of(pair, name, later, drained)]
     _refuse_several_drains(pair, changes)
     if all(change.what == CORDONED for change in changes):
-        seen = [_not_drained(pair, change.node) for change in changes]
+        hints = [_not_drained(pair, change.node) for change in changes]
         gone = {name: len(unexplained(pair, name)) for name in pair.nodes}
         emptied = sorted((name for name in gone if gone[name]), key=gone.__getitem__, reverse=True)
         if emptied:
             what = f"pods of {listed(emptied, 3)} are gone for an unknown reason"
-            seen.append(f"{what}; if it was drained, add --drained {emptied[0]}")
+            hints.append(f"{what}; if it was drained, add --drained {emptied[0]}")
         nothing = f"no node failed, recovered, or was drained or deleted since {pair.before.file}"
-        raise ScenarioError(pair.after.file, "; ".join([nothing, *seen]))
+        raise ScenarioError(pair.after.file, "; ".join([nothing, *hints]))
     return sorted(changes, key=lambda change: change.since_unix_s or pair.before.taken_unix_s)
 
 
 def _not_drained(pair: SnapshotPair, node: str) -> str:
-    """That *node* was only cordoned, and what else took pods from it."""
+    """Explain why the cordoned *node* does not count as drained."""
     if unexplained(pair, node):
         return f"{node} was cordoned, but most of its pods are still there, and no PDB protects them"
-    places = {pair.before.place(row) for row in left(pair, node)}
-    others = sorted(f"{place.kind} {place.workload} ({pair.changes[place.key]})" for place in places)
-    return f"{node} was cordoned, but {f'only pods of {listed(others, 3)}' if others else 'no pod'} left it"
+    slots = {pair.before.place(row) for row in left(pair, node)}
+    others = sorted(f"{slot.kind} {slot.workload} ({pair.changes[slot.key]})" for slot in slots)
+    departed = f"only pods of {listed(others, 3)}" if others else "no pod"
+    return f"{node} was cordoned, but {departed} left it"
 
 
 def _refuse_several_drains(pair: SnapshotPair, changes: Sequence[NodeChange]) -> None:
-    """Where nodes were emptied in turn, pods moved more than once, and the second snapshot shows the last time only.
+    """Raise ScenarioError if nodes may have been emptied in turn, so that pods moved more than once.
 
-    All pods of a node that is still lost are there.
+    The second snapshot shows only the last move. Nodes that are still down do not count, because they keep their pods.
     """
     new = [
         change for change in changes if change.what not in (STILL_LOST, STILL_UNREADY) and is_left(pair, change.node)
@@ -92,53 +94,57 @@ def _refuse_several_drains(pair: SnapshotPair, changes: Sequence[NodeChange]) ->
     nodes = {change.node for change in new}
     back_s = [change.since_unix_s or pair.before.taken_unix_s for change in new if change.what in (REBOOTED, AWAY)]
     hidden = nodes - {change.node for change in new if change.what in (LOST, UNREADY)}
-    again = len(hidden) > 1 and back_s and is_emptied_after(pair, hidden, min(back_s))
-    if len(nodes) > 1 and (again or any(change.what == UNCORDONED for change in changes)):
+    has_moved_again = len(hidden) > 1 and back_s and is_emptied_after(pair, hidden, min(back_s))
+    if len(nodes) > 1 and (has_moved_again or any(change.what == UNCORDONED for change in changes)):
         problem = f"{listed(sorted(nodes), 3)} failed or were drained, possibly one after another"
         advice = "so pods may have moved more than once; take a snapshot after each node"
         raise ScenarioError(pair.after.file, f"{problem}, {advice}")
 
 
-def _changes_of(pair: SnapshotPair, name: str, found: Node | None, drained: str) -> Iterator[NodeChange]:
+def _changes_of(pair: SnapshotPair, name: str, later: Node | None, drained: str) -> Iterator[NodeChange]:
+    """Yield the changes of the node *name*. *later* is that node in the second snapshot, or None if it was deleted."""
     node = next(node for node in pair.before.cluster.nodes if node.name == name)
-    if found is None:
+    if later is None:
         yield NodeChange(node=name, what=DELETED, since_unix_s=first_moved_alone(pair, name))
         return
-    emptied = _drain(pair, node, found, named=name == drained)
-    if emptied:
-        yield emptied
-    elif found.unschedulable and not node.unschedulable:
-        yield NodeChange(node=name, what=CORDONED, since_unix_s=_cordoned_unix_s(found))
-    elif node.unschedulable and not found.unschedulable:
+    drain = _drain(pair, node, later, named=name == drained)
+    if drain:
+        yield drain
+    elif later.unschedulable and not node.unschedulable:
+        yield NodeChange(node=name, what=CORDONED, since_unix_s=_cordoned_unix_s(later))
+    elif node.unschedulable and not later.unschedulable:
         yield NodeChange(node=name, what=SCHEDULABLE, uncordoned_unix_s=first_bound(pair, name))
-    for taint in found.taints:
+    for taint in later.taints:
         if taint not in node.taints and taint.key not in PLAYED_TAINTS:
             moved = first_moved(pair, name) if taint.effect == NO_EXECUTE else None
             since = taint.added_unix_s or moved
             yield NodeChange(node=name, what=TAINTED, since_unix_s=since, taint=taint)
-    since = found.condition_since_unix_s
-    if not found.ready:
-        new, still = (UNREADY, STILL_UNREADY) if found.condition == "False" else (LOST, STILL_LOST)
-        what = still if found.condition == node.condition else new
+    since = later.condition_since_unix_s
+    if not later.ready:
+        new, still = (UNREADY, STILL_UNREADY) if later.condition == "False" else (LOST, STILL_LOST)
+        what = still if later.condition == node.condition else new
         yield NodeChange(node=name, what=what, since_unix_s=since, ends_no_pods=_has_overdue(pair, name))
     elif not node.ready:
         yield NodeChange(node=name, what=BACK, since_unix_s=since)
-    elif _is_rebooted(node, found) or (_back_unix_s(pair, node, found) and not emptied):
-        if not emptied and is_drained_or_lost(pair, name, rebooted=_is_rebooted(node, found)):
+    elif _is_rebooted(node, later) or (_back_unix_s(pair, node, later) and not drain):
+        if not drain and is_drained_or_lost(pair, name, rebooted=_is_rebooted(node, later)):
             yield NodeChange(node=name, what=DRAINED_OR_LOST, since_unix_s=first_moved_alone(pair, name))
-        yield _absence(pair, node, found, drained=bool(emptied))
+        yield _absence(pair, node, later, drained=bool(drain))
 
 
-def _drain(pair: SnapshotPair, node: Node, found: Node, *, named: bool) -> NodeChange | None:
-    """That *node* was drained, be it still cordoned or not; None where it was not, or nothing shows it."""
-    if found.unschedulable:
-        since = _cordoned_unix_s(found)
+def _drain(pair: SnapshotPair, node: Node, later: Node, *, named: bool) -> NodeChange | None:
+    """Return the drain of *node*, whether or not it is still cordoned, or None if nothing shows one.
+
+    *named* is True if the user said that this node was drained.
+    """
+    if later.unschedulable:
+        since = _cordoned_unix_s(later)
         moved = first_moved(pair, node.name, since or 0.0)
         is_drained = named or not is_cordon_only(pair, node.name)
         return NodeChange(node=node.name, what=DRAINED, since_unix_s=moved or since) if is_drained else None
-    if not node.ready or (not found.ready and is_emptied_after(pair, [node.name], found.condition_since_unix_s or 0.0)):
-        return None  # its pods left as it was lost
-    back_s, rebooted = _back_unix_s(pair, node, found), _is_rebooted(node, found)
+    if not node.ready or (not later.ready and is_emptied_after(pair, [node.name], later.condition_since_unix_s or 0.0)):
+        return None  # its pods left because it failed
+    back_s, rebooted = _back_unix_s(pair, node, later), _is_rebooted(node, later)
     if not named and not is_emptied_by_drain(pair, node.name, back_unix_s=back_s, rebooted=rebooted):
         return None
     return NodeChange(
@@ -149,11 +155,11 @@ def _drain(pair: SnapshotPair, node: Node, found: Node, *, named: bool) -> NodeC
     )
 
 
-def _absence(pair: SnapshotPair, node: Node, found: Node, *, drained: bool) -> NodeChange:
-    """That *node* was rebooted, or away for another reason; one that was *drained* has no pod that this moves."""
-    back_s = _back_unix_s(pair, node, found)
+def _absence(pair: SnapshotPair, node: Node, later: Node, *, drained: bool) -> NodeChange:
+    """Describe a reboot or temporary outage of *node*. If it was *drained* first, the outage moved no pod."""
+    back_s = _back_unix_s(pair, node, later)
     lost_s = None if drained or back_s is None else _lost_unix_s(pair, node.name, back_s)
-    what = REBOOTED if _is_rebooted(node, found) else AWAY
+    what = REBOOTED if _is_rebooted(node, later) else AWAY
     return NodeChange(node=node.name, what=what, since_unix_s=back_s, lost_unix_s=lost_s)
 
 
@@ -161,25 +167,25 @@ def _cordoned_unix_s(node: Node) -> float | None:
     return next((taint.added_unix_s for taint in node.taints if taint.key == UNSCHEDULABLE_KEY), None)
 
 
-def _is_rebooted(node: Node, found: Node) -> bool:
-    return bool(node.boot_id and found.boot_id) and node.boot_id != found.boot_id
+def _is_rebooted(node: Node, later: Node) -> bool:
+    return bool(node.boot_id and later.boot_id) and node.boot_id != later.boot_id
 
 
-def _back_unix_s(pair: SnapshotPair, node: Node, found: Node) -> float | None:
-    """Since when *node* is ready again that was ready before; None where it was so all the time."""
-    since = found.condition_since_unix_s
-    return since if node.ready and found.ready and since and since > pair.before.taken_unix_s else None
+def _back_unix_s(pair: SnapshotPair, node: Node, later: Node) -> float | None:
+    """Return when *node*, Ready in both snapshots, became Ready again. Return None if it was Ready throughout."""
+    since = later.condition_since_unix_s
+    return since if node.ready and later.ready and since and since > pair.before.taken_unix_s else None
 
 
 def _has_overdue(pair: SnapshotPair, node: str) -> bool:
-    """Whether a pod of *node* should have ended long ago."""
+    """Return True if a pod of *node* is still terminating well after its grace period."""
     latest_s = pair.after.taken_unix_s - ENDS_WITHIN_S
     pods = (pod for pod in pair.pods if pod and pod.node_name == node and pod.deleted_unix_s is not None)
     return any((pod.deleted_unix_s or 0.0) + (pod.deletion_grace_s or 0.0) < latest_s for pod in pods)
 
 
 def _lost_unix_s(pair: SnapshotPair, node: str, back_unix_s: float) -> float:
-    """When *node* was marked NotReady that is back: its pods left it as soon as they did not tolerate that any more."""
+    """Estimate when the recovered *node* became NotReady, from the time at which its pods' tolerations expired."""
     moved_s = first_moved(pair, node) if is_left(pair, node) else None
     if moved_s is None or moved_s > back_unix_s:
         return back_unix_s - SHORT_S

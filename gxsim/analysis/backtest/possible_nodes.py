@@ -1,7 +1,7 @@
-"""Whether kube-scheduler may have chosen the nodes on which new pods were found.
+"""Check whether kube-scheduler could have chosen the nodes on which new pods were found.
 
-It takes any of the nodes with the highest score, and pods that are created together in an order that nothing records.
-So each pod is placed where it was found, one after the other, in an order in which each node is one of the best.
+The scheduler picks any node with the highest score, and nothing records its order for pods that are created together.
+This module therefore searches for an order in which each pod's actual node is among the best.
 """
 
 from collections.abc import Iterator, Sequence
@@ -26,18 +26,18 @@ from gxsim.loader.case import only_namespaces
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate
 
-CONDITIONS = {LOST: UNKNOWN, UNREADY: NOT_READY, BACK: READY}  # of a node after a change
-TOGETHER_S = 1.0  # the API's times have whole seconds
-TAINTED_S = 0.5  # after a node is marked NotReady, it has its taints
-MOST_TRIES, MOST_SEARCHED = 2000, 200  # pods that are tried on their node, and new ones of which all orders are
+CONDITIONS = {LOST: UNKNOWN, UNREADY: NOT_READY, BACK: READY}  # the node's Ready condition after each change
+TOGETHER_S = 1.0  # API timestamps have whole seconds
+TAINTED_S = 0.5  # a NotReady node has its taints after this long
+MOST_TRIES, MOST_SEARCHED = 2000, 200  # search limits: placements tried, and pods per burst
 FEWEST_SCORED, LEAST_PERCENT = 100, 5  # minFeasibleNodesToFind, minFeasibleNodesPercentageToFind
 
 
 class Choice(NamedTuple):
-    """Whether the scheduler may have put a pod where it was found, and the names of the best nodes for it.
+    """Whether the scheduler could have chosen a pod's actual node, and the names of the best nodes for the pod.
 
-    None: that depends on pods that the snapshots lack, on a scheduler that gxsim does not know, or on the order of so
-    many pods that not all were tried.
+    *possible* is None if it depends on pods that the snapshots lack, on an unknown scheduler, or on the order of too
+    many pods to search.
     """
 
     possible: bool | None
@@ -46,9 +46,9 @@ class Choice(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class _Found:
-    """A new pod: its place in the second snapshot, its row in the state, and the row of the node it was found on.
+    """A new pod: its index in the second snapshot, its row in the state, and the row of its actual node.
 
-    One that the second snapshot does not show has a place below 0.
+    An intermediate pod that the second snapshot does not show has a negative index.
     """
 
     pod: int
@@ -57,11 +57,10 @@ class _Found:
 
 
 def possible_nodes(runs: Runs) -> dict[int, Choice]:
-    """What the scheduler may have done with each new pod of the second snapshot, by its place there.
+    """Check the node of each new pod against the scheduler. Return the verdicts by index in the second snapshot.
 
-    Pods that are older than what was done to the nodes are left out, pods on nodes that the first snapshot lacks, and
-    those of DaemonSets, which name their node. Nothing tells when pods of other nodes went, and until when nodes whose
-    kubelets evicted pods had a full disk: a node is possible if it is in one of these cases.
+    Pods that predate the node changes, pods on new nodes and DaemonSet pods are skipped. It is unknown when unrelated
+    pods were deleted, and how long DiskPressure lasted. A node is accepted if any of these variants allows it.
     """
     pair = runs.pair
     pods = [row for row in pair.new_pods if pair.place_after(row).kind != "DaemonSet"]
@@ -69,34 +68,37 @@ def possible_nodes(runs: Runs) -> dict[int, Choice]:
     gone = tuple(row for row, pod in enumerate(pair.pods) if pod is None and _is_gone_from_elsewhere(runs, row))
     evicting = {pair.before.cluster.pods[row].node_name for row, pod in runs.ended.items() if pod.why == EVICTED}
     choices = dict[int, Choice]()
-    for without, full in dict.fromkeys(product(((), gone), ((), tuple(sorted(evicting))))):
-        others = _choices(runs, pods, without, full)
+    for deleted, pressured in dict.fromkeys(product(((), gone), ((), tuple(sorted(evicting))))):
+        others = _choices(runs, pods, deleted, pressured)
         choices = {pod: choices[pod] if pod in choices and choices[pod].possible else others[pod] for pod in others}
         if all(choice.possible is not False for choice in choices.values()):
             break
     return choices
 
 
-def _choices(runs: Runs, pods: Sequence[int], without: Sequence[int], full: Sequence[str]) -> dict[int, Choice]:
-    """The choices for new *pods* in a cluster *without* some of the first snapshot's, and with *full* disks."""
+def _choices(runs: Runs, pods: Sequence[int], deleted: Sequence[int], pressured: Sequence[str]) -> dict[int, Choice]:
+    """Replay the scheduling of the new *pods* in one variant, and return the verdict on each.
+
+    The first snapshot's pods *deleted* are removed first, and the nodes *pressured* get the DiskPressure taint.
+    """
     old = [pod for pod in pods if _created_unix_s(runs, pod) < runs.since_unix_s - TOGETHER_S]
     new = sorted((pod for pod in pods if pod not in old), key=lambda pod: _decided(runs, pod))
     if not new:
         return {}
     state, choices = _state_before(runs, _created_unix_s(runs, new[0])), dict[int, Choice]()
     leaving = LeavingPods(runs, state)
-    for row in without:
+    for row in deleted:
         if state.pod_exists[row]:
             state.delete(row)
-    for node in full:
+    for node in pressured:
         state.taint(state.node_index[node], DISK_PRESSURE.taint)
     owners, before = _owners(runs, state), runs.pair.before
     templates = {before.place(row): pod.template for row, pod in enumerate(before.cluster.pods)}
 
     def create(pod: int) -> int:
-        found, place = runs.pair.after.cluster.pods[pod], runs.pair.place_after(pod)
-        template = _with_known_claims(state, found.template, templates.get(place))
-        return trial_pod(state, found.name, template, owner=owners.get(place.key, NO_OWNER))
+        manifest, slot = runs.pair.after.cluster.pods[pod], runs.pair.place_after(pod)
+        template = _with_known_claims(state, manifest.template, templates.get(slot))
+        return trial_pod(state, manifest.name, template, owner=owners.get(slot.key, NO_OWNER))
 
     for pod in old:
         if _node_name(runs, pod) and runs.pair.after.cluster.pods[pod].phase not in OVER:
@@ -104,27 +106,27 @@ def _choices(runs: Runs, pods: Sequence[int], without: Sequence[int], full: Sequ
     changes = list(runs.changes)
     for burst in _bursts(runs, new):
         leaving.leave(_decided(runs, burst[-1])[0] + TOGETHER_S)
-        found = [_Found(pod, create(pod), _node_row(runs, state, pod)) for pod in burst]
+        observed = [_Found(pod, create(pod), _node_row(runs, state, pod)) for pod in burst]
         needless = dict[int, Choice]()
         while changes and _is_seen(runs, changes[0], burst):
             if changes[0].what == UNCORDONED:
-                needless = _needless_waits(runs, state, found, changes[0])
+                needless = _needless_waits(runs, state, observed, changes[0])
             _apply(state, changes.pop(0))
-        unseen = [_Found(-row, row, node) for row, node in leaving.unseen(changes)]
-        placed = _Search(runs, state).place([pod for pod in found if pod.node != PENDING] + unseen)
+        intermediate = [_Found(-row, row, node) for row, node in leaving.unseen(changes)]
+        placed = _Search(runs, state).place([pod for pod in observed if pod.node != PENDING] + intermediate)
         choices |= {pod: choice for pod, choice in placed.items() if pod >= 0} | needless
-        for entry in unseen:
+        for entry in intermediate:
             leaving.passes(entry.row, runs.changed_unix_s(state.nodes[entry.node].name))
-        for entry in found:
+        for entry in observed:
             if runs.pair.after.cluster.pods[entry.pod].phase in OVER:
-                state.delete(entry.row)  # what it took is free again
+                state.delete(entry.row)  # frees its resources
     return choices | _waiting(runs, state, new)
 
 
 def _decided(runs: Runs, pod: int) -> tuple[float, bool]:
-    """When the scheduler chose the node of *pod*, and whether that is one which was cordoned until then at most.
+    """Return the Unix time at which *pod* was scheduled, and whether its node had been drained and uncordoned.
 
-    When a node was uncordoned, only the first pod on it tells: until then it may be cordoned.
+    Only the first pod on such a node shows when it was uncordoned.
     """
     node, chosen_s = _node_name(runs, pod), runs.pair.after.cluster.pods[pod].scheduled_unix_s or 0.0
     decided_s = max(_created_unix_s(runs, pod), chosen_s)
@@ -133,16 +135,16 @@ def _decided(runs: Runs, pod: int) -> tuple[float, bool]:
 
 
 def _is_seen(runs: Runs, change: NodeChange, burst: Sequence[int]) -> bool:
-    """Whether the scheduler saw *change* when it placed *burst*."""
+    """Return True if the scheduler knew of *change* when it placed the pods of *burst*."""
     if change.what == UNCORDONED:
         return any(_node_name(runs, pod) == change.node for pod in burst)
     return (change.since_unix_s or 0.0) <= _decided(runs, burst[-1])[0] + TOGETHER_S
 
 
 def _with_known_claims(state: ClusterState, template: PodTemplate, before: PodTemplate | None) -> PodTemplate:
-    """*template*, or the one that its place had *before*, where the first snapshot does not know its claims.
+    """Return *template* or else *before*, whichever has PVCs that *state* knows. Otherwise drop the PVCs.
 
-    It calls them otherwise if it was anonymised on its own. Claims that are new are left out.
+    PVC names differ between snapshots that were anonymized separately.
     """
     for known in (template, before):
         if known and all(key in state.storage.claims for key in known.lasting_claim_keys):
@@ -153,7 +155,7 @@ def _with_known_claims(state: ClusterState, template: PodTemplate, before: PodTe
 def _needless_waits(
     runs: Runs, state: ClusterState, pods: Sequence[_Found], uncordoned: NodeChange
 ) -> dict[int, Choice]:
-    """The choices for those of *pods* that waited until a node was *uncordoned*, although others fit them."""
+    """Return negative verdicts for the *pods* that waited for the *uncordoned* node although other nodes fit them."""
     framework, node = Framework(state, runs.start.case.profile), state.node_index[uncordoned.node]
     latest_s = (uncordoned.since_unix_s or 0.0) - AT_ONCE_S
     waited = [pod for pod in pods if pod.node == node and _created_unix_s(runs, pod.pod) < latest_s]
@@ -162,7 +164,7 @@ def _needless_waits(
 
 
 def _waiting(runs: Runs, state: ClusterState, pods: Sequence[int]) -> dict[int, Choice]:
-    """The choices for those of *pods* that are still Pending: right if no node fits them with all others in place."""
+    """Return the verdicts on those *pods* that are still Pending. That is correct only if no node fits them."""
     choices, keys = dict[int, Choice](), {runs.pair.after.cluster.pods[pod].key: pod for pod in pods}
     framework = Framework(state, runs.start.case.profile)
     for row in state.pending_pods():
@@ -174,13 +176,13 @@ def _waiting(runs: Runs, state: ClusterState, pods: Sequence[int]) -> dict[int, 
 
 
 def _is_gone_from_elsewhere(runs: Runs, row: int) -> bool:
-    """Whether a pod that the second snapshot lacks, and would have, was on a node to which nothing was done."""
+    """Return True if the missing pod *row* was on an unchanged node, in a namespace that both files cover."""
     pod = runs.pair.before.cluster.pods[row]
     return pod.node_name not in runs.changed_nodes and runs.pair.is_compared(pod.template.namespace)
 
 
 def _state_before(runs: Runs, created_unix_s: float) -> ClusterState:
-    """The cluster just before the first new pod."""
+    """Simulate the cluster until just before *created_unix_s*, and return its state without the simulated new pods."""
     _, aligned_s = runs.play(0, runs.horizon_s)
     until_s = aligned_s + runs.passed_s(created_unix_s) - TOGETHER_S
     if runs.first and runs.first.what in (LOST, UNREADY):
@@ -188,13 +190,13 @@ def _state_before(runs: Runs, created_unix_s: float) -> ClusterState:
     timeline, _ = runs.play(0, max(BEGIN_S / 2, min(until_s, runs.horizon_s)))
     state = timeline.state
     for row in range(len(runs.pair.pods), len(state.pod_names)):
-        if state.pod_exists[row]:  # the run's own new pods
+        if state.pod_exists[row]:
             state.delete(row)
     return state
 
 
 def _apply(state: ClusterState, change: NodeChange) -> None:
-    """Let the scheduler see what was done to a node."""
+    """Apply a node *change* to *state* as the scheduler would see it."""
     node = state.node_index[change.node]
     if change.what in (DRAINED, CORDONED):
         state.cordon(node)
@@ -215,7 +217,7 @@ def _apply(state: ClusterState, change: NodeChange) -> None:
 
 
 class _Search:
-    """Looks for an order of a burst of pods in which the scheduler may have chosen each one's node."""
+    """Searches for an order of a burst of pods in which the scheduler could have chosen each pod's node."""
 
     def __init__(self, runs: Runs, state: ClusterState):
         self.profile = runs.start.case.profile
@@ -223,7 +225,7 @@ class _Search:
         self.is_partial, self.tries = bool(only_namespaces(state.cluster) or runs.pair.left_out), 0
 
     def place(self, pods: Sequence[_Found]) -> dict[int, Choice]:
-        """Put all *pods* on their nodes, and say what the scheduler may have done with each."""
+        """Bind all *pods* to their actual nodes, and return the verdict on each."""
         order = self._first_order(pods)
         if len(order) < len(pods) <= MOST_SEARCHED:
             order = self._longest_order(list(pods), set())
@@ -235,7 +237,7 @@ class _Search:
             is_known = decided and self._template(pod).scheduler_name == self.profile.scheduler_name
             if not choice.possible and not is_known and explanation.feasible[pod.node]:
                 choice = Choice(None, choice.best)
-            if not self.state.node_exists[pod.node]:  # it was deleted, and joined again later
+            if not self.state.node_exists[pod.node]:  # the node was deleted and joined again later
                 choices[pod.pod] = Choice(None, choice.best)
                 continue
             choices[pod.pod] = choice
@@ -243,45 +245,46 @@ class _Search:
         return choices
 
     def _first_order(self, pods: Sequence[_Found]) -> list[_Found]:
-        """An order in which each pod comes as soon as its node is one of the best, as far as that goes."""
-        order, left, placed = list[_Found](), list(pods), True
-        while left and placed:
+        """Build an order greedily: take each pod as soon as its node is among the best. The order may be incomplete."""
+        order, remaining, placed = list[_Found](), list(pods), True
+        while remaining and placed:
             placed = False
-            for pod in list(left):
+            for pod in list(remaining):
                 if self._may_be_next(pod):
                     self.state.bind(pod.row, pod.node)
-                    left.remove(pod)
+                    remaining.remove(pod)
                     order.append(pod)
                     placed = True
         for pod in order:
             self._take_back(pod)
         return order
 
-    def _longest_order(self, left: list[_Found], seen: set[frozenset[int]]) -> list[_Found]:
-        """The order that places most of the pods that are *left*.
+    def _longest_order(self, remaining: list[_Found], seen: set[frozenset[int]]) -> list[_Found]:
+        """Find, by backtracking, the order that places the most of the *remaining* pods.
 
-        What is left decides alone how it goes on, so that no such set is looked at twice: *seen* has them.
+        The outcome depends only on the set of remaining pods, so sets in *seen* are not searched again.
         """
-        longest, key = list[_Found](), frozenset(pod.pod for pod in left)
+        longest, key = list[_Found](), frozenset(pod.pod for pod in remaining)
         if key in seen:
             return longest
         seen.add(key)
-        for pod in left:
-            if len(longest) == len(left) or self.tries > MOST_TRIES:
+        for pod in remaining:
+            if len(longest) == len(remaining) or self.tries > MOST_TRIES:
                 break
             self.tries += 1
             if self._may_be_next(pod):
                 self.state.bind(pod.row, pod.node)
-                order = [pod, *self._longest_order([other for other in left if other is not pod], seen)]
+                order = [pod, *self._longest_order([other for other in remaining if other is not pod], seen)]
                 self._take_back(pod)
                 longest = max(longest, order, key=len)
         return longest
 
     def _may_be_next(self, pod: _Found) -> bool:
+        """Return True if the scheduler could choose the actual node of *pod* in the current state."""
         return bool(_choice(self.state, self.framework.explain(pod.row), pod.node).possible)
 
     def _take_back(self, pod: _Found) -> None:
-        """Let *pod* be without a node again: as another row, as a state never unbinds one."""
+        """Make *pod* Pending again. It gets a new row, because a state never unbinds a pod."""
         state, row = self.state, pod.row
         state.delete(row)
         pod.row = trial_pod(state, state.pod_names[row], self._template(pod), owner=int(state.pod_owner[row]))
@@ -291,7 +294,7 @@ class _Search:
 
 
 def _choice(state: ClusterState, explanation: Explanation, node: int) -> Choice:
-    """Whether *node* may be chosen: in clusters of 100 nodes and more, the scheduler does not look at all of them.
+    """Decide whether the scheduler could choose *node*. From 100 nodes on it scores only some feasible nodes.
 
     Source: numFeasibleNodesToFind in kubernetes pkg/scheduler/schedule_one.go.
     """
@@ -310,9 +313,9 @@ def _names(state: ClusterState, explanation: Explanation) -> tuple[str, ...]:
 
 
 def _bursts(runs: Runs, pods: Sequence[int]) -> Iterator[list[int]]:
-    """*pods*, the oldest first, together with those that were created in the same or the next second.
+    """Split *pods*, oldest first, into groups that were scheduled at most one second apart.
 
-    The first one on a node that was uncordoned begins a burst: only from then on others may be there, too.
+    The first pod on an uncordoned node starts a new group, because no earlier pod could have gone there.
     """
     burst, last_s, was_uncordoned = list[int](), 0.0, False
     for pod in pods:
@@ -326,7 +329,7 @@ def _bursts(runs: Runs, pods: Sequence[int]) -> Iterator[list[int]]:
 
 
 def _owners(runs: Runs, state: ClusterState) -> dict[WorkloadKey, int]:
-    """The controller of the pods of each workload."""
+    """Map each workload to the row of its pods' controller in *state*."""
     owners = dict[WorkloadKey, int]()
     for row in range(len(runs.pair.pods)):
         owners.setdefault(runs.pair.before.place(row).key, int(state.pod_owner[row]))

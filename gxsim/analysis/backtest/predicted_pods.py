@@ -1,8 +1,8 @@
-"""Where gxsim expects the pods of a snapshot after what was done to its nodes, over everything that chance may decide.
+"""Predict the pods of a snapshot after its node changes, over all random outcomes.
 
-The first snapshot starts several runs that differ in their seed. Each is read at the moment at which the second
-snapshot was taken, counted from the first thing that both show: a node that is marked NotReady, a pod that is deleted.
-Of long times between two changes, in which nothing moves any more, the runs leave out the end.
+The first snapshot is simulated with several seeds. Each run is read at the time of the second snapshot, counted from
+the first event that both show, such as a node becoming NotReady or a pod being deleted. Long idle periods between
+changes are shortened.
 """
 
 from collections import Counter, defaultdict
@@ -52,63 +52,71 @@ from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 
 SEEDS = 10
-SETTLED_S = 3600.0  # so long after a change, and what pods tolerate, nothing moves any more
-NOTICED_S = 120.0  # by then a node that is silent is marked NotReady
-EARLY_S, LATE_S = 3.0, 10.0  # how far the newest time in a file may be from the moment at which a pod was listed
-ACTIONS: dict[str, tuple[str, ...]] = {  # faults that do what was done
+SETTLED_S = 3600.0  # nothing moves later than this after a change, plus the pods' tolerations
+NOTICED_S = 120.0  # an unresponsive node is NotReady after this long
+EARLY_S, LATE_S = 3.0, 10.0  # how far the time at which a pod was listed may be from the file's newest timestamp
+ACTIONS: dict[str, tuple[str, ...]] = {  # the faults that reproduce each change
     LOST: ("node-stop",),
     DRAINED: ("node-drain",),
     CORDONED: ("node-cordon",),
     DELETED: ("node-stop", "node-delete"),
     TAINTED: ("node-taint",),
 }
-REPORTS = {BACK: READY, UNREADY: REPORTS_NOT_READY}  # what kubelets say that answer
-NO_NODE, STARTS = "no node fits it", "it takes longer to start"  # why a new pod is not Ready
+REPORTS = {BACK: READY, UNREADY: REPORTS_NOT_READY}  # the Ready condition that a responsive kubelet reports
+NO_NODE, STARTS = "no node fits it", "it takes longer to start"  # reasons why a new pod is not Ready
 IS_READY, NOT_READY, TERMINATING, GONE, WAITS, ENDED = "Ready", "not Ready", "Terminating", "gone", "Pending", "ended"
 
 
 class PodState(NamedTuple):
-    """How a pod is, and on which node; empty: on none."""
+    """The status of a pod and the name of its node, which is empty if it has none."""
 
     status: str
     node: str = ""
 
 
 def state_found(pod: Pod | None) -> PodState:
-    """The state of a *pod* of the second snapshot."""
+    """Return the state of a *pod* of the second snapshot. None means that it is gone."""
     if pod is None:
         return PodState(GONE)
     if pod.phase in OVER:
         return PodState(ENDED)
-    status = TERMINATING if pod.terminating else IS_READY if pod.ready else NOT_READY if pod.node_name else WAITS
+    if pod.terminating:
+        status = TERMINATING
+    elif pod.ready:
+        status = IS_READY
+    else:
+        status = NOT_READY if pod.node_name else WAITS
     return PodState(status, pod.node_name)
 
 
 @dataclass(slots=True)
 class PredictedPods:
-    """``states`` that each pod of the snapshot may have, with how often, and when it is ``deleted_s`` at the earliest
-    and the latest, since its node was changed; of new pods how many may be in each place, a mapping for each moment of
-    each run. ``hindered`` says of each new pod in each run why it is not Ready; empty: it is.
+    """The outcomes of all simulated runs together.
 
-    In namespaces with a quota that is spent, chance decides which of the new pods come first: ``contended``. A budget
-    has ``refused`` to let the pods of these names be evicted, for a while or for good.
+    Attributes:
+        states: How often each pod of the first snapshot had each state.
+        deleted_s: The earliest and latest deletion time of each pod, counted from the change to its node.
+        new: The number of new pods per slot, for each sampled moment of each run.
+        not_ready_reasons: For each new pod of each run, why it is not Ready, or "" if it is. Keyed by slot.
+        contended: The exhausted quota of each namespace. It is random which new pods such a quota admits.
+        blocked_by_pdb: The pods whose eviction a PDB blocked, temporarily or permanently.
     """
 
     states: dict[int, Counter[PodState]] = field(default_factory=lambda: defaultdict(Counter))
     deleted_s: dict[int, tuple[float, float]] = field(default_factory=dict)
     new: list[Counter[Place]] = field(default_factory=list)
     hindered: dict[Place, list[str]] = field(default_factory=lambda: defaultdict(list))
-    contended: dict[str, str] = field(default_factory=dict)  # quota by namespace
+    contended: dict[str, str] = field(default_factory=dict)
     refused: set[str] = field(default_factory=set)
 
-    def hindrance(self, place: Place) -> str:
-        """Why no new pod of *place* is Ready in any run; empty where one is."""
-        reasons = self.hindered.get(place, [""])
+    def hindrance(self, slot: Place) -> str:
+        """Return why the new pods of *slot* are not Ready, or "" if one is Ready in any run."""
+        reasons = self.hindered.get(slot, [""])
         return reasons[0] if all(reasons) else ""
 
 
 def with_idle_cron_jobs(case: Case) -> Case:
-    """*case* where CronJobs start nothing more: when they do has nothing to do with the nodes."""
+    """Return *case* with its CronJobs suspended, because their schedules are unrelated to the node changes."""
     workloads = (
         replace(workload, cron=replace(workload.cron, suspend=True)) if workload.cron else workload
         for workload in case.cluster.workloads
@@ -117,50 +125,53 @@ def with_idle_cron_jobs(case: Case) -> Case:
 
 
 def _budgets(state: ClusterState, pair: SnapshotPair) -> tuple[PodDisruptionBudget, ...]:
-    """The budgets as they were when the nodes were changed, as far as the second snapshot shows that they differed.
+    """Return the PDBs as they probably were at the time of the node changes, judging by the second snapshot.
 
-    A budget that would refuse evictions is often changed or deleted before a drain.
+    A PDB that would block a drain is often relaxed or deleted beforehand.
     """
     before, after = pair.before.cluster, pair.after.cluster
-    later = {budget.key: budget for budget in after.disruption_budgets}
-    moved, budgets = set(_of_moved_roles(state, pair)), list[PodDisruptionBudget]()
-    for budget in before.disruption_budgets:
-        now = later.get(budget.key)
-        if budget.key in moved or (now is None and not after.lacks("PodDisruptionBudget", budget.namespace)):
+    later = {pdb.key: pdb for pdb in after.disruption_budgets}
+    moved, pdbs = set(_of_moved_roles(state, pair)), list[PodDisruptionBudget]()
+    for pdb in before.disruption_budgets:
+        now = later.get(pdb.key)
+        if pdb.key in moved or (now is None and not after.lacks("PodDisruptionBudget", pdb.namespace)):
             continue
         if now is not None:
-            budget = replace(budget, min_available=now.min_available, max_unavailable=now.max_unavailable)
-        budgets.append(budget)
-    return tuple(budgets)
+            pdb = replace(pdb, min_available=now.min_available, max_unavailable=now.max_unavailable)
+        pdbs.append(pdb)
+    return tuple(pdbs)
 
 
 def _of_moved_roles(state: ClusterState, pair: SnapshotPair) -> Iterator[str]:
-    """The budgets of a role that another pod has got, as operators of databases switch over once a node is cordoned.
+    """Yield the keys of the PDBs that select a role that another pod has taken over.
 
-    They let the pod go that had it.
+    Database operators switch the primary when its node is cordoned, after which the PDB no longer protects the old one.
     """
     names = {pod.key for pod in pair.before.cluster.pods}
-    for budget in state.cluster.disruption_budgets:
-        if budget.selector is None:
+    for pdb in state.cluster.disruption_budgets:
+        if pdb.selector is None:
             continue
-        covered = [row for row in range(len(state.pod_names)) if budget in covering(state, row)]
+        covered = [row for row in range(len(state.pod_names)) if pdb in covering(state, row)]
         others = names - {state.pod_key(row) for row in covered}
-        now = (pod for pod in pair.after.cluster.pods if pod.template.namespace == budget.namespace)
-        has_moved = any(pod.key in others and budget.selector.matches(pod.template.labels) for pod in now)
-        if has_moved and role_keys(state, budget.selector, covered):
-            yield budget.key
+        now = (pod for pod in pair.after.cluster.pods if pod.template.namespace == pdb.namespace)
+        has_moved = any(pod.key in others and pdb.selector.matches(pod.template.labels) for pod in now)
+        if has_moved and role_keys(state, pdb.selector, covered):
+            yield pdb.key
 
 
 class Runs:
-    """The runs of the first snapshot of *pair* under what was done to its nodes."""
+    """Simulates the node *changes* on the first snapshot of *pair*.
+
+    Run times and Unix times are aligned at ``since_unix_s``, the first change that moves pods.
+    """
 
     def __init__(self, pair: SnapshotPair, changes: Sequence[NodeChange]):
         self.pair, self.changed_nodes = pair, {change.node for change in changes}
         self.ended = ended_pods(pair, changes)
         self.start = Start(with_idle_cron_jobs(pair.before.case).with_seed(0))
-        budgets = _budgets(self.start.state, pair)
-        if budgets != self.start.case.cluster.disruption_budgets:
-            cluster = replace(self.start.case.cluster, disruption_budgets=budgets)
+        pdbs = _budgets(self.start.state, pair)
+        if pdbs != self.start.case.cluster.disruption_budgets:
+            cluster = replace(self.start.case.cluster, disruption_budgets=pdbs)
             self.start = Start(replace(self.start.case, cluster=cluster))
         done = [part for change in changes if change.what not in (STILL_LOST, STILL_UNREADY) for part in _parts(change)]
         self.changes = sorted(done, key=lambda change: change.since_unix_s or pair.before.taken_unix_s)
@@ -170,18 +181,18 @@ class Runs:
         timed = [change for change in moving if change.since_unix_s is not None]
         self.first = next(iter(timed or moving), None)
         self._first_of = {change.node: change for change in reversed(timed)}
-        taken_s = pair.before.cluster.taken_unix_s or 0.0  # where the clock of the runs begins
+        taken_s = pair.before.cluster.taken_unix_s or 0.0  # the clock of the runs starts here
         shown_s = self.first.since_unix_s if self.first else None
         self.since_unix_s = taken_s if shown_s is None else shown_s
         self.begin_s = BEGIN_S + min(SETTLED_S, max(0.0, self.since_unix_s - taken_s))
 
     @cached_property
     def looked_at_s(self) -> float:
-        """When the second snapshot was taken, since the moment that the runs are aligned to."""
+        """The simulated time from the alignment point until the second snapshot."""
         return self.passed_s(self.pair.after.taken_unix_s)
 
     def passed_s(self, unix_s: float) -> float:
-        """How much of the time until *unix_s* the runs play, since the moment that they are aligned to."""
+        """Convert *unix_s* to simulated time since the alignment point, with long idle periods shortened."""
         if unix_s <= self.since_unix_s:
             return unix_s - self.since_unix_s
         times = [change.since_unix_s or 0.0 for change in self.changes]
@@ -190,21 +201,21 @@ class Runs:
 
     @cached_property
     def _settled_s(self) -> float:
-        """How long after a change nothing moves any more."""
+        """The time after a change from which nothing moves any more."""
         return SETTLED_S + max((_longest_toleration_s(pod) for pod in self.pair.before.cluster.pods), default=0.0)
 
     def changed_unix_s(self, node: str) -> float:
-        """When the first snapshot's *node* was changed; if nothing tells, when the first one was."""
+        """Return the Unix time of the first change to *node*, or that of the first change overall if it is unknown."""
         change = self._first_of.get(node)
         return self.since_unix_s if change is None or change.since_unix_s is None else change.since_unix_s
 
     @property
     def horizon_s(self) -> float:
-        """How long each run lasts."""
+        """The length of each run."""
         return self.begin_s + NOTICED_S + self.looked_at_s + LATE_S
 
     def predicted(self) -> PredictedPods:
-        """What all of them together say."""
+        """Simulate all seeds and merge their outcomes."""
         result = PredictedPods()
         for seed in range(SEEDS):
             timeline, aligned_s = self.play(seed, self.horizon_s)
@@ -220,8 +231,8 @@ class Runs:
         return result
 
     def play(self, seed: int, until_s: float) -> tuple[Timeline, float]:
-        """One run until *until_s*, and the moment in it that all are aligned to."""
-        graph_of(self.start.state, self.start.case.model)  # once for all seeds
+        """Simulate one run until *until_s*. Return its Timeline and the time of the alignment point in it."""
+        graph_of(self.start.state, self.start.case.model)  # builds the cached graph once for all seeds
         start = self.start.with_seed(seed)
         run = simulation(start, start.state.copy(), Streams(seed), [*self._faults()])
         for change in self.changes:
@@ -237,6 +248,7 @@ class Runs:
         return timeline, self._shown_s(timeline, self.first) if self.first else 0.0
 
     def _faults(self) -> Iterator[Fault]:
+        """Yield the faults that reproduce the node changes."""
         for change in self.changes:
             for action in ACTIONS.get(change.what, ()):
                 yield Fault(
@@ -249,19 +261,19 @@ class Runs:
                 )
 
     def _acts_s(self, change: NodeChange) -> float:
-        """When *change* begins in the runs: a loss some time before the cluster shows it."""
+        """Return the run time at which *change* begins. A node failure begins some time before the cluster shows it."""
         if change.since_unix_s is None and change is not self.first:
             return BEGIN_S
         shown_s = self._time_s(change.since_unix_s or self.since_unix_s)
         return max(BEGIN_S, shown_s - self._noticed_s if change.what == LOST else shown_s)
 
     def _time_s(self, unix_s: float) -> float:
-        """When it is *unix_s* in the runs, as far as they take as long as others to notice the first loss."""
+        """Convert *unix_s* to run time, assuming that the first node failure is detected after the mean delay."""
         noticed_s = self._noticed_s if self.first and self.first.what == LOST else 0.0
         return max(BEGIN_S, self.begin_s + noticed_s + self.passed_s(unix_s))
 
     def _shown_s(self, timeline: Timeline, change: NodeChange) -> float:
-        """When the run shows *change* in the way in which the second snapshot does."""
+        """Return the run time at which *change* becomes visible, by the sign that dates it in the snapshot."""
         node, acts_s = timeline.state.node_index[change.node], self._acts_s(change)
         if change.what in (LOST, UNREADY, BACK):
             times_s, conditions = timeline.changes("node_ready").of(node)
@@ -273,14 +285,14 @@ class Runs:
         return float(shown.min()) if len(shown) else acts_s
 
     def _moments(self, timeline: Timeline, time_s: float) -> list[float]:
-        """Times of the run that may be the one at which the second snapshot shows a pod."""
+        """Return the run times around *time_s* at which the second snapshot may have listed a pod."""
         first_s, last_s = time_s - EARLY_S, time_s + LATE_S
         times_s = timeline.times_s(("pod_exists", "pod_terminating", "pod_ready", "pod_node"))
         between = times_s[(times_s > first_s) & (times_s <= last_s)]
         return [first_s, *between.tolist()]
 
     def _add_times(self, result: PredictedPods, timeline: Timeline, aligned_s: float) -> None:
-        """Take note of when pods of the snapshot were deleted."""
+        """Widen ``result.deleted_s`` by the pod deletion times of one run."""
         changes, pods = timeline.changes("pod_terminating"), self.pair.before.cluster.pods
         changed_s = {node: self._shown_s(timeline, change) for node, change in self._first_of.items()}
         for time_s, row in zip(changes.times_s.tolist(), changes.rows.tolist(), strict=True):
@@ -290,33 +302,39 @@ class Runs:
                 result.deleted_s[row] = min(first_s, after_s), max(last_s, after_s)
 
     def _add_states(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
+        """Add the state of each original pod at *time_s* to *result*, and the number of new pods per slot."""
         state, count = timeline.state, len(self.pair.pods)
         names = ("pod_exists", "pod_terminating", "pod_ready", "pod_phase", "pod_node")
         columns = [timeline.at(name, time_s).tolist() for name in names]
         new = Counter[Place]()
-        for row, (exists, ending, ready, phase, node) in enumerate(zip(*columns, strict=True)):
+        for row, (exists, terminating, ready, phase, node) in enumerate(zip(*columns, strict=True)):
             node_name = _name_of(state, node)
             if row >= count:
-                if exists and not ending and phase <= PHASE_RUNNING:
+                if exists and not terminating and phase <= PHASE_RUNNING:
                     new[place_of(state, int(state.pod_owner[row]), state.pod_key(row), node_name)] += 1
             elif not exists:
                 result.states[row][PodState(GONE)] += 1
             elif phase > PHASE_RUNNING:
                 result.states[row][PodState(ENDED)] += 1
             else:
-                status = TERMINATING if ending else IS_READY if ready else WAITS if node == PENDING else NOT_READY
+                if terminating:
+                    status = TERMINATING
+                elif ready:
+                    status = IS_READY
+                else:
+                    status = WAITS if node == PENDING else NOT_READY
                 result.states[row][PodState(status, node_name)] += 1
         result.new.append(new)
 
     def _add_hindrances(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
-        """Take note of which new pods are not Ready at *time_s*, and why."""
+        """Add to *result* why each new pod is not Ready at *time_s*, or "" if it is."""
         state, ready = timeline.state, timeline.at("pod_ready", time_s)
         volumes = AttachedVolumes(state.records.take(Attachments))
         for row in np.flatnonzero(state.pod_active).tolist():
             if row >= len(self.pair.pods):
                 node_name = _name_of(state, int(state.pod_node[row]))
-                place = place_of(state, int(state.pod_owner[row]), state.pod_key(row), node_name)
-                result.hindered[place].append("" if ready[row] else _hindrance(state, row, volumes))
+                slot = place_of(state, int(state.pod_owner[row]), state.pod_key(row), node_name)
+                result.hindered[slot].append("" if ready[row] else _hindrance(state, row, volumes))
 
 
 def _name_of(state: ClusterState, node: int) -> str:
@@ -324,7 +342,7 @@ def _name_of(state: ClusterState, node: int) -> str:
 
 
 def _hindrance(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
-    """Why the pod in *row* is not Ready."""
+    """Return the reason why the pod *row* is not Ready."""
     node = int(state.pod_node[row])
     if node == PENDING:
         return NO_NODE
@@ -339,13 +357,13 @@ def _hindrance(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
 
 
 def _parts(change: NodeChange) -> list[NodeChange]:
-    """*change*, or the two that a node which was away, or is schedulable again, has been through.
+    """Split *change* into the elementary changes to simulate, such as a failure and a recovery.
 
-    A kubelet that cannot end pods is as good as a lost one.
+    A kubelet that cannot terminate pods is treated as a failed node.
     """
     if change.what == UNREADY and change.ends_no_pods:
         return [replace(change, what=LOST)]
-    if change.what == DRAINED_OR_LOST:  # as what followed: the node was away
+    if change.what == DRAINED_OR_LOST:  # covered by the outage that followed
         return []
     if change.what == UNCORDONED:
         return [replace(change, what=DRAINED), replace(change, since_unix_s=change.uncordoned_unix_s)]
@@ -353,7 +371,7 @@ def _parts(change: NodeChange) -> list[NodeChange]:
         return [replace(change, what=UNCORDONED, since_unix_s=change.uncordoned_unix_s)]
     if change.what not in (AWAY, REBOOTED):
         return [change]
-    if change.lost_unix_s is None:  # no pod was moved by it
+    if change.lost_unix_s is None:  # it moved no pod
         return []
     return [replace(change, what=LOST, since_unix_s=change.lost_unix_s), replace(change, what=BACK)]
 
@@ -363,7 +381,7 @@ def _uncordon(node: int, run: Simulation) -> None:
 
 
 def _end(pod: int, stays: bool, run: Simulation) -> None:
-    """Let *pod* end at once, and its object be gone unless it *stays* as that of a Failed one."""
+    """End *pod* immediately. With *stays* it remains as a Failed pod; otherwise it is deleted."""
     if run.state.pod_exists[pod] and run.state.pod_phase[pod] <= PHASE_RUNNING:
         if stays:
             run.state.finish(pod, PHASE_FAILED)
@@ -377,12 +395,12 @@ def _parameters(change: NodeChange) -> dict[str, str]:
 
 
 def _answer(node: int, condition: int, run: Simulation) -> None:
-    """The kubelet of *node* answers, be it again or still, and reports *condition*."""
+    """Make the kubelet of *node* report *condition*, repairing the node first if it is down."""
     if run.state.node_down[node]:
         run.state.repair(node)
     run.state.report_ready(node, condition)
 
 
 def _longest_toleration_s(pod: Pod) -> float:
-    """How long *pod* stays under a taint at most, unless for ever."""
+    """Return the longest finite ``tolerationSeconds`` of *pod*, or 0."""
     return max((toleration.toleration_s or 0.0 for toleration in pod.template.tolerations), default=0.0)

@@ -1,4 +1,4 @@
-"""Two snapshots of one cluster: which nodes, pods and workloads of the second are those of the first."""
+"""Match the nodes, pods and workloads of two snapshots of one cluster."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -22,14 +22,14 @@ from gxsim.model.k8s.snapshot_header import Origin
 from gxsim.simulation.bootstrap.owners import Owners
 from gxsim.util.units import listed
 
-OVER = ("Succeeded", "Failed")  # phases of pods that take no room
+OVER = ("Succeeded", "Failed")  # pods in these phases hold no resources
 RUNNING_TO_AN_END = ("Job", "CronJob")
 OF_JOBS = "its pods run to completion"
 WorkloadKey = tuple[str, str]  # kind, and namespace/name
 
 
 class Place(NamedTuple):
-    """What pods take each other's place in: a workload, and of it the ordinal (StatefulSet) or node (DaemonSet)."""
+    """What a pod shares with its replacement: the workload, plus the StatefulSet ordinal or DaemonSet node."""
 
     kind: str
     workload: str
@@ -42,7 +42,10 @@ class Place(NamedTuple):
 
 
 def place_of(state: ClusterState, owner: int, pod_key: str, node_name: str) -> Place:
-    """The place of the pod *pod_key* (``namespace/name``) that *owner* controls; a bare one has its own."""
+    """Return the slot of the pod *pod_key* (``namespace/name``) with the controller row *owner*.
+
+    A bare pod has a slot of its own.
+    """
     root = top_owner(state, owner)
     if root == NO_OWNER:
         return Place("Pod", pod_key)
@@ -54,7 +57,7 @@ def place_of(state: ClusterState, owner: int, pod_key: str, node_name: str) -> P
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The *case* of one *file*; ``owners`` are those of its pods, in their order, as rows of *state*."""
+    """The loaded *case* of one *file*. ``owners`` has the row in *state* of each pod's controller."""
 
     file: str
     case: Case
@@ -63,12 +66,13 @@ class Snapshot:
 
     @classmethod
     def of(cls, file: str, case: Case) -> "Snapshot":
-        """Raises ScenarioError where the file does not show what runs."""
+        """Wrap the loaded *case* of *file*. Raises ScenarioError if it is not a snapshot with nodes and pods."""
         cluster = case.cluster
-        missing = "" if cluster.nodes and cluster.pods else "Pods" if cluster.nodes else "Nodes"
-        if missing or cluster.taken_unix_s is None:
-            problem = f"the snapshot has no {missing}" if missing else "not a snapshot of a running cluster"
-            raise ScenarioError(file, f"{problem}; save the cluster with {SNAPSHOT}")
+        if not (cluster.nodes and cluster.pods):
+            missing = "Pods" if cluster.nodes else "Nodes"
+            raise ScenarioError(file, f"the snapshot has no {missing}; save the cluster with {SNAPSHOT}")
+        if cluster.taken_unix_s is None:
+            raise ScenarioError(file, f"not a snapshot of a running cluster; save the cluster with {SNAPSHOT}")
         state = ClusterState(cluster)
         return cls(file, case, state, tuple(Owners(state, 0.0).of_pods))
 
@@ -78,30 +82,29 @@ class Snapshot:
 
     @property
     def taken_unix_s(self) -> float:
-        """When it was taken."""
+        """The Unix time at which the snapshot was taken."""
         return taken_unix_s(self.case)
 
     def place(self, row: int) -> Place:
-        """The place of one of its pods."""
+        """Return the slot of the pod with the index *row*."""
         pod = self.cluster.pods[row]
         return place_of(self.state, self.owners[row], pod.key, pod.node_name)
 
     def roots(self) -> Iterator[Owner]:
-        """Its workloads, without the ReplicaSets of Deployments and the Jobs of CronJobs."""
+        """Yield the top-level workloads, which excludes the ReplicaSets of Deployments and the Jobs of CronJobs."""
         return (owner for owner in self.state.owners if owner.parent == NO_OWNER)
 
     @property
     def has_workloads(self) -> bool:
-        """Whether the file has controllers of pods, which are assumed otherwise."""
+        """Whether the file contains workload objects. Otherwise they are inferred from the pods."""
         return any(workload.uid for workload in self.cluster.workloads)
 
     @property
     def pod_namespaces(self) -> frozenset[str]:
-        """The namespaces of its pods."""
         return frozenset(pod.template.namespace for pod in self.cluster.pods)
 
     def revisions(self) -> Mapping[WorkloadKey, set[str]]:
-        """The revisions that the pods of each workload have, as far as they are known."""
+        """Return the known revisions of the active pods of each workload."""
         revisions = defaultdict[WorkloadKey, set[str]](set)
         for row, pod in enumerate(self.cluster.pods):
             revision = _revision(pod)
@@ -111,10 +114,10 @@ class Snapshot:
 
 
 class SnapshotPair:
-    """What *after* shows of the objects of *before*. Names are those of the first; uids tell objects apart."""
+    """Two snapshots of one cluster, with their objects matched by UID. Names are those of the first."""
 
     def __init__(self, before: Snapshot, after: Snapshot):
-        """Raises ScenarioError where the two are not of one cluster, or one has nothing of what the other has."""
+        """Raise ScenarioError if the files are of different clusters, or cover different kinds or namespaces."""
         self.before, self.after = before, after
         files_of_one_cluster([*before.case.objects, *after.case.objects], [])
         for file, other in ((before, after), (after, before)):
@@ -130,37 +133,37 @@ class SnapshotPair:
 
     @cached_property
     def nodes(self) -> dict[str, Node | None]:
-        """Each node of the first snapshot by its name, as the second shows it; None where that lacks it."""
-        found = {node.uid or node.name: node for node in self.after.cluster.nodes}
-        return {node.name: found.get(node.uid or node.name) for node in self.before.cluster.nodes}
+        """The second snapshot's version of each node of the first, by name. None if the node is gone."""
+        by_uid = {node.uid or node.name: node for node in self.after.cluster.nodes}
+        return {node.name: by_uid.get(node.uid or node.name) for node in self.before.cluster.nodes}
 
     @cached_property
     def kept_nodes(self) -> set[str]:
-        """The nodes that both snapshots have, by name: one that was made anew is none of them."""
-        return {name for name, found in self.nodes.items() if found is not None}
+        """The names of the nodes that both snapshots have. A recreated node does not count."""
+        return {name for name, node in self.nodes.items() if node is not None}
 
     @cached_property
     def left_out(self) -> Mapping[str, frozenset[str]]:
-        """The namespaces that only the other file has pods of, by file: it does not cover them."""
+        """The namespaces that each file does not cover although the other has pods there, by file name."""
         pairs = ((self.before, self.after), (self.after, self.before))
         return {file.file: names for file, other in pairs if (names := _not_covered(file, other))}
 
     def is_compared(self, namespace: str) -> bool:
-        """Whether both files cover the pods of *namespace*."""
+        """Return True if both files cover the pods of *namespace*."""
         return not any(namespace in names for names in self.left_out.values())
 
     @cached_property
     def pods(self) -> list[Pod | None]:
-        """Each pod of the first snapshot as the second shows it, in the order of the first; None where it is gone.
+        """The second snapshot's version of each pod of the first, in the order of the first.
 
-        None, too, where the second file does not cover its namespace.
+        An entry is None if the pod is gone, or if the second file does not cover its namespace.
         """
-        found = {pod.uid or pod.key: pod for pod in self.after.cluster.pods}
-        return [found.get(pod.uid or pod.key) for pod in self.before.cluster.pods]
+        by_uid = {pod.uid or pod.key: pod for pod in self.after.cluster.pods}
+        return [by_uid.get(pod.uid or pod.key) for pod in self.before.cluster.pods]
 
     @cached_property
     def pods_by_node(self) -> Mapping[str, list[int]]:
-        """The pods of each node of the first snapshot that had not ended, as far as both files cover them."""
+        """The rows of the first snapshot's active pods on each node, in namespaces that both files cover."""
         rows = defaultdict[str, list[int]](list)
         for row, pod in enumerate(self.before.cluster.pods):
             if pod.phase not in OVER and self.is_compared(pod.template.namespace):
@@ -169,9 +172,9 @@ class SnapshotPair:
 
     @cached_property
     def new_pods(self) -> list[int]:
-        """The pods of the second snapshot that the first lacks, by their place in its list, the oldest first.
+        """The rows in the second snapshot of the pods that the first lacks, oldest first.
 
-        Those of namespaces that the first does not cover are left out.
+        Namespaces that the first snapshot does not cover are excluded.
         """
         known = {pod.uid or pod.key for pod in self.before.cluster.pods}
         pods = self.after.cluster.pods
@@ -180,18 +183,18 @@ class SnapshotPair:
         return sorted(new, key=lambda row: (pods[row].created_unix_s or 0.0, row))
 
     def place_after(self, row: int) -> Place:
-        """The place of a pod of the second snapshot."""
+        """Return the slot of the pod with the index *row* in the second snapshot."""
         return self.after.place(row)
 
     def _counterpart(self, snapshot: Snapshot, owner: Owner) -> Owner | None:
-        """The workload *owner* of the other file in *snapshot*; None, too, where one of its name was made anew."""
+        """Find the other file's workload *owner* in *snapshot*. Return None if it is absent or was recreated."""
         known = self._known[snapshot.file].get(owner.full_key)
-        uids = {each.workload.uid for each in (known, owner) if each and each.workload.uid}
+        uids = {candidate.workload.uid for candidate in (known, owner) if candidate and candidate.workload.uid}
         return known if len(uids) < 2 else None
 
     @cached_property
     def _known(self) -> dict[str, dict[tuple[str, str, str], Owner]]:
-        """The workloads of each file by kind and name."""
+        """The workloads of each file, by kind, namespace and name."""
         return {
             snapshot.file: {owner.full_key: owner for owner in snapshot.roots()}
             for snapshot in (self.before, self.after)
@@ -199,18 +202,18 @@ class SnapshotPair:
 
     @cached_property
     def changes(self) -> dict[WorkloadKey, str]:
-        """What else was done to workloads between the two: scaled, rolled out, made, deleted."""
+        """A description of each workload that was scaled, rolled out, created or deleted between the snapshots."""
         earlier, later = self.before.revisions(), self.after.revisions()
         changes = {}
         for owner in self.before.roots():
-            key, found = (owner.kind, owner.key), self._counterpart(self.after, owner)
-            listed = bool(found and owner.workload.uid and found.workload.uid)
+            key, counterpart = (owner.kind, owner.key), self._counterpart(self.after, owner)
+            is_in_both = bool(counterpart and owner.workload.uid and counterpart.workload.uid)
             if owner.kind in RUNNING_TO_AN_END:
                 changes[key] = OF_JOBS
-            elif found is None and owner.workload.uid:
+            elif counterpart is None and owner.workload.uid:
                 changes[key] = f"the {owner.kind} was deleted"
-            elif found and listed and owner.kind != "DaemonSet" and found.replicas != owner.replicas:
-                changes[key] = f"scaled from {owner.replicas} to {found.replicas}"
+            elif counterpart and is_in_both and owner.kind != "DaemonSet" and counterpart.replicas != owner.replicas:
+                changes[key] = f"scaled from {owner.replicas} to {counterpart.replicas}"
             elif earlier[key] and later[key] - earlier[key]:
                 changes[key] = "rolled out to a new revision"
         for owner in self.after.roots():
@@ -221,9 +224,9 @@ class SnapshotPair:
 
 
 def _not_covered(file: Snapshot, other: Snapshot) -> frozenset[str]:
-    """The namespaces that *other* has pods of and *file* does not cover, as it was limited to some.
+    """Return the namespaces that *other* has pods in and that *file* omits because its export was limited.
 
-    A file without pods in kube-system was, as each cluster has some there; so was one with those of a single namespace.
+    A file counts as limited if it lacks kube-system, where every cluster has pods, or if it has only one namespace.
     """
     lacking = other.pod_namespaces - file.pod_namespaces - {owner.namespace for owner in file.roots()}
     is_limited = only_namespaces(file.cluster) or "kube-system" in lacking or len(file.pod_namespaces) == 1
@@ -231,24 +234,24 @@ def _not_covered(file: Snapshot, other: Snapshot) -> frozenset[str]:
 
 
 def _revision(pod: Pod) -> str:
-    """The template that *pod* was made from: its ReplicaSet's uid, or what its controller labels it with."""
+    """Identify the template of *pod* by its ReplicaSet's UID, or else by its controller's revision label."""
     return _replica_set(pod) or pod.template.labels.get(HASH_LABEL) or pod.template.labels.get(REVISION_LABEL, "")
 
 
 def _replica_set(pod: Pod) -> str:
-    """The uid of the ReplicaSet that made *pod*; empty: another controller did, or the file does not say."""
+    """Return the UID of the ReplicaSet that owns *pod*, or "" if it has none or the file does not say."""
     return pod.owner.uid if pod.owner and pod.owner.kind == "ReplicaSet" else ""
 
 
 def taken_unix_s(case: Case) -> float:
-    """When a snapshot was taken: by the Leases that kubelets renew, else as it says itself, else by its newest time.
+    """Return when a snapshot was taken: from kubelet Leases, else from its header, else from its newest timestamp.
 
-    What it says itself is the time of the user's computer, whose clock may not be that of the cluster.
+    The header has the time of the user's computer, whose clock may differ from the cluster's.
     """
     is_renewed = any(node.condition == "True" for node in case.cluster.nodes)
     if is_renewed and any(document.value.get("kind") == "Lease" for document in case.objects):
         return case.cluster.taken_unix_s or 0.0
     origin = next((document.origin for document in case.objects if document.origin), Origin())
-    with suppress(ValueError):  # written by hand
+    with suppress(ValueError):  # a hand-written time may be malformed
         return max(case.cluster.taken_unix_s or 0.0, epoch_s(origin.time) or 0.0)
     return case.cluster.taken_unix_s or 0.0
