@@ -1,4 +1,8 @@
-"""Recordings of real components replayed against gxsim; a recording is known by its content, not by its name."""
+"""``gxsim validate``: replay recordings of real components against gxsim, and count the checks that agree.
+
+Start with ``validate`` in this file. A recording is recognized by its content, not by its name. Each module of
+``kubernetes`` and ``components`` declares one ``FAMILY`` of recordings, using the types in ``base``.
+"""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -73,12 +77,12 @@ FAMILIES: tuple[Family, ...] = (
     fault_trees.FAMILY,
 )
 _SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz", ".xml")
-_SHOWN = 20  # disagreements kept per family; the first are the ones to look at
+_SHOWN = 20  # disagreements kept per family, worst recordings first
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disagreement:
-    """A check that failed: in which recording, which one, and what differed."""
+    """A failed check: its recording, its name, and what differed."""
 
     recording: str
     check: str
@@ -87,7 +91,7 @@ class Disagreement:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FamilyAgreement:
-    """How well gxsim agrees with one family; ``worst`` starts with the recordings that disagree most."""
+    """How well gxsim agrees with one family of recordings. ``worst`` lists the worst recordings' failures first."""
 
     name: str
     bound: float
@@ -95,11 +99,11 @@ class FamilyAgreement:
     checks: int
     agreed: int
     worst: tuple[Disagreement, ...] = ()
-    groups: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # scenario: checks that agree, and checks
+    groups: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # (agreed, all checks) by scenario
 
     @property
     def share(self) -> float:
-        """Share of checks that agree; 1 when there are none."""
+        """The fraction of checks that agree, or 1 if there are none."""
         return self.agreed / self.checks if self.checks else 1.0
 
     @property
@@ -143,7 +147,7 @@ DISAGREEMENTS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Agreement(Answer):
-    """What a validation found; files that no family knows are listed."""
+    """The result of ``gxsim.validate``. ``unrecognised`` lists the files that belong to no family."""
 
     families: tuple[FamilyAgreement, ...]
     unrecognised: tuple[str, ...] = ()
@@ -153,40 +157,76 @@ class Agreement(Answer):
 
     @property
     def good(self) -> bool:
-        """Whether each family agrees as much as its bound says; False where nothing was compared."""
+        """Whether every family reaches its required share of agreeing checks. False if nothing was compared."""
         return bool(self.families) and all(family.good for family in self.families)
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """``agreement`` of each family, of the scenarios within some, and the ``disagreements`` to look at first."""
+        """The tables ``agreement``, ``scenarios`` and ``disagreements``."""
         names = [column.name for column in AGREEMENT.columns[1:]]
         return by_name(
-            AGREEMENT.table({"family": f.name, **{name: getattr(f, name) for name in names}} for f in self.families),
-            SCENARIO_AGREEMENT.table(
-                {"family": f.name, "scenario": name, "checks": checks, "agreed": agreed}
-                for f in self.families
-                for name, (agreed, checks) in f.groups.items()
+            AGREEMENT.table(
+                {"family": family.name, **{name: getattr(family, name) for name in names}} for family in self.families
             ),
-            DISAGREEMENTS.table({"family": f.name, **asdict(check)} for f in self.families for check in f.worst),
+            SCENARIO_AGREEMENT.table(
+                {"family": family.name, "scenario": name, "checks": checks, "agreed": agreed}
+                for family in self.families
+                for name, (agreed, checks) in family.groups.items()
+            ),
+            DISAGREEMENTS.table(
+                {"family": family.name, **asdict(check)} for family in self.families for check in family.worst
+            ),
         )
 
     def as_dict(self) -> dict[str, Any]:
-        """The machine-readable form: per family its recordings, checks, agreed checks and bound."""
-        return {
-            "families": {
-                f.name: {"recordings": f.recordings, "checks": f.checks, "agreed": f.agreed, "bound": f.bound}
-                | ({"scenarios": {k: {"checks": n, "agreed": a} for k, (a, n) in f.groups.items()}} if f.groups else {})
-                for f in self.families
-            },
-            "unrecognised": list(self.unrecognised),
-        }
+        """Return the JSON form: the number of recordings, checks and agreeing checks, and the bound of each family."""
+        families = dict[str, dict[str, Any]]()
+        for family in self.families:
+            families[family.name] = {
+                "recordings": family.recordings,
+                "checks": family.checks,
+                "agreed": family.agreed,
+                "bound": family.bound,
+            }
+            if family.groups:
+                families[family.name]["scenarios"] = {
+                    name: {"checks": checks, "agreed": agreed} for name, (agreed, checks) in family.groups.items()
+                }
+        return {"families": families, "unrecognised": list(self.unrecognised)}
 
 
 def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
-    """How well gxsim agrees with every recording under *paths* (files, or folders with all below them).
+    """Replay recordings of real components against gxsim, and count the checks that agree.
 
-    Families without a recording are left out. Raises ScenarioError for a path that is not there, a broken file, and for
-    snapshots of a cluster, which ``gxsim.compare`` takes.
+    Recordings are recognized by their content. To compare two snapshots of a cluster, use ``compare``.
+
+    Parameters
+    ----------
+    paths : str, Path or iterable of these
+        Recording files, or folders to search recursively.
+
+    Returns
+    -------
+    Agreement
+        Has an entry in ``families`` for each family that has a recording, and the tables ``agreement``,
+        ``scenarios`` and ``disagreements``. ``good`` is True if every family agrees as often as required.
+
+    Raises
+    ------
+    ScenarioError
+        If a path does not exist, a file is unreadable, or the files are cluster snapshots.
+
+    Examples
+    --------
+    With ``rate=10r/s`` and no burst, nginx rejects a request that follows another within 100 ms:
+
+    >>> from pathlib import Path
+    >>> _ = Path("nginx.csv").write_text('''seq,config,ip,ngx_clock_ms,limit_req_status,excess_milli,delay_ms
+    ... a,none,10.0.0.1,0,PASSED,0,0
+    ... a,none,10.0.0.1,50,REJECTED,500,0
+    ... ''')
+    >>> [(family.name, family.agreed, family.checks) for family in gxsim.validate("nginx.csv").families]
+    [('rate_limit', 2, 2)]
     """
     replayed: dict[str, list[tuple[str, list[Check]]]] = {}
     unrecognised = []
@@ -196,17 +236,17 @@ def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
         if family is None:
             unrecognised.append(str(path))
         else:
-            for reading in _readings(family):
-                replayed.setdefault(reading.name, []).append((str(path), _replay(reading, document)))
+            for variant in _readings(family):
+                replayed.setdefault(variant.name, []).append((str(path), _replay(variant, document)))
     if not replayed and are_snapshots(unrecognised):
         raise ScenarioError("validate", "these are cluster snapshots; use gxsim.compare(BEFORE, AFTER)")
-    readings = (reading for family in FAMILIES for reading in _readings(family))
-    families = (_agreement(f, replayed[f.name]) for f in readings if f.name in replayed)
+    variants = (variant for family in FAMILIES for variant in _readings(family))
+    families = (_agreement(family, replayed[family.name]) for family in variants if family.name in replayed)
     return Agreement(families=tuple(families), unrecognised=tuple(unrecognised))
 
 
 def holds_recordings(paths: Iterable[Path | str]) -> bool:
-    """Whether any file under *paths* is a recording; raises ScenarioError as ``validate`` does."""
+    """Return True if any file under *paths* is a recording. Raises ScenarioError like ``validate``."""
     return any(_family_of(_read(path)) for path in _files(paths))
 
 
@@ -215,14 +255,19 @@ def _family_of(document: Any) -> Family | None:
 
 
 def _readings(family: Family) -> tuple[Family, ...]:
-    """The family and what is reported beside it."""
+    """Return *family*, followed by its alternative replay if it has one."""
     return (family,) if family.beside is None else (family, family.beside)
 
 
 def _agreement(family: Family, replayed: Sequence[tuple[str, list[Check]]]) -> FamilyAgreement:
-    failed = [(path, [c for c in checks if not c.agreed]) for path, checks in replayed]
-    failed.sort(key=lambda item: -len(item[1]))  # stable: files that disagree equally stay in order
-    worst = [Disagreement(recording=path, check=c.name, detail=c.detail) for path, checks in failed for c in checks]
+    """Summarize the checks of all *replayed* recordings of *family*, given as (path, checks)."""
+    failed = [(path, [check for check in checks if not check.agreed]) for path, checks in replayed]
+    failed.sort(key=lambda entry: -len(entry[1]))  # stable, so ties keep their file order
+    worst = [
+        Disagreement(recording=path, check=check.name, detail=check.detail)
+        for path, checks in failed
+        for check in checks
+    ]
     checks = sum(len(checks) for _, checks in replayed)
     return FamilyAgreement(
         name=family.name,
@@ -236,7 +281,7 @@ def _agreement(family: Family, replayed: Sequence[tuple[str, list[Check]]]) -> F
 
 
 def _groups(checks: Sequence[Check]) -> dict[str, tuple[int, int]]:
-    """Agreed and all checks by the scenario letter that a check's name begins with (``a/...``)."""
+    """Count (agreed, all checks) by the scenario letter that starts a check's name, as in ``a/...``."""
     groups: dict[str, tuple[int, int]] = {}
     for check in checks:
         letter, slash, _ = check.name.partition("/")
@@ -247,7 +292,7 @@ def _groups(checks: Sequence[Check]) -> dict[str, tuple[int, int]]:
 
 
 def _replay(family: Family, document: Any) -> list[Check]:
-    """The checks of one recording; one that gxsim cannot replay at all is one check that failed."""
+    """Replay one recording. If gxsim cannot replay it at all, return a single failed check."""
     try:
         return list(family.replay(document))
     except GxsimError as error:
@@ -255,6 +300,7 @@ def _replay(family: Family, document: Any) -> list[Check]:
 
 
 def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
+    """Yield each of *paths* that is a file, and the candidate recordings in each folder."""
     for path in map(Path, paths):
         if not path.exists():
             raise ScenarioError(
@@ -264,7 +310,7 @@ def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
 
 
 def _recordings_in(folder: Path) -> Iterator[Path]:
-    """The files below *folder* that may be recordings, and the folders that are one each."""
+    """Yield the files below *folder* that may be recordings, and the folders that form one recording each."""
     if connectivity.is_case(folder):
         yield folder
         return
@@ -276,6 +322,7 @@ def _recordings_in(folder: Path) -> Iterator[Path]:
 
 
 def _find_form(header: Sequence[str]) -> Form | None:
+    """Return the recording format whose columns match the CSV *header*, or None."""
     table = [dict.fromkeys(map(normalise_name, header), "")]
     return next((form for family in FAMILIES for form in family.forms if form.recognises(table)), None)
 
@@ -295,7 +342,7 @@ def _read_csv(path: Path) -> list[dict[str, str]]:
 
 
 def _read(path: Path) -> Any:
-    """The parsed document: of JSON its value, of JSON lines and CSV the rows, of XML a fault tree; else None."""
+    """Parse a recording: JSON to its value, JSON Lines and CSV to rows, XML to a fault tree. Otherwise return None."""
     if path.is_dir():
         return connectivity.Listed(path)
     if not path.name.lower().endswith(_SUFFIXES):

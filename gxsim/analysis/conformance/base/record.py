@@ -1,4 +1,4 @@
-"""What every family of recordings says about itself: how to know one, how to replay it, how well it must agree."""
+"""Declare families of recordings: how to recognize one, how to replay it, and how well it must agree."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -19,7 +19,7 @@ Share = Annotated[float, Meta(ge=0, le=1, description="a number from 0 to 1")]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
-    """One comparison of gxsim with a recorded fact; *detail* says what differed."""
+    """One comparison of gxsim with a recorded fact. *detail* says what differed."""
 
     name: str
     agreed: bool
@@ -28,11 +28,10 @@ class Check:
 
 @dataclass(frozen=True, slots=True)
 class Form:
-    """One shape that recordings of a family have.
+    """One file format of a family of recordings.
 
-    ``recognises`` looks at a parsed document (file names do not count), ``type`` declares its fields, and ``replay``
-    yields the checks of a document that has this type. ``row_type`` declares the rows of a table that ``replay``
-    converts itself.
+    ``recognises`` tests a parsed document, ``type`` declares its fields, and ``replay`` yields the checks for a
+    document of that type. ``row_type`` declares the rows of a table that ``replay`` converts itself.
     """
 
     recognises: Callable[[Any], Any]
@@ -42,7 +41,7 @@ class Form:
 
     @property
     def numeric_columns(self) -> list[str]:
-        """The fields of a table's rows that are declared as numbers."""
+        """The names of the table columns that are declared as numbers."""
         row = inspect.type_info(self.row_type or get_args(self.type)[0])
         fields = row.fields if isinstance(row, inspect.StructType) else ()
         return [field.encode_name for field in fields if _is_numeric(field.type)]
@@ -58,10 +57,10 @@ def _is_numeric(declared: inspect.Type) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Family:
-    """One kind of recording, in one or more forms.
+    """One kind of recording, in one or more formats.
 
-    ``bound`` is the least share of checks that must agree. ``beside`` is another way to replay the same recordings,
-    reported apart.
+    ``bound`` is the minimum fraction of checks that must agree. ``alternative`` is a second way to replay the same
+    recordings, which is reported separately.
     """
 
     name: str
@@ -70,11 +69,11 @@ class Family:
     beside: "Family | None" = None
 
     def recognises(self, document: Any) -> bool:
-        """Whether *document* has one of the forms."""
+        """Return True if *document* has one of the family's formats."""
         return any(form.recognises(document) for form in self.forms)
 
     def replay(self, document: Any) -> list[Check]:
-        """The checks of a *document* that has one of the forms; raises ScenarioError where a field does not fit."""
+        """Return the checks of a recognized *document*. Raises ScenarioError if a field has the wrong type."""
         form = next(form for form in self.forms if form.recognises(document))
         if isinstance(document, list):
             document = [_filled(row) for row in document]
@@ -82,16 +81,16 @@ class Family:
 
 
 def _filled(row: Any) -> Any:
-    """A row of a table without its empty cells, which say nothing."""
+    """Drop the empty cells of a table row, so that they count as absent."""
     return {name: cell for name, cell in row.items() if cell != ""} if isinstance(row, dict) else row
 
 
 class Manifest(dict[str, Any]):
-    """An object of the Kubernetes API as it was sent, whole; all that is sure is that it has a kind and metadata."""
+    """A Kubernetes object exactly as it was sent to the API. Only its kind and metadata are guaranteed."""
 
     @classmethod
     def of(cls, value: Any) -> Self:
-        """*value* itself; raises ValueError."""
+        """Wrap *value*. Raises ValueError if it lacks a kind or metadata, or has a null list item."""
         typed(_Identity, value)
         if _has_null_item(value):
             raise ValueError("a list has a null item")
@@ -99,11 +98,11 @@ class Manifest(dict[str, Any]):
 
 
 class ReadObject(Manifest):
-    """An object of which an API server could read each field."""
+    """An object whose fields an API server can all decode."""
 
     @classmethod
     def of(cls, value: Any) -> Self:
-        """*value* itself without what is null; raises ValueError."""
+        """Wrap *value* without its nulls. Raises ValueError if a field cannot be decoded."""
         result = super().of(without_nulls(value))
         for violation in undecodable(result):
             raise ValueError(str(violation))
@@ -111,11 +110,11 @@ class ReadObject(Manifest):
 
 
 class StoredObject(ReadObject):
-    """An object as an API server has stored it, which gxsim can take into a cluster."""
+    """An object as an API server stored it, which gxsim can load into a cluster."""
 
     @classmethod
     def of(cls, value: Any) -> Self:
-        """*value* itself without what is null; raises ValueError."""
+        """Wrap *value* without its nulls. Raises ValueError if gxsim cannot load it."""
         result = super().of(value)
         try:
             cluster([result])
@@ -130,12 +129,14 @@ class _Identity(Struct):
 
 
 def _has_null_item(value: Any) -> bool:
-    parts = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-    return (isinstance(value, list) and None in value) or any(map(_has_null_item, parts))
+    """Return True if any list within *value* contains None."""
+    if isinstance(value, list):
+        return None in value or any(map(_has_null_item, value))
+    return isinstance(value, dict) and any(map(_has_null_item, value.values()))
 
 
 def at(document: Any, *path: str | int) -> Any:
-    """What stands at *path* of a parsed document; None where nothing does."""
+    """Return the value at *path* in a parsed *document*, or None if there is none."""
     for step in path:
         try:
             document = document[step]
@@ -145,11 +146,12 @@ def at(document: Any, *path: str | int) -> Any:
 
 
 def has(document: Any, *names: str) -> bool:
-    """Whether *document* is a mapping with all of these names."""
+    """Return True if *document* is a mapping that has all keys in *names*."""
     return isinstance(document, dict) and set(names) <= document.keys()
 
 
 def first(document: Any) -> Any:
-    """The first item of a list, or the first value of a mapping; None of anything else."""
-    items = document.values() if isinstance(document, dict) else document if isinstance(document, list) else ()
-    return next(iter(items), None)
+    """Return the first item of a list or the first value of a mapping, and None for anything else."""
+    if isinstance(document, dict):
+        return next(iter(document.values()), None)
+    return next(iter(document), None) if isinstance(document, list) else None

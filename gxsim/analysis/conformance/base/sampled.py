@@ -1,4 +1,4 @@
-"""Comparing a simulated sample with a recorded one of which mean, standard error and quantiles are known."""
+"""Test simulated samples against recorded means, proportions and distributions."""
 
 import math
 from collections.abc import Sequence
@@ -10,13 +10,13 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.conformance.base.record import Check, Count, NotNegative, Positive, Share
 
-ERRORS = 3.0  # standard errors of the difference that chance is given
-SHARE = 0.02  # relative difference of a mean that is none
-KS_AT_1_PERCENT = 1.63  # Kolmogorov: sqrt(n m / (n + m)) D exceeds this in 1 % of equal samples
+ERRORS = 3.0  # tolerance in standard errors of the difference
+SHARE = 0.02  # means within this relative difference always agree
+KS_AT_1_PERCENT = 1.63  # Kolmogorov: sqrt(n m / (n + m)) D exceeds this for 1% of samples from one distribution
 
 
 class Sample(Struct):
-    """What a summary says of recorded values; ``quantiles`` by their level, such as p50."""
+    """Summary statistics of recorded values. ``quantiles`` are keyed by level, such as ``p50``."""
 
     count: int = 0
     mean: float = math.nan
@@ -26,13 +26,13 @@ class Sample(Struct):
 
 
 class Proportion(Struct):
-    """How often something happened."""
+    """The fraction of trials in which something happened."""
 
     p: Share
 
 
 class LibraryConfig(Struct, kw_only=True):
-    """Settings of the raft library in virtual time."""
+    """Settings of the Raft library in a recording made in virtual time."""
 
     nodes: Annotated[int, Meta(ge=1, le=99, description="a whole number from 1 to 99")]
     tick_ms: Positive
@@ -48,7 +48,7 @@ class LibraryConfig(Struct, kw_only=True):
 
 
 class OfConfig(Protocol):
-    """A row of trials that says of which configuration it is."""
+    """A trial row that names its configuration."""
 
     config: str
 
@@ -57,7 +57,7 @@ Row = TypeVar("Row", bound=OfConfig)
 
 
 def by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
-    """Rows of trials by their configuration, in the order of the file."""
+    """Group trial *rows* by their configuration, in file order."""
     trials: dict[str, list[Row]] = {}
     for row in rows:
         trials.setdefault(row.config, []).append(row)
@@ -65,14 +65,14 @@ def by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
 
 
 def column(rows: Sequence[OfConfig], name: str) -> NDArray:
-    """The numbers of a column; rows that leave it empty are left out."""
+    """Return the values of the column *name* as floats, skipping rows that leave it empty."""
     return np.array([value for row in rows if (value := getattr(row, name)) is not None], float)
 
 
 def same_mean(name: str, values: NDArray, recorded: Sample, *, slack: float = 0.0) -> Check:
-    """Means within three standard errors of their difference or 2 %, plus *slack*.
+    """Check that the means agree within three standard errors of their difference or 2%, plus *slack*.
 
-    A sample of few says little about its own spread, so the greater of its own and the recorded one counts.
+    A small sample estimates its own spread poorly, so the larger of the two spreads is used.
     """
     spread = max(float(values.std()), recorded.sd or 0.0)
     error = math.hypot(recorded.se or 0.0, spread / math.sqrt(len(values)))
@@ -82,10 +82,13 @@ def same_mean(name: str, values: NDArray, recorded: Sample, *, slack: float = 0.
 
 
 def same_share(name: str, holds: NDArray, recorded: float, trials: int) -> Check:
-    """Shares within three standard errors of their difference; each error as if it had happened once more and not."""
-    share, own = float(holds.mean()), len(holds)
-    likely = (share * own + 1) / (own + 2), (recorded * trials + 1) / (trials + 2)
-    error = math.sqrt(sum(p * (1 - p) / n for p, n in zip(likely, (own, trials), strict=True)))
+    """Check that the fraction of True in *holds* agrees with *recorded* within three standard errors.
+
+    Each error is computed with one success and one failure added, so that it is never zero.
+    """
+    share, count = float(holds.mean()), len(holds)
+    smoothed = (share * count + 1) / (count + 2), (recorded * trials + 1) / (trials + 2)
+    error = math.sqrt(sum(p * (1 - p) / n for p, n in zip(smoothed, (count, trials), strict=True)))
     allowed = ERRORS * error
     return _check(
         name, abs(share - recorded) <= allowed, f"share {share:.4f}, recorded {recorded:.4f} +- {allowed:.4f}"
@@ -95,9 +98,9 @@ def same_share(name: str, holds: NDArray, recorded: float, trials: int) -> Check
 def same_distribution(
     name: str, values: NDArray, probabilities: NDArray, quantiles: Sequence[float], count: int, *, slack: float
 ) -> Check:
-    """Kolmogorov-Smirnov distance at the recorded quantiles below its 1 % point for the two sample sizes, plus *slack*.
+    """Run a Kolmogorov-Smirnov test at the 1% level against the recorded *quantiles* of *count* values.
 
-    A distribution with an atom has many probabilities at one value; there the nearest one counts.
+    *slack* is added to the allowed distance. An atom has many probabilities at one value; the nearest one counts.
     """
     ordered = np.sort(values)
     below = np.searchsorted(ordered, quantiles, side="left") / len(ordered)
@@ -108,7 +111,7 @@ def same_distribution(
 
 
 def same_sample(name: str, values: NDArray, recorded: NDArray, *, slack: float) -> Check:
-    """Kolmogorov-Smirnov distance of two samples below its 1 % point, plus *slack*."""
+    """Run a two-sample Kolmogorov-Smirnov test at the 1% level. *slack* is added to the allowed distance."""
     both = np.concatenate([values, recorded])
     shares, recorded_shares = (
         np.searchsorted(np.sort(sample), both, side="right") / len(sample) for sample in (values, recorded)
@@ -119,7 +122,7 @@ def same_sample(name: str, values: NDArray, recorded: NDArray, *, slack: float) 
 
 
 def summary(values: NDArray) -> Sample:
-    """What the summaries say, of recorded *values*."""
+    """Compute the count, mean, standard deviation and standard error of *values*."""
     spread = float(values.std(ddof=1)) if len(values) > 1 else 0.0
     return Sample(len(values), float(values.mean()), spread, spread / math.sqrt(len(values)))
 

@@ -1,4 +1,4 @@
-"""Recordings of Alertmanager: the alerts that were posted to it, and each notification with its arrival."""
+"""Replay recordings of Alertmanager: the alerts posted to it, and each notification that it sent."""
 
 from collections.abc import Iterator, Sequence
 from itertools import islice, zip_longest
@@ -14,9 +14,9 @@ from gxsim.monitoring.alertmanager.posted_alerts import Post
 from gxsim.monitoring.base.spans import spans_of
 from gxsim.monitoring.config.alertmanager_configuration import routing_of
 
-LATEST_MS = 100  # from a wake-up to the arrival
+LATEST_MS = 100  # allowed delay from a group's wake-up to the webhook call
 EARLIEST_MS = -1  # both clocks are rounded
-CLEANUP_MS = 30_000  # of empty groups, in the recorded release
+CLEANUP_MS = 30_000  # interval at which the recorded release removes empty groups
 FLAKY, FLAKY_FAILURES = "flaky", 5
 OK, FAILED = 200, 500
 
@@ -26,7 +26,7 @@ Status = Literal["firing", "resolved"]
 
 
 class Posted(Struct):
-    """One post of an alert."""
+    """One POST of an alert to Alertmanager."""
 
     t: Seconds
     instance: str
@@ -35,7 +35,7 @@ class Posted(Struct):
 
 
 class Arrival(Struct):
-    """One call of a webhook, with the instance and status of each alert."""
+    """One recorded webhook call, with the instance and status of each alert."""
 
     t: Seconds
     receiver: str
@@ -45,7 +45,7 @@ class Arrival(Struct):
 
 
 class Scenario(Struct):
-    """One group of alerts."""
+    """The posts and notifications of one alert group."""
 
     scenario: str
     replicate: int
@@ -55,7 +55,7 @@ class Scenario(Struct):
 
 
 class Recording(Struct):
-    """The times of the routes, and what was played on them."""
+    """The timers of the routes, and the alert groups that were sent through them."""
 
     group_by: tuple[str, ...]
     group_wait_s: Wait
@@ -66,7 +66,7 @@ class Recording(Struct):
 
 
 class _Call(NamedTuple):
-    """A call of a webhook; *at_ms* is None for a retry, whose time is random."""
+    """A simulated webhook call. *at_ms* is None for a retry, whose time is random."""
 
     at_ms: int | None
     receiver: str
@@ -76,7 +76,7 @@ class _Call(NamedTuple):
 
 
 def replay(recording: Recording) -> Iterator[Check]:
-    """Per call of a webhook: receiver, answer, status, alerts and time; per scenario: the number of calls."""
+    """Check the receiver, response, status, alerts and time of each webhook call, and the number of calls."""
     routing = _routing(recording)
     for scenario in recording.scenarios:
         name, calls = f"{scenario.scenario} {scenario.replicate}", _calls(routing, scenario)
@@ -95,7 +95,7 @@ def _agrees(call: _Call, arrival: Arrival) -> bool:
 
 
 def _routing(recording: Recording) -> Routing:
-    """The configuration that the README of the recording describes."""
+    """Build the Alertmanager configuration that the recording's README describes."""
     routes = [
         {"match": {"alertname": "flaky_receiver"}, "receiver": FLAKY},
         {"match": {"alertname": "repeat75"}, "repeat_interval": f"{_ms(recording.repeat_interval_longrepeat_s)}ms"},
@@ -118,7 +118,10 @@ def _routing(recording: Recording) -> Routing:
 
 
 def _calls(routing: Routing, scenario: Scenario) -> list[_Call]:
-    """The calls of webhooks that gxsim makes of the posts; of two wake-ups for a repeat it takes the recorded one."""
+    """Simulate the webhook calls for the posts of *scenario*.
+
+    If a repeat could fall on either of two wake-ups, the recorded one is used.
+    """
     common = {"alertname": scenario.scenario, "severity": scenario.severity or ""}
     posts = [
         Post(labels_of(common | {"instance": post.instance}), *map(_ms, (post.t, post.t, post.starts_at, post.ends_at)))
@@ -142,6 +145,7 @@ def _calls(routing: Routing, scenario: Scenario) -> list[_Call]:
 
 
 def _calls_of(message: Notification, receiver: str) -> Sequence[_Call]:
+    """Expand a notification into its webhook calls: failed attempts, the successful one, and repeats."""
     firing, resolved = (
         [(dict(labels).get("instance", ""), status) for labels in alerts]
         for status, alerts in (("firing", message.firing), ("resolved", message.resolved))

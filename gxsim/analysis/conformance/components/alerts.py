@@ -1,4 +1,4 @@
-"""Recordings of Prometheus 2.42 evaluating the documented rules: the state and the value at every evaluation."""
+"""Replay recordings of Prometheus 2.42 evaluating alert rules, and compare state and value at every evaluation."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -10,12 +10,11 @@ from msgspec import Struct
 from gxsim.analysis.conformance.base.record import Check, Count, Family, Form, NotNegative, at, has
 from gxsim.model.prometheus.alert_rules import Rule, RuleGroup
 from gxsim.model.prometheus.labels import NAME, Labels, labels_of, labels_text
-from gxsim.monitoring.promql.series import Ints, Series
+from gxsim.monitoring.promql.series import Ints, QueryError, Series
 from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.vectors import QueryError
 
 VERSION = 2
-# The sweeps name their rule only; these are its expression and its ``for`` in rules.yml beside them
+# The sweeps only name their rule. These are its expression and ``for`` duration from the rules.yml beside them.
 SWEPT_RULES = {
     "PodCrashLoop": ("increase(kube_pod_container_status_restarts_total[10m]) > 5", 300),
     "PostgreSQLDown": ('up{job="postgres-exporter"} == 0', 60),
@@ -25,7 +24,7 @@ Transitions = list[tuple[float, str]]
 
 
 class Alert(Struct):
-    """The changes of the state of one label set, and the values of the left side of the rule."""
+    """The state transitions of one label set, and the values of the rule's left-hand side."""
 
     labels: dict[str, str]
     transitions: list[tuple[float, Literal["pending", "firing", "resolved", "dropped"]]]
@@ -34,7 +33,7 @@ class Alert(Struct):
 
 
 class Samples(Struct):
-    """One series."""
+    """The samples of one time series."""
 
     metric: str
     labels: dict[str, str]
@@ -42,7 +41,7 @@ class Samples(Struct):
 
 
 class Case(Struct, kw_only=True):
-    """Evaluations from 0 to *duration_s*, and their alerts."""
+    """Rule evaluations from 0 to *duration_s*, and the resulting alerts."""
 
     id: str
     eval_interval_s: Count
@@ -51,13 +50,13 @@ class Case(Struct, kw_only=True):
 
 
 class TypedCase(Case, kw_only=True):
-    """A case with all its samples."""
+    """A case that lists all its samples."""
 
     series: list[Samples]
 
 
 class SweptCase(Case, kw_only=True):
-    """A case with one series that is scraped without a gap."""
+    """A case with one series that is scraped without gaps."""
 
     rule: Literal["PodCrashLoop", "PostgreSQLDown", "APIErrorRateHigh"]
     metric: str
@@ -79,20 +78,20 @@ class Timelines(Struct):
 
 
 class Sweep(Struct):
-    """Cases that differ in their timing."""
+    """Cases that differ only in their timing."""
 
     cases: list[SweptCase]
 
 
 def replay_timelines(recording: Timelines) -> Iterator[Check]:
-    """Per case: the states and the values."""
+    """Check the alert states and the expression values of each case."""
     rule = Rule(name=recording.rule, expr=recording.expr, for_s=recording.for_s)
     for case in recording.cases:
         yield from _checks(case, rule, recording.value_expr, [_typed(series) for series in case.series])
 
 
 def replay_sweep(recording: Sweep) -> Iterator[Check]:
-    """Per case: the states, and the highest value where it is recorded."""
+    """Check the alert states of each case, and the maximum value if it is recorded."""
     for case in recording.cases:
         expr, for_s = SWEPT_RULES[case.rule]
         times_s = np.arange(case.first_scrape_s, case.last_scrape_s + 1, case.scrape_interval_s)
@@ -112,6 +111,7 @@ def _typed(series: Samples) -> Series:
 
 
 def _checks(case: Case, rule: Rule, value_expr: str, series: Sequence[Series]) -> Iterator[Check]:
+    """Evaluate *rule* on *series*, and check its transitions and the values of *value_expr* against *case*."""
     store = Store()
     store.add(series)
     recorded = {labels_of(alert.labels): alert.transitions for alert in case.alerts if alert.transitions}
@@ -127,21 +127,22 @@ def _checks(case: Case, rule: Rule, value_expr: str, series: Sequence[Series]) -
 
 
 def _transitions(case: Case, rule: Rule, store: Store) -> dict[Labels, Transitions]:
-    from gxsim.monitoring.rules.manager import evaluate_groups  # for the start-up time of other commands
+    """Evaluate *rule*, and return the (time in seconds, state) transitions of each label set."""
+    from gxsim.monitoring.rules.manager import evaluate_groups  # lazy import keeps other commands fast
 
     groups = [RuleGroup(name="recorded", rules=(rule,), interval_s=case.eval_interval_s)]
     transitions: dict[Labels, Transitions] = {}
     for alert in evaluate_groups(groups, store, version=VERSION, lives_ms=[(0, case.duration_s * 1000)]).activations:
         end = "dropped" if alert.firing_ms is None else "resolved"
         states = {alert.pending_ms: "pending", alert.firing_ms: "firing"} | {alert.ended_ms: end}
-        own = transitions.setdefault(labels_of({**dict(alert.labels), "alertname": ""}), [])
-        own += [(time_ms / 1000, state) for time_ms, state in states.items() if time_ms is not None]
+        alert_transitions = transitions.setdefault(labels_of({**dict(alert.labels), "alertname": ""}), [])
+        alert_transitions += [(time_ms / 1000, state) for time_ms, state in states.items() if time_ms is not None]
     return transitions
 
 
 def _values(store: Store, expression: str, labels: Labels, times_ms: Ints) -> dict[float, float]:
-    """The value of the series with *labels* by the time in seconds, where it has one."""
-    from gxsim.monitoring.promql.engine import Engine  # for the start-up time of other commands
+    """Evaluate *expression* at *times_ms*. Return the values of the series with *labels*, by time in seconds."""
+    from gxsim.monitoring.promql.engine import Engine  # lazy import keeps other commands fast
 
     try:
         result = Engine(store, version=VERSION).evaluate(expression, times_ms)
@@ -149,14 +150,14 @@ def _values(store: Store, expression: str, labels: Labels, times_ms: Ints) -> di
         return {}
     return {
         time_ms / 1000: value
-        for own, values, present in zip(result.labels, result.values, result.present, strict=True)
-        if labels_of({**dict(own), NAME: ""}) == labels
+        for series_labels, values, present in zip(result.labels, result.values, result.present, strict=True)
+        if labels_of({**dict(series_labels), NAME: ""}) == labels
         for time_ms, value in zip(times_ms[present].tolist(), values[present].tolist(), strict=True)
     }
 
 
 def _difference(alert: Alert, values: dict[float, float]) -> str:
-    """The first of *values* that is not the recorded one."""
+    """Describe the first of *values* that differs from the recording, or return "" if all agree."""
     if alert.values is None:
         highest = max(values.values(), default=None)
         return "" if _is_close(highest, alert.max_value) else f"at most {highest}, recorded {alert.max_value}"
@@ -164,7 +165,7 @@ def _difference(alert: Alert, values: dict[float, float]) -> str:
     differing = (
         time_s for time_s in sorted({*values, *recorded}) if not _is_close(values.get(time_s), recorded.get(time_s))
     )
-    return next((f"{values.get(t)} at {t:g} s, recorded {recorded.get(t)}" for t in differing), "")
+    return next((f"{values.get(time_s)} at {time_s:g} s, recorded {recorded.get(time_s)}" for time_s in differing), "")
 
 
 def _is_close(actual: float | None, recorded: float | None) -> bool:

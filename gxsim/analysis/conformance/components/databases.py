@@ -1,4 +1,4 @@
-"""Recordings of PostgreSQL and Redis: crash recovery, what a kill loses, dumps and restores."""
+"""Check the data loss, crash recovery, dump and restore models against recordings of PostgreSQL and Redis."""
 
 import re
 from collections.abc import Iterator
@@ -13,8 +13,8 @@ from gxsim.simulation.storage import databases
 from gxsim.simulation.storage.rpo_rto import age_of_last_copy
 
 MB = 1e6
-LONGEST_SNAPSHOT_S = 1.0  # a few megabytes of the recorded data; the recordings do not give it
-SCHEDULE_S = 0.25  # by which a BGSAVE may start late: the recording client and Redis's own tenth of a second
+LONGEST_SNAPSHOT_S = 1.0  # assumed for the few megabytes of recorded data; the recordings do not give it
+SCHEDULE_S = 0.25  # a BGSAVE may start this late, because of the recording client and Redis's 100 ms timer
 EVERY_SECOND_S = 2.0  # what appendfsync everysec may leave unsynced (Redis's documentation)
 CPU_TOLERANCE = 0.10  # between runs of one compressor on a shared machine
 
@@ -23,7 +23,7 @@ CPU_TOLERANCE = 0.10  # between runs of one compressor on a shared machine
 
 
 class CommitLoss(Struct):
-    """A kill, and how many of the acknowledged commits were there afterwards."""
+    """One kill of PostgreSQL, and how many acknowledged commits survived it."""
 
     synchronous_commit: str
     wal_writer_delay: Annotated[str, Meta(pattern="^[0-9]+ms$", description="milliseconds such as 200ms")]
@@ -38,7 +38,7 @@ class CommitLosses(Struct):
 
 
 class Recovery(Struct):
-    """A kill under load, and how long the start took that followed."""
+    """One kill of PostgreSQL under load, and the duration of the crash recovery."""
 
     series: str
     killed: str
@@ -53,7 +53,7 @@ class Recoveries(Struct):
 
 
 class Dump(Struct):
-    """A dump and its restore."""
+    """One ``pg_dump`` and its restore."""
 
     gb: float
     db_bytes: Positive
@@ -78,16 +78,18 @@ def _dumps(recording: Dumps) -> Iterator[Check]:
 
 
 def _commit_loss(number: int, run: CommitLoss) -> list[Check]:
+    """Check that a kill loses no more than ``synchronous_commit`` and ``wal_writer_delay`` allow."""
     delay_s = float(run.wal_writer_delay.removesuffix("ms")) / 1000
-    most = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
+    limit = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
     name = f"run {number}, synchronous_commit {run.synchronous_commit}, {run.wal_writer_delay}"
     return [
-        _at_most(f"{name}: loss", run.loss_window_s, most),
+        _at_most(f"{name}: loss", run.loss_window_s, limit),
         _equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered)),
     ]
 
 
 def _recovery(recording: Recoveries) -> list[Check]:
+    """Check each crash recovery time against the model, and that more WAL takes longer on an idle host."""
     runs = recording.runs
     checks = []
     for number, run in enumerate(runs):
@@ -99,12 +101,13 @@ def _recovery(recording: Recoveries) -> list[Check]:
             _within(f"{name}: redo rate", wal / run.redo_s, databases.REDO_RATE_BYTES),
             _within(f"{name}: beside redo and checkpoint", run.to_accept_s - parts_s, (0.0, databases.START_S[1])),
         ]
-    quiet = sorted((run.wal_since_checkpoint_mb, run.redo_s) for run in runs if run.series == "quiet")
-    rising = all(a[1] < b[1] for a, b in pairwise(quiet))
-    return [*checks, Check(name="more WAL takes longer on a quiet host", agreed=rising, detail=str(quiet))]
+    idle_runs = sorted((run.wal_since_checkpoint_mb, run.redo_s) for run in runs if run.series == "quiet")
+    rising = all(a[1] < b[1] for a, b in pairwise(idle_runs))
+    return [*checks, Check(name="more WAL takes longer on a quiet host", agreed=rising, detail=str(idle_runs))]
 
 
 def _dump(run: Dump) -> list[Check]:
+    """Check the CPU time and size of a dump, and the rate of its restore."""
     name, database = f"{run.gb} GB", run.db_bytes
     expected = float(databases.dump_cpu_s(run.dump_Fc_Z0_bytes))
     tolerated = ((1 - CPU_TOLERANCE) * expected, (1 + CPU_TOLERANCE) * expected)
@@ -119,7 +122,7 @@ def _dump(run: Dump) -> list[Check]:
 
 
 class Kill(Struct):
-    """A kill, and what was lost by it."""
+    """One kill of Redis, and the writes that it lost."""
 
     mode: str
     ran_s: NotNegative
@@ -129,7 +132,7 @@ class Kill(Struct):
 
 
 class Trace(Struct):
-    """When each fsync began and how long it took, and the longest stretch without one."""
+    """The start and duration of each fsync, and the longest time for which data stayed unsynced."""
 
     fsyncs: Annotated[tuple[tuple[float, float], ...], Meta(min_length=1, description="pairs of times")]
     worst_exposure_s: float
@@ -141,17 +144,19 @@ class Redis(Struct):
 
 
 def _redis(recording: Redis) -> list[Check]:
+    """Check the loss of each kill, and the unsynced time of each fsync trace."""
     checks = [check for number, run in enumerate(recording.kill_runs) for check in _kill(number, run)]
     for number, traced in enumerate(recording.aof_everysec_fsync_times):
         starts, durations = np.array(traced.fsyncs).T
         exposed = float(databases.unsynced_s(starts, durations).max())
-        close = abs(exposed - traced.worst_exposure_s) < 1e-3  # the trace is written with a tenth of a millisecond
+        close = abs(exposed - traced.worst_exposure_s) < 1e-3  # the trace has a resolution of 0.1 ms
         checks.append(Check(name=f"trace {number}: longest unsynced stretch", agreed=close, detail=f"{exposed:.4f} s"))
         checks.append(_at_most(f"trace {number}: appendfsync everysec", exposed, EVERY_SECOND_S))
     return checks
 
 
 def _kill(number: int, run: Kill) -> list[Check]:
+    """Check the writes that one kill lost against its persistence mode: AOF, periodic BGSAVE or a save rule."""
     lost_s, mode = run.loss_window_s, run.mode
     name = f"run {number}, {mode}"
     if mode.startswith("aof"):
@@ -166,8 +171,8 @@ def _kill(number: int, run: Kill) -> list[Check]:
     return [_at_most(f"{name}: loss", lost_s, databases.save_rule_loss_s(after_s, LONGEST_SNAPSHOT_S))]
 
 
-def _at_most(name: str, value: float, most: float) -> Check:
-    return Check(name=name, agreed=value <= most, detail=f"{value:.4g} with {most:.4g} at most")
+def _at_most(name: str, value: float, limit: float) -> Check:
+    return Check(name=name, agreed=value <= limit, detail=f"{value:.4g} with {limit:.4g} at most")
 
 
 def _within(name: str, value: float, ends: tuple[float, float]) -> Check:

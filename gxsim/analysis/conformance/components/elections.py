@@ -1,4 +1,4 @@
-"""Recordings of elections after a leader's crash in the raft library, against ``kernels.election``."""
+"""Check the election kernel against recorded elections of the Raft library after a leader crash."""
 
 from collections.abc import Iterator
 from typing import Annotated
@@ -18,8 +18,8 @@ from gxsim.analysis.conformance.base.sampled import (
 from gxsim.util.kernels.election import NEVER, Contest, Elections, elections, last_heard
 from gxsim.util.rng import Streams
 
-TRIALS = 20_000  # twice a recording's 10 000: its own error stays the greater one
-# Recorded quantiles are given in whole percent and to the microsecond; ties with a tick move a point by about this.
+TRIALS = 20_000  # twice a recording's 10,000, so that the recording's error dominates
+# Recorded quantiles are in whole percent and microseconds. Ties with a tick move a point by about this much.
 KS_SLACK = 0.005
 TIMES = {"time_to_first_campaign_ms": "first_campaign_us", "time_to_new_leader_ms": "new_leader_us"}
 
@@ -33,7 +33,7 @@ class Times(Sample, kw_only=True):
 
 
 class Crash(Struct):
-    """One configuration, and what followed on the crash of its leader."""
+    """One configuration, and the elections that followed the crash of its leader."""
 
     name: str
     config: Config
@@ -47,7 +47,7 @@ class Crashes(Struct):
 
 
 def crash(config: Config, trials: int, rng: np.random.Generator) -> Elections:
-    """Elections of one recorded configuration: equal links, a leader and perhaps followers crashed at 0."""
+    """Simulate *trials* elections for *config*: equal links, with the leader and some followers crashing at time 0."""
     tick_us = _us(config.tick_ms)
     low_us = _us(config.one_way_delay_min_ms)
     survivors = config.nodes - 1 - config.followers_crashed_with_leader
@@ -68,21 +68,21 @@ def crash(config: Config, trials: int, rng: np.random.Generator) -> Elections:
 
 
 def replay(recording: Crashes) -> list[Check]:
-    """Per configuration: mean and distribution of both times, and the share that used more than one term."""
+    """Check, for each configuration, the time to the first campaign and to a new leader, and the share of retries."""
     return [check for recorded in recording.configurations for check in _compared(recorded)]
 
 
 def _compared(recorded: Crash) -> Iterator[Check]:
     name = recorded.name
     results = crash(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
-    for what, column in TIMES.items():
+    for metric, column in TIMES.items():
         times_us = getattr(results, column)
         times_ms = times_us[times_us < NEVER] / 1000
-        facts: Times = getattr(recorded, what)
-        quantiles = facts.quantiles_1_to_99_percent
-        yield same_mean(f"{name} {what} mean", times_ms, facts)
+        summary: Times = getattr(recorded, metric)
+        quantiles = summary.quantiles_1_to_99_percent
+        yield same_mean(f"{name} {metric} mean", times_ms, summary)
         yield same_distribution(
-            f"{name} {what}", times_ms, np.arange(1, 100) / 100, quantiles, facts.count, slack=KS_SLACK
+            f"{name} {metric}", times_ms, np.arange(1, 100) / 100, quantiles, summary.count, slack=KS_SLACK
         )
     yield same_share(
         f"{name} more than one term",

@@ -1,4 +1,4 @@
-"""Logged role changes of real etcd, trial by trial, against the rules that every trial must keep."""
+"""Check the role changes that real etcd logged against the Raft rules that every trial must obey."""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
@@ -13,14 +13,14 @@ from gxsim.util.rng import Streams
 
 STAGES = ("events", "after_kill", "after_restart", "events_since_deaf")
 CAMPAIGNS = ("candidate", "precandidate")
-OFF_TICK = 0.25  # of a tick: lines of the log are stamped on arrival, on a machine that was busy
-NOISE_MS = 60.0  # within which a campaign is logged
-FEW = 10  # pauses below which their mean says nothing
+OFF_TICK = 0.25  # tolerance in ticks; log lines were timestamped on arrival, on a busy machine
+NOISE_MS = 60.0  # a campaign is logged within this time
+FEW = 10  # with fewer pauses, their mean is not tested
 DRAWN = 20_000
 
 
 class Event(Struct):
-    """A line of a member's log; ``member`` is None where it is about the client."""
+    """A line of a member's log. ``member`` is None for an event of the client."""
 
     event: str
     t_ms: float
@@ -29,7 +29,7 @@ class Event(Struct):
 
 
 class Trial(Struct):
-    """What was logged in each stage of one trial."""
+    """The events logged in each stage of one trial."""
 
     config: str
     trial: int
@@ -40,7 +40,7 @@ class Trial(Struct):
 
 
 def replay(trials: Sequence[Trial]) -> list[Check]:
-    """One check per trial and rule, and the mean of all pauses between campaigns in vain."""
+    """Check each rule in each trial, and the mean pause between unsuccessful campaigns per configuration."""
     checks: list[Check] = []
     pauses: dict[str, list[float]] = {}
     for trial in trials:
@@ -56,7 +56,10 @@ def replay(trials: Sequence[Trial]) -> list[Check]:
 
 
 def _first_campaign(name: str, trial: Trial, settings: Settings) -> Iterator[Check]:
-    """After a leader's death, not before E - 2 ticks after it and not after 2 E - 1: two ticks are partial ones."""
+    """Check that the first campaign comes E - 2 to 2E - 1 ticks after the leader dies, for an election timeout E.
+
+    The lower bound is two ticks short because the first and last ticks are partial.
+    """
     campaigns = [event.t_ms for event in trial.events or () if event.event in CAMPAIGNS]
     if campaigns:
         low, high = settings.election_ticks - 2, 2 * settings.election_ticks - 1
@@ -69,18 +72,18 @@ def _first_campaign(name: str, trial: Trial, settings: Settings) -> Iterator[Che
 
 
 def _pauses(events: Sequence[Event], settings: Settings) -> list[float]:
-    """Ticks from one campaign of a member to its next of the same kind, as long as nothing else happened to it."""
+    """Return the ticks between consecutive campaigns of one kind by one member, with no other event in between."""
     pauses = []
     for member in {event.member for event in events}:
-        own_events = [event for event in events if event.member == member and event.event != "lostleader"]
-        for event, following in pairwise(own_events):
+        member_events = [event for event in events if event.member == member and event.event != "lostleader"]
+        for event, following in pairwise(member_events):
             if event.event == following.event and event.event in CAMPAIGNS:
                 pauses.append((following.t_ms - event.t_ms) / settings.heartbeat_ms)
     return pauses
 
 
 def _whole_ticks(name: str, pause: float, settings: Settings) -> Check:
-    """An election timeout is a whole number of ticks, from E to 2 E - 1."""
+    """Check that a *pause* is a whole number of ticks from E to 2E - 1, as a randomized election timeout is."""
     low, high = settings.election_ticks, 2 * settings.election_ticks - 1
     whole = abs(pause - round(pause)) <= OFF_TICK and low <= round(pause) <= high
     detail = f"{pause:.2f} ticks, expected a whole number {low} to {high}"
@@ -88,7 +91,7 @@ def _whole_ticks(name: str, pause: float, settings: Settings) -> Check:
 
 
 def _mean_pause(config: str, pauses: Sequence[float]) -> Iterator[Check]:
-    """Election timeouts are drawn evenly."""
+    """Check that the mean of *pauses* fits uniformly drawn election timeouts."""
     if len(pauses) >= FEW:
         ticks = settings_of(config).election_ticks
         drawn = Streams(0).take(f"validate/{config}/pauses").integers(ticks, 2 * ticks, DRAWN).astype(float)
@@ -96,16 +99,18 @@ def _mean_pause(config: str, pauses: Sequence[float]) -> Iterator[Check]:
 
 
 def _leaders(name: str, events: Sequence[Event]) -> Iterator[Check]:
-    """Election safety: one leader in a term, and it stood in that term itself."""
-    led = [event for event in events if event.event == "leader"]
-    stood = {(event.member, event.term) for event in events if event.event == "candidate"}
-    if led:
-        terms = {event.term for event in led}
+    """Check election safety: each term has at most one leader, which was a candidate in that term."""
+    elected = [event for event in events if event.event == "leader"]
+    candidacies = {(event.member, event.term) for event in events if event.event == "candidate"}
+    if elected:
+        terms = {event.term for event in elected}
         yield Check(
-            name=f"{name} one leader", agreed=len(terms) == len(led), detail=f"{len(led)} in {len(terms)} terms"
+            name=f"{name} one leader", agreed=len(terms) == len(elected), detail=f"{len(elected)} in {len(terms)} terms"
         )
-        unasked = [event.member for event in led if (event.member, event.term) not in stood]
-        yield Check(name=f"{name} stood", agreed=not unasked, detail=f"{unasked} led without having stood")
+        never_candidates = [event.member for event in elected if (event.member, event.term) not in candidacies]
+        yield Check(
+            name=f"{name} stood", agreed=not never_candidates, detail=f"{never_candidates} led without having stood"
+        )
 
 
 _FORM = Form(lambda document: any(has(at(document, 0), "config", stage) for stage in STAGES), tuple[Trial, ...], replay)

@@ -1,4 +1,4 @@
-"""Recordings of real etcd whose leader is killed, summed up or trial by trial. Bounds allow for a busy machine."""
+"""Check leader failover against recordings of real etcd, as summaries or single trials. Tolerances allow for load."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -26,16 +26,19 @@ from gxsim.util.kernels.election import Contest, elections, last_heard
 from gxsim.util.rng import Streams
 
 TRIALS = 20_000
-LOOPBACK_US, PERSIST_US = 300, 2_000  # the recordings' own: one way on loopback, one synchronous write
-WRITES_PER_S = 160  # of the clients together before the kill: one write loop per member
-NOISE_MS = 30.0  # a busy machine handles a message late; see the load averages in the recordings
-NOISE_SHARE = 0.05  # the same for a distribution
-ATTEMPT_MS, FAR_ATTEMPT_MS = 50.0, 600.0  # after which a client abandons a write; over delayed links
+LOOPBACK_US, PERSIST_US = 300, 2_000  # as in the recordings: one-way loopback delay, one synchronous write
+WRITES_PER_S = 160  # all clients together before the kill; one write loop per member
+NOISE_MS = 30.0  # a busy machine handles messages late; see the load averages in the recordings
+NOISE_SHARE = 0.05  # the same allowance as a KS distance
+ATTEMPT_MS, FAR_ATTEMPT_MS = 50.0, 600.0  # client timeout of a write, on loopback and over delayed links
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kills:
-    """(trials,) of one configuration, in milliseconds since the kill; ``terms`` that were used."""
+    """Simulated leader kills of one configuration: one value per trial, in milliseconds since the kill.
+
+    ``terms`` is the number of terms used. ``request_timeout_ms`` is how long a member waits for a forwarded write.
+    """
 
     first_campaign_ms: NDArray
     new_leader_ms: NDArray
@@ -45,9 +48,9 @@ class Kills:
 
 
 def kills(name: str, settings: Settings, one_way_ms: float) -> Kills:
-    """Kill the leader of a group under the recordings' load again and again.
+    """Simulate ``TRIALS`` leader kills under the recordings' write load. *name* selects the random stream.
 
-    A survivor's client whose write went to the dead leader abandons it after a while; the first to do so writes.
+    Clients whose write went to the dead leader time out and retry. The first one to do so makes the first write.
     """
     voters, tick_us = settings.members, settings.heartbeat_ms * 1000
     delay_us = LOOPBACK_US + round(one_way_ms * 1000)
@@ -79,14 +82,14 @@ def kills(name: str, settings: Settings, one_way_ms: float) -> Kills:
 
 
 class Put(Struct):
-    """A write without retry, which a survivor sent to the dead leader."""
+    """A write without retry that a survivor forwarded to the dead leader."""
 
     latency_ms: float
     ok: bool
 
 
 class Summary(Struct, kw_only=True):
-    """All trials of one configuration."""
+    """The summary of all trials of one configuration."""
 
     config: Config
     kill_to_first_campaign_ms: Sample
@@ -96,7 +99,7 @@ class Summary(Struct, kw_only=True):
 
 
 class Trial(Struct, kw_only=True):
-    """One kill; times since it."""
+    """One recorded leader kill. Times are counted from the kill."""
 
     config: str
     members: Members
@@ -113,7 +116,7 @@ class Trial(Struct, kw_only=True):
 
 
 def _summaries(recorded: Mapping[str, Summary]) -> list[Check]:
-    return [check for summary_ in recorded.values() for check in _summed_up(summary_)]
+    return [check for config_summary in recorded.values() for check in _summed_up(config_summary)]
 
 
 def _all_trials(rows: Sequence[Trial]) -> list[Check]:
@@ -121,17 +124,22 @@ def _all_trials(rows: Sequence[Trial]) -> list[Check]:
 
 
 def _summed_up(recorded: Summary) -> Iterator[Check]:
-    """First campaign and new leader: means, distributions, patient writes, and whether a term was wasted."""
+    """Check a summary: the times to the first campaign and the new leader, single writes, and extra terms."""
     config = recorded.config
     name = config.label
     settings = settings_in(config)
     simulated = kills(name, settings, config.oneway_ms)
-    for what, times_ms in (("first_campaign", simulated.first_campaign_ms), ("new_leader", simulated.new_leader_ms)):
-        facts: Sample = getattr(recorded, f"kill_to_{what}_ms")
-        levels = np.array([float(p.removeprefix("p")) / 100 for p in facts.quantiles])
-        values = list(facts.quantiles.values())
-        yield same_mean(f"{name} {what}", times_ms, replace(facts, sd=None), slack=NOISE_MS)
-        yield same_distribution(f"{name} {what} distribution", times_ms, levels, values, facts.count, slack=NOISE_SHARE)
+    for milestone, times_ms in (
+        ("first_campaign", simulated.first_campaign_ms),
+        ("new_leader", simulated.new_leader_ms),
+    ):
+        recorded_times: Sample = getattr(recorded, f"kill_to_{milestone}_ms")
+        levels = np.array([float(level.removeprefix("p")) / 100 for level in recorded_times.quantiles])
+        values = list(recorded_times.quantiles.values())
+        yield same_mean(f"{name} {milestone}", times_ms, replace(recorded_times, sd=None), slack=NOISE_MS)
+        yield same_distribution(
+            f"{name} {milestone} distribution", times_ms, levels, values, recorded_times.count, slack=NOISE_SHARE
+        )
     for put in recorded.single_put_issued_20ms_after_kill:
         yield _patient(name, put.latency_ms, put.ok, simulated)
     terms = recorded.terms_used_histogram
@@ -140,16 +148,19 @@ def _summed_up(recorded: Summary) -> Iterator[Check]:
 
 
 def _trials(name: str, rows: Sequence[Trial]) -> Iterator[Check]:
-    """Every trial counts: three distributions and means, wasted terms, and each patient write by itself."""
-    one = rows[0]
+    """Check the trials of one configuration: three time distributions, each single write, and extra terms."""
+    first_row = rows[0]
     settings = Settings(
-        members=one.members, heartbeat_ms=one.heartbeat_ms, election_ms=one.election_ms, pre_vote=one.prevote
+        members=first_row.members,
+        heartbeat_ms=first_row.heartbeat_ms,
+        election_ms=first_row.election_ms,
+        pre_vote=first_row.prevote,
     )
-    simulated = kills(name, settings, one.one_way_delay_ms)
-    for what in ("first_campaign_ms", "new_leader_ms", "first_write_ms"):
-        recorded_ms = column(rows, f"t_{what}")
-        yield same_mean(f"{name} {what} mean", getattr(simulated, what), summary(recorded_ms), slack=NOISE_MS)
-        yield same_sample(f"{name} {what}", getattr(simulated, what), recorded_ms, slack=NOISE_SHARE)
+    simulated = kills(name, settings, first_row.one_way_delay_ms)
+    for milestone in ("first_campaign_ms", "new_leader_ms", "first_write_ms"):
+        recorded_ms = column(rows, f"t_{milestone}")
+        yield same_mean(f"{name} {milestone} mean", getattr(simulated, milestone), summary(recorded_ms), slack=NOISE_MS)
+        yield same_sample(f"{name} {milestone}", getattr(simulated, milestone), recorded_ms, slack=NOISE_SHARE)
     for row in rows:
         if row.single_put_latency_ms is not None:
             yield _patient(name, row.single_put_latency_ms, row.single_put_result == "ok", simulated)
@@ -158,7 +169,7 @@ def _trials(name: str, rows: Sequence[Trial]) -> Iterator[Check]:
 
 
 def _patient(name: str, latency_ms: float, succeeded: bool, simulated: Kills) -> Check:
-    """A write without retry that a survivor sent to the dead leader fails when the survivor's patience ends."""
+    """Check that a write without retry, forwarded to the dead leader, fails at the member's request timeout."""
     return Check(
         name=f"{name} patient write",
         agreed=abs(latency_ms - simulated.patience_ms) <= NOISE_MS and not succeeded,

@@ -1,4 +1,4 @@
-"""What the name of a recorded configuration of real etcd says: ``e35_n5_hb100_pv``; see the recordings' README."""
+"""Read the settings of a recorded etcd configuration from its name, such as ``e35_n5_hb100_pv``, or its summary."""
 
 import re
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ Members = Annotated[int, Meta(ge=1, le=99, description="a whole number from 1 to
 
 
 class Config(Struct, kw_only=True):
-    """The settings that a summary spells out; ``label`` is the configuration's name."""
+    """The settings that a summary lists. ``label`` is the name of the configuration."""
 
     label: str
     members: Members
@@ -28,7 +28,7 @@ class Config(Struct, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """Members and timers of a configuration."""
+    """The member count and timers of a configuration."""
 
     members: int
     heartbeat_ms: int
@@ -41,7 +41,7 @@ class Settings:
 
 
 def settings_of(name: str) -> Settings:
-    """The settings in a configuration's name; etcd's defaults where it is silent."""
+    """Parse the settings in a configuration's *name*, with etcd's defaults for the rest. See the recordings' README."""
     members, heartbeat = re.search(r"_n(\d+)", name), re.search(r"_hb(\d+)", name)
     heartbeat_ms = int(heartbeat[1]) if heartbeat else 100
     return Settings(
@@ -53,7 +53,7 @@ def settings_of(name: str) -> Settings:
 
 
 def settings_in(config: Config) -> Settings:
-    """The settings that a summary's ``config`` spells out."""
+    """Convert the ``config`` of a summary to settings."""
     return Settings(
         members=config.members,
         heartbeat_ms=config.heartbeat_ms,

@@ -1,4 +1,4 @@
-"""Recordings of real etcd: a member that is deaf for a while, and a majority that is lost. Bounds allow for noise."""
+"""Check against recordings of real etcd in which a member receives nothing for a while ("deaf"), or quorum is lost."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -20,8 +20,8 @@ from gxsim.util.rng import Streams
 
 DEAF_TRIALS, LOSS_TRIALS = 24, 200
 LOOPBACK_MS, PERSIST_MS = 0.3, 2.0
-START_MS = 200.0  # of an etcd process, until it takes part
-NOISE_SHARE = 0.05  # of a distribution
+START_MS = 200.0  # from the start of an etcd process until it participates
+NOISE_SHARE = 0.05  # extra KS distance allowed
 NOISE_MS = 150.0  # the machine ran several clusters at once
 DEAF_TICKS, WATCHED_TICKS = 45, 80  # 4 to 5 election timeouts, then 8
 DeafMode = Literal["deaf_follower", "deaf_leader"]
@@ -32,7 +32,7 @@ class DeafConfig(Config, kw_only=True):
 
 
 class Deaf(Struct):
-    """All trials of one configuration in which a member is deaf for a while."""
+    """The summary of all trials of one configuration in which a member is deaf for a while."""
 
     config: DeafConfig
     trials: int
@@ -58,7 +58,7 @@ class Loss(Struct):
 
 
 class Lost(Struct):
-    """All trials of one configuration in which a majority is killed, with its leader and without."""
+    """The summary of all trials of one configuration in which a majority is killed, with and without the leader."""
 
     config: Config
     leader_killed: Loss
@@ -80,18 +80,20 @@ class LossTrial(Struct, kw_only=True):
     put: str
 
 
-def _each(trials: Callable[[str, list[Row]], Iterator[Check]]) -> Callable[[Sequence[Row]], Iterator[Check]]:
-    """The checks of *trials*, one configuration after the other."""
-    return lambda rows: (check for name, own in by_config(rows).items() for check in trials(name, own))
+def _each(check_trials: Callable[[str, list[Row]], Iterator[Check]]) -> Callable[[Sequence[Row]], Iterator[Check]]:
+    """Build a replay function that applies *check_trials* to the rows of each configuration."""
+    return lambda rows: (
+        check for name, config_rows in by_config(rows).items() for check in check_trials(name, config_rows)
+    )
 
 
-def _all(compared: Callable[[Any], Iterator[Check]]) -> Callable[[Mapping[str, Any]], Iterator[Check]]:
-    """What *compared* yields for each configuration of a summary."""
-    return lambda document: (check for recorded in document.values() for check in compared(recorded))
+def _all(check_summary: Callable[[Any], Iterator[Check]]) -> Callable[[Mapping[str, Any]], Iterator[Check]]:
+    """Build a replay function that applies *check_summary* to each configuration of a summary file."""
+    return lambda document: (check for recorded in document.values() for check in check_summary(recorded))
 
 
 def deaf_trials(name: str, mode: DeafMode, settings: Settings, one_way_ms: float) -> list[Trial]:
-    """What happens when a member of the recordings' cluster is deaf for a while and hears again."""
+    """Simulate trials in which one member of the recorded cluster is deaf for a while and then recovers."""
     config = PartitionConfig(
         scenario=mode,
         nodes=settings.members,
@@ -109,39 +111,39 @@ def deaf_trials(name: str, mode: DeafMode, settings: Settings, one_way_ms: float
 
 
 def _deaf(recorded: Deaf) -> Iterator[Check]:
-    """Whether the member's return unseats the leader, and how long the group then takes to settle."""
+    """Check a summary: how often the returning member unseats the leader, the time to settle, and the terms gained."""
     config, name = recorded.config, recorded.config.label
     trials = deaf_trials(name, config.mode, settings_in(config), config.oneway_ms)
-    unseated = np.array([t.elections_after_heal > 0 for t in trials])
+    unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
     yield same_share(f"{name} unseats", unseated, recorded.election_won_after_heal_share, recorded.trials)
-    settled_ms = np.array([t.last_election_ms for t in trials])[unseated]
+    settled_ms = np.array([outcome.last_election_ms for outcome in trials])[unseated]
     if recorded.heal_to_last_election_ms.count and len(settled_ms):
         yield same_mean(f"{name} settles", settled_ms, recorded.heal_to_last_election_ms, slack=NOISE_MS)
-    terms = np.array([t.terms_gained for t in trials])
+    terms = np.array([outcome.terms_gained for outcome in trials])
     yield same_mean(f"{name} terms", terms, recorded.term_growth_while_deaf, slack=0.1)
 
 
 def _deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[Check]:
-    """The same from every trial: how often the leader was replaced, the time to settle, and the terms gained."""
+    """Check single trials: how often the returning member unseats the leader, the time to settle, and terms gained."""
     mode: DeafMode = "deaf_leader" if rows[0].deaf_member == "leader" else "deaf_follower"
     settings = replace(settings_of(name), members=rows[0].members, pre_vote=rows[0].prevote)
     trials = deaf_trials(f"{name} trials", mode, settings, 0.0)
-    unseated = np.array([t.elections_after_heal > 0 for t in trials])
+    unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
     won = column(rows, "elections_won_after_heal")
     yield same_share(f"{name} unseated", unseated, float(np.mean(won > 0)), len(rows))
     settled_ms, recorded_ms = (
-        np.array([t.last_election_ms for t in trials])[unseated],
+        np.array([outcome.last_election_ms for outcome in trials])[unseated],
         column(rows, "heal_to_last_election_ms"),
     )
     if len(settled_ms) and len(recorded_ms):
         yield same_sample(f"{name} time to settle", settled_ms, recorded_ms, slack=NOISE_SHARE)
     grown = column(rows, "highest_term_at_heal") - column(rows, "term_before")
-    gained = np.array([t.terms_gained for t in trials], float)
+    gained = np.array([outcome.terms_gained for outcome in trials], float)
     yield same_sample(f"{name} terms gained", gained, grown, slack=NOISE_SHARE)
 
 
 def _lost(recorded: Lost) -> Iterator[Check]:
-    """How long a leader without a majority believes, and from a member's return to the first write."""
+    """Check a summary: when a leader without quorum steps down, and the time from a restart to the first write."""
     config = recorded.config
     profile = Profile(
         tick_s=config.heartbeat_ms / 1000,
@@ -150,48 +152,57 @@ def _lost(recorded: Lost) -> Iterator[Check]:
         persist_s=PERSIST_MS / 1000,
     )
     for case in ("leader_killed", "leader_survived_kill"):
-        facts: Loss = getattr(recorded, case)
+        recorded_times: Loss = getattr(recorded, case)
         name = f"{config.label} {case}"
         rng = Streams(0).take(f"validate/{name}")
-        found_ms = losses(profile, config.members, leader_too=case == "leader_killed", rng=rng) * 1000
-        if facts.surviving_leader_stepdown_ms.count:
-            stepdown_ms = found_ms[~np.isnan(found_ms[:, 0]), 0]  # some still believe when the member returns
-            yield same_mean(f"{name} stepdown", stepdown_ms, facts.surviving_leader_stepdown_ms, slack=NOISE_MS)
-        write_ms = found_ms[:, 1] + START_MS
-        yield same_mean(f"{name} first write", write_ms, facts.restart_to_first_write_ms, slack=NOISE_MS)
+        simulated_ms = losses(profile, config.members, leader_too=case == "leader_killed", rng=rng) * 1000
+        if recorded_times.surviving_leader_stepdown_ms.count:
+            stepdown_ms = simulated_ms[~np.isnan(simulated_ms[:, 0]), 0]  # some have not stepped down by the restart
+            yield same_mean(
+                f"{name} stepdown", stepdown_ms, recorded_times.surviving_leader_stepdown_ms, slack=NOISE_MS
+            )
+        write_ms = simulated_ms[:, 1] + START_MS
+        yield same_mean(f"{name} first write", write_ms, recorded_times.restart_to_first_write_ms, slack=NOISE_MS)
 
 
 def _loss_trials(name: str, rows: Sequence[LossTrial]) -> Iterator[Check]:
-    """The same from every trial; and without a majority no write succeeds, and no read but a local one."""
+    """Check single trials: the step-down and first-write times, and that only local reads work without quorum."""
     profile = Profile(
         tick_s=rows[0].heartbeat_ms / 1000,
         election_ticks=round(rows[0].election_ms / rows[0].heartbeat_ms),
         pre_vote=rows[0].prevote,
         persist_s=PERSIST_MS / 1000,
     )
-    for case, flag in (("leader killed", True), ("leader survived", False)):
-        runs = [row for row in rows if row.leader_among_killed == flag]
+    for case, is_leader_killed in (("leader killed", True), ("leader survived", False)):
+        runs = [row for row in rows if row.leader_among_killed == is_leader_killed]
         if not runs:
             continue
         rng = Streams(0).take(f"validate/{name} trials {case}")
-        found_ms = losses(profile, rows[0].members, leader_too=flag, rng=rng) * 1000
-        stepdown_ms, recorded_ms = found_ms[~np.isnan(found_ms[:, 0]), 0], column(runs, "surviving_leader_stepdown_ms")
+        simulated_ms = losses(profile, rows[0].members, leader_too=is_leader_killed, rng=rng) * 1000
+        stepdown_ms, recorded_ms = (
+            simulated_ms[~np.isnan(simulated_ms[:, 0]), 0],
+            column(runs, "surviving_leader_stepdown_ms"),
+        )
         if len(recorded_ms):
             yield same_sample(f"{name} {case} stepdown", stepdown_ms, recorded_ms, slack=NOISE_SHARE)
-        write_ms, wrote_ms = found_ms[:, 1] + START_MS, column(runs, "restart_to_first_write_ms")
+        write_ms, wrote_ms = simulated_ms[:, 1] + START_MS, column(runs, "restart_to_first_write_ms")
         yield same_sample(f"{name} {case} first write", write_ms, wrote_ms, slack=NOISE_SHARE)
     for row in rows:
-        refused = all("deadline exceeded" in answer for answer in (row.linearizable_read, row.put))
-        silent = row.writes_started_after_kill_that_succeeded == 0
+        timed_out = all("deadline exceeded" in answer for answer in (row.linearizable_read, row.put))
+        no_writes = row.writes_started_after_kill_that_succeeded == 0
         yield Check(
             name=f"{name} no quorum",
-            agreed=refused and silent and row.serializable_read == "ok",
+            agreed=timed_out and no_writes and row.serializable_read == "ok",
             detail=f"local read {row.serializable_read}, write {row.put}",
         )
 
 
 def losses(profile: Profile, voters: int, *, leader_too: bool, rng: np.random.Generator) -> NDArray:
-    """(trials, 2) step-down of a surviving leader (nan without), and a member's return to the next write, seconds."""
+    """Simulate killing a majority, with the leader if *leader_too*, and then restarting one member.
+
+    Return seconds with the shape (trials, 2): from the kill until a surviving leader steps down (NaN if it does not),
+    and from the restart until the group accepts writes.
+    """
     timeout_s = profile.election_timeout_s
     results: list[tuple[float, float]] = []
     while len(results) < LOSS_TRIALS:

@@ -1,7 +1,7 @@
-"""Recordings of writes to real etcd: one at a time, over delayed links, and while a follower is killed.
+"""Check write latency against recordings of real etcd: on loopback, over delayed links, and while a follower is killed.
 
-Links decide what is compared: on loopback a write is disk, CPU and client, of which nothing is known but that a busy
-machine had a few milliseconds for them; over delayed links it is round trips.
+On loopback a write consists of disk, CPU and client time, which is only known to be a few milliseconds on a busy
+machine. Over delayed links, round trips dominate, and the comparison is tight.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,17 +19,17 @@ from gxsim.simulation.raft.voter import Role
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.rng import Streams
 
-LOOPBACK_MS, PERSIST_MS = 0.3, 2.0  # one way on loopback, one synchronous write
-WRITE_MS = 6.0  # gRPC and a client on a busy machine, on top of disks and links
-FORWARD_MS = 1.0  # by which a hop on loopback may differ between two runs
-SHARE = 0.05  # of a latency
-FOLLOWER_KILLS = 50  # that are played
-SECONDS_AFTER = 3.0  # in which writes after a kill were counted, against one before
-KEPT_PACE = 0.8  # of the writes per second, at least: one member less to wait for, and a process that is restarted
+LOOPBACK_MS, PERSIST_MS = 0.3, 2.0  # one-way loopback delay, one synchronous write
+WRITE_MS = 6.0  # allowance for gRPC and the client on a busy machine
+FORWARD_MS = 1.0  # run-to-run variation of a loopback hop
+SHARE = 0.05  # relative tolerance of a latency
+FOLLOWER_KILLS = 50  # simulated trials
+SECONDS_AFTER = 3.0  # writes are counted for this long after a kill, and for one second before
+KEPT_PACE = 0.8  # minimum fraction of the write rate that remains after a follower is killed
 VIAS = ("leader", "follower")
 
 
-# ---- what they look like --------------------------------------------------------------------------------------------
+# ---- recording formats ----------------------------------------------------------------------------------------------
 
 
 class Quantiles(Struct):
@@ -41,7 +41,7 @@ class Latency(Struct):
 
 
 class Delayed(Struct):
-    """Writes over delayed links, for a minute; none where no leader was found."""
+    """One minute of writes over delayed links. The latencies are None if no leader was elected."""
 
     config: Config
     new_leaders_in_window: int = 0
@@ -50,7 +50,7 @@ class Delayed(Struct):
 
 
 class Steady(Struct):
-    """Writes on loopback, one at a time."""
+    """Sequential writes on loopback."""
 
     config: Config
     via: str
@@ -68,7 +68,7 @@ class Write(Struct):
 
 
 class FollowerKill(Struct):
-    """A follower's death: the longest gap between writes after it, and how many succeeded before and after."""
+    """One follower kill: the longest gap between writes after it, and the write counts before and after."""
 
     config: str
     max_gap_after_ms: float
@@ -82,7 +82,7 @@ class Longest(Struct):
 
 
 class FollowerKills(Struct):
-    """All trials of one configuration."""
+    """The summary of all follower kills of one configuration."""
 
     config: Config
     leader_changed: int
@@ -93,7 +93,7 @@ class FollowerKills(Struct):
 
 
 def write_ms(members: int, one_way_ms: float) -> tuple[float, float]:
-    """A write through the leader, and through a follower, which forwards it."""
+    """Return the modeled latency of a write sent to the leader, and of one that a follower forwards."""
     link_ms = LOOPBACK_MS + one_way_ms
     between_s = symmetric(link_ms / 1000, members)
     commit_s = commit_latency(between_s, np.ones(members, bool), persist_s=PERSIST_MS / 1000, leader_writes_first=False)
@@ -101,6 +101,7 @@ def write_ms(members: int, one_way_ms: float) -> tuple[float, float]:
 
 
 def _median(name: str, median_ms: float, members: int, one_way_ms: float, via: str) -> Check:
+    """Check the recorded *median_ms* of writes sent *via* the leader or a follower against the model."""
     expected_ms = write_ms(members, one_way_ms)[via == "follower"]
     return Check(
         name=f"{name} write via {via}",
@@ -110,7 +111,7 @@ def _median(name: str, median_ms: float, members: int, one_way_ms: float, via: s
 
 
 def _delayed(recording: Sequence[Delayed]) -> Iterator[Check]:
-    """The median write over delayed links, which by themselves unseat no leader."""
+    """Check the median write latency over delayed links, and that the delay alone causes no election."""
     for recorded in recording:
         config, elected = recorded.config, recorded.new_leaders_in_window
         if recorded.write_latency_via_leader_ms is None:
@@ -123,7 +124,7 @@ def _delayed(recording: Sequence[Delayed]) -> Iterator[Check]:
 
 
 def _steady(recording: Sequence[Steady]) -> Iterator[Check]:
-    """The median write on loopback; none fails, and no other member comes to lead."""
+    """Check the median write latency on loopback, and that no write fails and the leader stays."""
     for recorded in recording:
         config, name = recorded.config, f"{recorded.config.label} via {recorded.via}"
         median_ms = recorded.write_latency_ms.quantiles.p50
@@ -133,7 +134,7 @@ def _steady(recording: Sequence[Steady]) -> Iterator[Check]:
 
 
 def _written(rows: Sequence[Write]) -> Iterator[Check]:
-    """Single writes: medians, the physical floor of the round trips, and what a follower adds."""
+    """Check single writes: their medians, the lower bound from round trips, and the cost of forwarding."""
     for name, writes in by_config(rows).items():
         members, one_way_ms = writes[0].members, writes[0].one_way_delay_ms
         latencies_ms = {via: column([row for row in writes if row.via == via], "latency_ms") for via in VIAS}
@@ -153,6 +154,7 @@ def _written(rows: Sequence[Write]) -> Iterator[Check]:
 
 
 def _hop(name: str, leader_ms: NDArray, follower_ms: NDArray, link_ms: float) -> Check:
+    """Check that forwarding by a follower adds one round trip to the median latency."""
     added_ms = float(np.median(follower_ms) - np.median(leader_ms))
     return Check(
         name=f"{name} forwarding",
@@ -165,7 +167,7 @@ def _hop(name: str, leader_ms: NDArray, follower_ms: NDArray, link_ms: float) ->
 
 
 def follower_kills(members: int) -> tuple[int, int]:
-    """How often another leader was elected, and how often the commit index stood still, when a follower is killed."""
+    """Simulate follower kills. Return how many caused an election, and how many stalled the commit index."""
     rng = Streams(0).take(f"validate/follower kill/{members}")
     elected = stalled = 0
     for _ in range(FOLLOWER_KILLS):
@@ -176,13 +178,13 @@ def follower_kills(members: int) -> tuple[int, int]:
         group.crash(next(i for i in rng.permutation(members).tolist() if i != leader))
         list(group.propose(leader, 10))
         moments = list(group.advance(group.now_s + SECONDS_AFTER))
-        elected += any(m.after.role is Role.LEADER and m.before.role is not Role.LEADER for m in moments)
+        elected += any(moment.after.role is Role.LEADER and moment.before.role is not Role.LEADER for moment in moments)
         stalled += group.voters[leader].commit < group.voters[leader].log.last_index
     return elected, stalled
 
 
 def _follower_kills(rows: Sequence[FollowerKill]) -> Iterator[Check]:
-    """No trial changes the leader, misses writes for as long as an election, or loses its pace."""
+    """Check that no follower kill changes the leader, pauses writes for an election timeout, or slows them."""
     for name, trials in by_config(rows).items():
         changed = sum(row.leader_changed for row in trials)
         settings = settings_of(name)
@@ -199,16 +201,18 @@ def _follower_kills(rows: Sequence[FollowerKill]) -> Iterator[Check]:
 
 
 def _follower_kill_summary(document: Mapping[str, FollowerKills]) -> Iterator[Check]:
+    """Check in a summary that no follower kill changed the leader or paused writes for an election timeout."""
     for name, recorded in document.items():
         yield _no_leader_elected(name, recorded.leader_changed, recorded.config.members)
         longest_ms = recorded.longest_gap_between_writes_3_election_timeouts_after_kill_ms.max
-        least_ms = recorded.config.election_ms
+        election_ms = recorded.config.election_ms
         yield Check(
-            name=f"{name} longest gap", agreed=longest_ms < least_ms, detail=f"no write for {longest_ms:.0f} ms"
+            name=f"{name} longest gap", agreed=longest_ms < election_ms, detail=f"no write for {longest_ms:.0f} ms"
         )
 
 
 def _no_leader_elected(name: str, changed: int, members: int) -> Check:
+    """Check that neither the recording nor the simulation elects a new leader after a follower kill."""
     elected, stalled = follower_kills(members)
     return Check(
         name=f"{name} leader",

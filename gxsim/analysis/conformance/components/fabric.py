@@ -1,7 +1,7 @@
-"""Recordings of real Fabric orderers under load: which transactions share a block, and when blocks arrive.
+"""Check block cutting against recordings of real Fabric orderers: what each block holds, and when it arrives.
 
-Every bound says what it allows for. The machine was shared and busy (its README tells the load), so that blocks arrive
-late, most of all at low rates and high load; a count and an order are not changed by that.
+The recording machine was shared and busy (see its README), so blocks arrive late, most of all at low rates. The
+tolerances on times allow for that. Counts and order are not affected.
 """
 
 import math
@@ -29,14 +29,14 @@ from gxsim.analysis.conformance.components.fabric_kills import (
 from gxsim.util.kernels.batching import Blocks, Cutting, cut_blocks
 from gxsim.util.rng import Streams
 
-REPLICATIONS = 20  # of every load; recorded runs last 20 to 80 s
-# Channels of a recording that holds rows only; its README gives their settings.
+REPLICATIONS = 20  # simulated runs per load; recorded runs last 20 to 80 s
+# Batch timeout, message count and preferred bytes of the channels in row-only recordings, from their README.
 CHANNELS = {"ch2s": (2.0, 500, 2 * MIB), "ch1s": (1.0, 500, 2 * MIB), "ch10": (2.0, 10, 512 * 1024)}
-SAMPLED = 3000  # a configuration with so many transactions holds a sample of them only
-PROMPT_MS = 15.0  # a block that is full does not wait for a timer, and only the machine makes it late
-CAUTION = 0.05  # of a latency or of a Kolmogorov distance: the offered rate is known to a few per cent only
-EXPLAINED = 0.98  # of blocks and of neighbours: the rule is exact, two arrivals within a millisecond are not
-PUNCTUAL = 0.85  # of transactions: a stall of the machine holds up a whole block, a tenth of a recording
+SAMPLED = 3000  # a configuration with this many transactions holds only a sample
+PROMPT_MS = 15.0  # allowed lateness of a full block, which waits for no timer
+CAUTION = 0.05  # tolerance of a latency or KS distance; the offered rate is known to a few percent
+EXPLAINED = 0.98  # required share of blocks and neighbors; arrivals within 1 ms may swap
+PUNCTUAL = 0.85  # required share of transactions; one stall delays a block, a tenth of a recording
 
 
 class Batching(Struct):
@@ -63,7 +63,7 @@ class MeanSpread(Spread, kw_only=True):
 
 
 class Load(Struct):
-    """A load on one channel, and the blocks that it became."""
+    """The summary of one load on one channel, and of the resulting blocks."""
 
     channel: str
     rate_tx_s: float
@@ -77,7 +77,7 @@ class Load(Struct):
 
 
 class Row(Struct):
-    """What rows of blocks and of transactions have in common."""
+    """The columns that block rows and transaction rows share."""
 
     channel: str
     rate_tx_s: Positive
@@ -104,9 +104,9 @@ def _loads(recording: Sequence[Load]) -> Iterator[Check]:
 
 
 def _each(
-    judge: Callable[[str, float, list[AnyRow]], Iterator[Check]],
+    check_rows: Callable[[str, float, list[AnyRow]], Iterator[Check]],
 ) -> Callable[[Sequence[AnyRow]], Iterator[Check]]:
-    """The checks of *judge* by channel and rate; a channel whose settings are not known is left out."""
+    """Build a replay function that applies *check_rows* per channel and rate. Unknown channels are skipped."""
 
     def key(row: AnyRow) -> tuple[str, float]:
         return row.channel, row.rate_tx_s
@@ -114,7 +114,7 @@ def _each(
     def checks(rows: Sequence[AnyRow]) -> Iterator[Check]:
         for (channel, rate), group in groupby(sorted(rows, key=key), key):
             if channel in CHANNELS:
-                yield from judge(channel, rate, list(group))
+                yield from check_rows(channel, rate, list(group))
 
     return checks
 
@@ -124,7 +124,7 @@ def _column(rows: Sequence[Row], name: str) -> NDArray:
 
 
 def cut(sent_s: NDArray, rules: Cutting, sizes_bytes: float) -> Blocks:
-    """The blocks of transactions sent at these times, all of one size."""
+    """Cut equally large transactions that are sent at the times *sent_s* into blocks."""
     arrival_s = np.sort(sent_s) + HANDLE_S
     sizes = np.full(len(arrival_s), round(sizes_bytes))
     blocks, _ = cut_blocks(arrival_s, sizes, rules, float(arrival_s[-1]) + rules.batch_timeout_s)
@@ -143,7 +143,7 @@ def _rules(timeout_s: float, count: int, preferred_bytes: int) -> Cutting:
 
 
 def _played(rules: Cutting, rate: float, seconds: float, size_bytes: float, name: str) -> tuple[NDArray, ...]:
-    """Sizes, intervals and latencies, in ms, of the blocks of Poisson arrivals, many times over."""
+    """Simulate Poisson arrivals repeatedly. Return the block sizes, and the block intervals and latencies in ms."""
     rng = Streams(0).take(f"validate/fabric/{name}")
     sizes, intervals_ms, latencies_ms = [], [], []
     for _ in range(REPLICATIONS):
@@ -160,7 +160,7 @@ def _played(rules: Cutting, rate: float, seconds: float, size_bytes: float, name
 
 
 def _loaded(recorded: Load) -> Iterator[Check]:
-    """Block size, block interval and latency of Poisson arrivals at the recorded rate."""
+    """Check the quantiles of block size, block interval and latency against Poisson arrivals at the recorded rate."""
     batching, name = recorded.batching, f"{recorded.channel} at {recorded.rate_tx_s:g}/s"
     amount, unit = batching.preferred_max_bytes.split()
     preferred = int(amount) * {"KB": 1024, "MB": MIB}[unit]
@@ -173,16 +173,16 @@ def _loaded(recorded: Load) -> Iterator[Check]:
         "block_interval_ms": (intervals_ms, NOISE_MS),
         "send_to_deliver_from_leader_ms": (latencies_ms, NOISE_MS),
     }
-    for what, (values, slack) in simulated.items():
-        facts: Spread = getattr(recorded, what)
+    for metric, (values, slack) in simulated.items():
+        quantiles: Spread = getattr(recorded, metric)
         for level in (5, 50, 95):
-            if facts.n * min(level, 100 - level) < 2 * 100:
-                continue  # fewer than two observations beyond a quantile say nothing about it
-            expected, value = getattr(facts, f"p{level}"), float(np.quantile(values, level / 100))
-            spread = 3 * float(values.std()) / math.sqrt(facts.n)  # of a recorded quantile, roughly
+            if quantiles.n * min(level, 100 - level) < 2 * 100:
+                continue  # fewer than two observations lie beyond this quantile
+            expected, value = getattr(quantiles, f"p{level}"), float(np.quantile(values, level / 100))
+            spread = 3 * float(values.std()) / math.sqrt(quantiles.n)  # rough error of a recorded quantile
             allowed = slack + max(0.1 * expected, spread)
             yield Check(
-                name=f"{name} {what} p{level}",
+                name=f"{name} {metric} p{level}",
                 agreed=abs(value - expected) <= allowed,
                 detail=f"{value:.4g}, recorded {expected:.4g} +- {allowed:.3g}",
             )
@@ -192,12 +192,14 @@ def _loaded(recorded: Load) -> Iterator[Check]:
 
 
 def _blocks(channel: str, rate: float, rows: Sequence[Block]) -> Iterator[Check]:
-    """Why each block was cut, and whether blocks are as large and as far apart as those of Poisson arrivals.
+    """Check why each block was cut, and that block sizes and intervals match those of Poisson arrivals.
 
-    A block that is not full was cut by a timer, which began after the block before it.
+    A block that is not full must have been cut by a timer that started after the previous block.
     """
     rules, name = _rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
-    seen_ms, transactions, size_bytes = (_column(rows, c) for c in ("block_seen_at_ms", "transactions", "bytes"))
+    seen_ms, transactions, size_bytes = (
+        _column(rows, column) for column in ("block_seen_at_ms", "transactions", "bytes")
+    )
     gaps_ms = np.diff(seen_ms)
     each_bytes = float(size_bytes.sum() / transactions.sum())
     full = (transactions >= rules.max_message_count) | (size_bytes + 2 * each_bytes > rules.preferred_max_bytes)
@@ -217,22 +219,22 @@ def _blocks(channel: str, rate: float, rows: Sequence[Block]) -> Iterator[Check]
 
 
 def _lateness_ms(rules: Cutting, rate: float) -> float:
-    """What the machine may add: less where blocks are cut by count, long before their timer, than where they wait."""
+    """Return the delay that the busy machine may add. It is smaller if blocks fill long before their timer."""
     return PROMPT_MS if rules.max_message_count < 0.5 * rate * rules.batch_timeout_s else NOISE_MS
 
 
 def _transactions(channel: str, rate: float, rows: Sequence[Transaction]) -> Iterator[Check]:
-    """Which transactions share a block, and when each arrives in it, from the times they were really sent.
+    """Check which transactions share a block and when they are delivered, given their recorded send times.
 
-    Where the recording holds only some of them, their latencies are held against those of Poisson arrivals.
+    If the recording holds only a sample, compare its latencies with those of Poisson arrivals instead.
     """
     rules, name = _rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
     sent_ms, latency_ms = _column(rows, "sent_at_ms"), _column(rows, "deliver_latency_leader_ms")
     if len(rows) >= SAMPLED:
         seconds = float(sent_ms[-1] - sent_ms[0]) / 1000
-        _, _, played_ms = _played(rules, rate, seconds, ENVELOPE_BYTES, f"{name} transactions")
+        _, _, simulated_ms = _played(rules, rate, seconds, ENVELOPE_BYTES, f"{name} transactions")
         for level in (0.05, 0.5, 0.95):
-            value, expected = float(np.quantile(played_ms, level)), float(np.quantile(latency_ms, level))
+            value, expected = float(np.quantile(simulated_ms, level)), float(np.quantile(latency_ms, level))
             allowed = _lateness_ms(rules, rate) + CAUTION * expected
             detail = f"{value:.4g}, recorded {expected:.4g} +- {allowed:.3g}"
             yield Check(name=f"{name} p{100 * level:g}", agreed=abs(value - expected) <= allowed, detail=detail)
@@ -242,13 +244,13 @@ def _transactions(channel: str, rate: float, rows: Sequence[Transaction]) -> Ite
     sizes = blocks.end - blocks.first
     same = float(np.mean(np.diff(np.repeat(np.arange(len(sizes)), sizes)) == np.diff(recorded)))
     yield Check(name=f"{name} blocks", agreed=same >= EXPLAINED, detail=f"{same:.3f} of neighbours as recorded")
-    found_ms = (np.repeat(blocks.committed_s, sizes) + LOOPBACK_S) * 1000 - sent_ms
-    near = float(np.mean(np.abs(found_ms - latency_ms) <= NOISE_MS))
+    delivery_ms = (np.repeat(blocks.committed_s, sizes) + LOOPBACK_S) * 1000 - sent_ms
+    near = float(np.mean(np.abs(delivery_ms - latency_ms) <= NOISE_MS))
     detail = f"{near:.3f} of the transactions within {NOISE_MS:.0f} ms of when they came"
     yield Check(name=f"{name} delivery", agreed=near >= PUNCTUAL, detail=detail)
 
 
-# A tenth: where the machine stood still for a second, no rule about timers can hold.
+# A tenth of the checks may fail, because no timer rule holds where the machine stalled for a second.
 FAMILY = Family(
     name="fabric_ordering",
     bound=0.9,

@@ -1,7 +1,7 @@
-"""Recordings of real Fabric orderers that are killed: elections, what clients see, what was acknowledged but lost.
+"""Check against recordings of killed Fabric orderers: elections, client responses, and acknowledged but lost writes.
 
-The summaries and the rows of trials hold the elections; the rows and the logged events of a trial say when a leader was
-there, so that what follows from it can be held against each trial by itself.
+Summaries and trial rows give the election times. Trial rows and logged events also say when a leader existed, so the
+consequences can be checked for each trial on its own.
 """
 
 import math
@@ -25,30 +25,28 @@ from gxsim.util.kernels.batching import Cutting, cut_blocks
 from gxsim.util.rng import Streams
 
 ORDERERS = 5
-LOOPBACK_S, WRITE_S, HANDLE_S = 0.0003, 0.002, 0.001  # one way; one synchronous write; client to leader
+LOOPBACK_S, WRITE_S, HANDLE_S = 0.0003, 0.002, 0.001  # one-way delay; one synchronous write; client to leader
 COMMIT_S = 2 * LOOPBACK_S + WRITE_S
 MIB = 1024**2
-# Five orderers write each block to their log and to their ledger, all on one disk of some 200 MiB/s.
+# Five orderers write each block to their log and to their ledger, all on one disk of about 200 MiB/s.
 WRITE_S_PER_BYTE = 10 / (200 * MIB)
-NOISE_MS = 60.0  # blocks arrived late by so much on the busy machine, most of all at low rates
+NOISE_MS = 60.0  # blocks arrived this late on the busy machine, most of all at low rates
 ENVELOPE_BYTES = 1924
-SERIES = 4  # times the recorded number of kills that are played
-TIMEOUT_S = 1.0  # of the channel on which orderers are killed
-STALLED_MS = 600.0  # a campaign that wins this late met a refusal
+SERIES = 4  # simulated kills per recorded kill
+TIMEOUT_S = 1.0  # batch timeout of the recorded channel
+STALLED_MS = 600.0  # a campaign that wins this late was rejected first
 RATE = 100.0  # transactions per second over all clients, half of them on fresh streams
 STREAM_GAP_S = 0.1  # between two messages of one persistent stream
-INTO_THE_VOID = (
-    8.0  # streams to survivors, of both styles: each acknowledges one message that the dead leader never saw
-)
-FEW = 10  # trials below which a distribution says nothing
-STALL_MS = 150.0  # by which the busy machine delayed single blocks and answers; its stalls of a second are more
-AS_RECORDED = 0.9  # of a trial's answers: the others met a stall of the machine
-BROKEN_MS = 350.0  # in which a message or two to the dead leader are written into a connection that breaks
+INTO_THE_VOID = 8.0  # streams to survivors; each acknowledges one message that the dead leader never received
+FEW = 10  # with fewer trials, distributions are not tested
+STALL_MS = 150.0  # typical delay of single blocks and responses on the busy machine
+AS_RECORDED = 0.9  # required share of a trial's responses; the others hit a stall of the machine
+BROKEN_MS = 350.0  # for this long, messages to the dead leader go into a breaking connection
 STATUS = {"SUCCESS": TAKEN, "SERVICE_UNAVAILABLE: timed": FORWARDED, "SERVICE_UNAVAILABLE: no Ra": REFUSED}
 
 
 class LeaderKilled(Struct):
-    """All trials in which the leader is killed."""
+    """The summary of all trials in which the leader is killed."""
 
     trials: Annotated[int, Meta(ge=1, le=1000, description="a whole number from 1 to 1000")]
     kill_to_first_campaign_ms: Sample
@@ -70,7 +68,7 @@ class Summaries(Struct):
 
 
 class Trial(Struct, kw_only=True):
-    """One kill; times since it."""
+    """One recorded kill. Times are counted from the kill."""
 
     scenario: str
     trial: str
@@ -90,9 +88,9 @@ class Event(Struct):
 
 
 class Logged(Struct):
-    """What orderers logged in one trial, and each transaction that had a stream of its own.
+    """The orderers' log events of one trial, and each transaction that was sent on a fresh stream.
 
-    Of a transaction: the orderer, when it was sent and answered, the answer, and when it was in a block.
+    A transaction is (orderer, sent time, response time, response, delivery time).
     """
 
     scenario: str
@@ -102,7 +100,10 @@ class Logged(Struct):
 
 
 def kills(count: int, rng: np.random.Generator) -> NDArray:
-    """(count, 2) first campaign and new leader, in seconds, when orderers are killed and restarted in turn."""
+    """Simulate *count* leader kills, restarting the orderer after each.
+
+    Return the seconds until the first campaign and until a new leader, with the shape (count, 2).
+    """
     group = Group(PROFILES["fabric"], symmetric(LOOPBACK_S, ORDERERS), rng)
     results: list[tuple[float, float]] = []
     while len(results) < count:
@@ -123,10 +124,11 @@ def kills(count: int, rng: np.random.Generator) -> NDArray:
 
 
 def first_blocks(campaign_s: float, leader_s: float, rng: np.random.Generator) -> tuple[float, float]:
-    """When the first block holds a transaction of a fresh, and of a persistent stream, sent after the leader died at 0.
+    """Return when the first block with a new transaction commits, for a fresh and for a persistent stream.
 
-    The persistent one that is back first is kept by the orderer that campaigns, and so knows first; its first message
-    after the crash meets a broken connection, the second one is forwarded.
+    The leader dies at time 0, the first campaign is at *campaign_s*, and a new leader accepts from *leader_s*. The
+    first persistent stream to recover is that of the campaigning orderer. Its first message after the crash hits a
+    broken connection, and its second is forwarded.
     """
     leader_terms = LeaderTerms.of([(-np.inf, 0.0, campaign_s), (leader_s, np.inf, np.inf)], COMMIT_S)
     end_s = leader_s + 2 * LedgerPatience().forward_timeout_s
@@ -153,7 +155,7 @@ def first_blocks(campaign_s: float, leader_s: float, rng: np.random.Generator) -
 
 
 def _summaries(recording: Summaries) -> Iterator[Check]:
-    """Whatever series of kills the document holds."""
+    """Check each kind of kill that the summary file contains."""
     rng = Streams(0).take("validate/fabric/kills")
     if recording.leader_killed:
         yield from _leader_killed(recording.leader_killed, rng)
@@ -164,48 +166,50 @@ def _summaries(recording: Summaries) -> Iterator[Check]:
 
 
 def _leader_killed(recorded: LeaderKilled, rng: np.random.Generator) -> Iterator[Check]:
-    """Election, first blocks of both styles of client, and what was acknowledged but lost."""
+    """Check the election times, the first block for both kinds of stream, and the acknowledged but lost writes."""
     trials = recorded.trials
-    found_s = np.concatenate([kills(trials, rng) for _ in range(SERIES)])
-    yield same_mean("first campaign", found_s[:, 0] * 1000, recorded.kill_to_first_campaign_ms)
-    yield same_mean("new leader", found_s[:, 1] * 1000, recorded.kill_to_new_leader_ms)
+    simulated_s = np.concatenate([kills(trials, rng) for _ in range(SERIES)])
+    yield same_mean("first campaign", simulated_s[:, 0] * 1000, recorded.kill_to_first_campaign_ms)
+    yield same_mean("new leader", simulated_s[:, 1] * 1000, recorded.kill_to_new_leader_ms)
     slow = recorded.first_campaign_to_new_leader_ms
     levels = [float(name.removeprefix("p")) / 100 for name in slow.quantiles]
     share = float(np.interp(STALLED_MS, list(slow.quantiles.values()), levels))
-    yield same_share("won after more than 600 ms", np.diff(found_s)[:, 0] * 1000 > STALLED_MS, 1 - share, trials)
-    blocks_ms = np.array([first_blocks(campaign_s, leader_s, rng) for campaign_s, leader_s in found_s.tolist()]) * 1000
+    yield same_share("won after more than 600 ms", np.diff(simulated_s)[:, 0] * 1000 > STALLED_MS, 1 - share, trials)
+    blocks_ms = (
+        np.array([first_blocks(campaign_s, leader_s, rng) for campaign_s, leader_s in simulated_s.tolist()]) * 1000
+    )
     for style, values in zip(("fresh", "persistent"), blocks_ms.T, strict=True):
-        facts: Sample = getattr(recorded, f"kill_to_first_block_with_{style}_stream_tx_ms")
-        yield same_mean(f"first block of a {style} stream", values, facts, slack=NOISE_MS)
+        recorded_summary: Sample = getattr(recorded, f"kill_to_first_block_with_{style}_stream_tx_ms")
+        yield same_mean(f"first block of a {style} stream", values, recorded_summary, slack=NOISE_MS)
     lost = rng.uniform(0, TIMEOUT_S, 1000) * RATE + INTO_THE_VOID / 2
-    facts = recorded.acked_success_never_in_a_block
-    yield same_mean("acknowledged but lost", lost, facts, slack=INTO_THE_VOID / 2)
+    recorded_summary = recorded.acked_success_never_in_a_block
+    yield same_mean("acknowledged but lost", lost, recorded_summary, slack=INTO_THE_VOID / 2)
 
 
 # ---- trials ---------------------------------------------------------------------------------------------------------
 
 
 def _trials(rows: Sequence[Trial]) -> Iterator[Check]:
-    """Each trial by itself where its own times say what follows, and the elections of all."""
+    """Check each trial against its own election times, and the distribution of the election times overall."""
     rng = Streams(0).take("validate/fabric/trials")
     for row in rows:
         yield from _trial(row, rng)
     killed = [row for row in rows if row.scenario == "leader_killed"]
     if len(killed) >= FEW:
-        played_ms = kills(SERIES * len(killed), rng) * 1000
+        simulated_ms = kills(SERIES * len(killed), rng) * 1000
         levels = (np.arange(len(killed)) + 0.5) / len(killed)
         for column, name in enumerate(("t_first_campaign_ms", "t_new_leader_ms")):
             recorded = sorted(getattr(row, name) for row in killed)
-            yield same_distribution(name, played_ms[:, column], levels, recorded, len(killed), slack=0.0)
+            yield same_distribution(name, simulated_ms[:, column], levels, recorded, len(killed), slack=0.0)
 
 
 def _trial(row: Trial, rng: np.random.Generator) -> Iterator[Check]:
-    """First blocks, given the election; and what was lost, given how long the batch had been filling."""
+    """Check the first blocks of one trial given its election, and its lost writes given the age of the open batch."""
     name = f"{row.scenario} {row.trial}"
     campaign_s, leader_s = row.t_first_campaign_ms / 1000, row.t_leader_accepting_ms / 1000
     fresh_s, persistent_s = first_blocks(campaign_s, leader_s, rng)
     first_block_s = {"fresh": fresh_s, "persistent": persistent_s}
-    allowed_ms = {"fresh": STALL_MS, "persistent": STALL_MS + TIMEOUT_S * 1000}  # a block earlier or later
+    allowed_ms = {"fresh": STALL_MS, "persistent": STALL_MS + TIMEOUT_S * 1000}  # may be one block earlier or later
     for style, value_s in first_block_s.items():
         recorded_ms: float | None = getattr(row, f"t_first_block_with_{style}_stream_tx_ms")
         if recorded_ms is None:
@@ -224,17 +228,19 @@ def _trial(row: Trial, rng: np.random.Generator) -> Iterator[Check]:
 
 
 def _events(trials: Sequence[Logged]) -> Iterator[Check]:
-    """What each transaction with a stream of its own was answered, by what its orderer believed when it was sent."""
+    """Check the response to each fresh-stream transaction against the leader that its orderer knew at the time."""
     for trial in trials:
         sent = trial.fresh_stream_orderer_sent_ack_status_deliver
         if not sent:
             continue
         orderer, sent_ms, answered_ms = (np.array([row[i] for row in sent], float) for i in range(3))
-        status = np.array([next((c for s, c in STATUS.items() if row[3].startswith(s)), -1) for row in sent])
+        status = np.array(
+            [next((code for prefix, code in STATUS.items() if row[3].startswith(prefix)), -1) for row in sent]
+        )
         predicted = np.full(len(sent), -1)
         for number in np.unique(orderer):
-            of_orderer = orderer == number
-            predicted[of_orderer] = answers(sent_ms[of_orderer] / 1000, _believed(trial.events, int(number)))
+            is_own_orderer = orderer == number
+            predicted[is_own_orderer] = answers(sent_ms[is_own_orderer] / 1000, _believed(trial.events, int(number)))
         known = sent_ms > BROKEN_MS
         share = float(np.mean((status == predicted)[known]))
         name = f"{trial.scenario} {trial.trial}"
@@ -248,9 +254,9 @@ def _events(trials: Sequence[Logged]) -> Iterator[Check]:
 
 
 def _believed(events: Sequence[Event], orderer: int) -> LeaderTerms:
-    """What one orderer believed: the old leader until it said otherwise, the last one it named from then on."""
-    changes = [e for e in events if e.orderer == orderer and e.event.startswith("leader_is_")]
-    named = [e.t_ms / 1000 for e in changes if e.event != "leader_is_0"]
+    """Return the leader terms as *orderer* saw them: the old one until its first change, the new from its last."""
+    changes = [event for event in events if event.orderer == orderer and event.event.startswith("leader_is_")]
+    named = [event.t_ms / 1000 for event in changes if event.event != "leader_is_0"]
     first_s = changes[0].t_ms / 1000 if changes else np.inf
     leads_s = named[-1] if named else np.inf
     return LeaderTerms.of([(-np.inf, 0.0, first_s), (leads_s, np.inf, np.inf)], COMMIT_S)

@@ -1,4 +1,7 @@
-"""Published measurements of Hyperledger Fabric's rate and latency, a row each, against a channel like theirs."""
+"""Check gxsim's Fabric throughput and latency against published measurements, one per table row.
+
+A row agrees if the rate is within a factor of 1.5 and, if its load is given, the latency is within a factor of 2.
+"""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,31 +22,31 @@ from gxsim.loader.files.typed_values import typed
 
 
 def row_of(cells: Mapping[str, Any]) -> Row:
-    """The measurement in the *cells* of a table's row; raises ScenarioError."""
+    """Decode the *cells* of a table row as a measurement. Raises ScenarioError."""
     return typed(Row, {name: cells[name] for name in Row.__struct_fields__ if cells.get(name, "") != ""}, strict=False)
 
 
 def check_row(name: str, row: Row) -> Check:
-    """Whether gxsim gives the rate of a *row* with stated conditions, and the latency where its load is stated."""
+    """Check the simulated rate against the measurement *row*, and also the latency if the row gives its load."""
     trial = trial_of(row)
     if row.latency_s is None:
         outcome = Outcome(min(capacity_of(trial), trial.rate or math.inf), math.nan)
     else:
         outcome = outcome_of(trial)
-    figures = (
+    metrics = (
         (outcome.rate, row.achieved_tps, RATE_FACTOR, "/s"),
         (outcome.latency_s, row.latency_s, LATENCY_FACTOR, " s"),
     )
     differences = [
         f"{simulated:.4g}{unit}, measured {measured:g}{unit}"
-        for simulated, measured, factor, unit in figures
+        for simulated, measured, factor, unit in metrics
         if measured is not None and not measured / factor <= simulated <= measured * factor
     ]
     return Check(name=name, agreed=not differences, detail="; ".join(differences))
 
 
 def replay(table: Sequence[Mapping[str, Any]]) -> Iterator[Check]:
-    """One check for each row with stated conditions; a row that cannot be read is one that fails."""
+    """Yield a check for each row that describes its conditions well enough. An unreadable row is a failed check."""
     for number, cells in enumerate(table, 1):
         try:
             row = row_of(cells)

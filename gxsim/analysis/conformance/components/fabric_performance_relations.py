@@ -1,4 +1,4 @@
-"""Eight relations that published measurements of Hyperledger Fabric show, each computed by gxsim.
+"""Check that gxsim reproduces eight relations that published measurements of Hyperledger Fabric show.
 
 Sources: "Benchmarking Hyperledger Fabric 2.5 Performance" (Hyperledger blog, 2023) for ``LARGE``, arXiv 1805.11390 for
 ``EARLY``, hyperledger/caliper-benchmarks for ``SHARED``, SamYuan1990/Probe for ``LAPTOP``.
@@ -23,8 +23,8 @@ from gxsim.fabric.capacity import COMMIT, limits
 from gxsim.fabric.saturation import measure
 from gxsim.model.spec.ledger import COUCHDB, GOLEVELDB
 
-RATIO_FACTOR = 1.3  # for two figures of one network, whose errors partly cancel
-CLOSE_FACTOR = 1.1  # where the measured difference is small, or the figure is the one that the costs stand on
+RATIO_FACTOR = 1.3  # for the ratio of two values of one network, whose errors partly cancel
+CLOSE_FACTOR = 1.1  # if the measured difference is small, or the costs were fitted to this value
 
 LARGE = Row(
     fabric_version="2.5",
@@ -53,7 +53,7 @@ LAPTOP = Row(fabric_version="2.2", organisations=2, batch_timeout_s=0.5, machine
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """What gxsim gives, and the least and the most that was measured; it may be outside of these by ``factor``."""
+    """A simulated *value* with the *measured* range. It may lie outside that range by ``factor``."""
 
     name: str
     value: float
@@ -67,20 +67,26 @@ class Figure:
 
     def __str__(self) -> str:
         low, high = self.measured
-        measured = f"{low:g}" if low == high else f"at least {low:g}" if high == math.inf else f"{low:g} to {high:g}"
+        if low == high:
+            measured = f"{low:g}"
+        else:
+            measured = f"at least {low:g}" if high == math.inf else f"{low:g} to {high:g}"
         tolerance = f" within a factor of {self.factor:g}" if self.factor > 1 else ""
         return f"{self.name}: {self.value:.4g}, expected {measured}{tolerance}"
 
 
 def _rate(row: Row, **changes: Any) -> float:
+    """Return the capacity, in transactions per second, of the network *row* with *changes* to its columns."""
     return capacity_of(trial_of(replace(row, **changes)))
 
 
 def _latency_s(row: Row, rate: float, **changes: Any) -> float:
+    """Return the mean latency of the network *row*, with *changes* to its columns, at the offered *rate*."""
     return outcome_of(trial_of(replace(row, submitted_tps=rate, **changes))).latency_s
 
 
 def _cpus() -> Iterator[Figure]:
+    """Yield the values that show that validation and commit limit the rate, and that it grows with CPUs."""
     networks = (("1.0", EARLY, 140, RATE_FACTOR), ("1.1", IMPROVED, 2250, RATE_FACTOR))
     for version, row, rate, factor in (*networks, ("2.5", LARGE, 2947, CLOSE_FACTOR)):
         yield Figure(f"rate of {version}", _rate(row), (rate, rate), factor)
@@ -91,6 +97,7 @@ def _cpus() -> Iterator[Figure]:
 
 
 def _block_size() -> Iterator[Figure]:
+    """Yield the rates at several block sizes."""
     for count, rate in ((1, 157), (40, 854), (320, 1168), (720, 1283)):
         yield Figure(f"rate with blocks of {count}", _rate(LAPTOP, max_message_count=count), (rate, rate), RATE_FACTOR)
     ratio = _rate(LARGE, max_message_count=50) / _rate(LARGE)
@@ -98,6 +105,7 @@ def _block_size() -> Iterator[Figure]:
 
 
 def _couchdb() -> Iterator[Figure]:
+    """Yield the slowdown of CouchDB relative to goleveldb, and its rates by the number of keys written."""
     for row, measured in ((SHARED, (1.7, 2)), (EARLY, (3, 3)), (IMPROVED, (3, 3))):
         ratio = _rate(row) / _rate(row, state_database=COUCHDB)
         yield Figure(f"goleveldb over CouchDB in {row.fabric_version}", ratio, measured, RATIO_FACTOR)
@@ -109,6 +117,7 @@ def _couchdb() -> Iterator[Figure]:
 
 
 def _payload() -> Iterator[Figure]:
+    """Yield the effect of the payload size on rate and latency."""
     for database, measured in ((GOLEVELDB, (5, 7)), (COUCHDB, (4, 5))):
         small, large = (_rate(SHARED, state_database=database, payload_bytes=size) for size in (100, 64_000))
         yield Figure(f"100 bytes over 64,000 with {database}", small / large, measured, RATIO_FACTOR)
@@ -119,6 +128,7 @@ def _payload() -> Iterator[Figure]:
 
 
 def _endorsements() -> Iterator[Figure]:
+    """Yield the rate with two endorsements relative to one, for several networks."""
     empty = replace(SHARED, payload_bytes=0, keys_written=0, in_flight=1000)
     networks = {
         "goleveldb": empty,
@@ -132,6 +142,7 @@ def _endorsements() -> Iterator[Figure]:
 
 
 def _light_load() -> Iterator[Figure]:
+    """Yield the latency at light load for small and large blocks."""
     small_s, large_s = (_latency_s(EARLY, 50, max_message_count=count) for count in (10, 100))
     yield Figure("latency with blocks of 10", small_s, (0.24, 0.24), LATENCY_FACTOR)
     yield Figure("latency with blocks of 100", large_s, (1.25, 1.25), LATENCY_FACTOR)
@@ -139,7 +150,10 @@ def _light_load() -> Iterator[Figure]:
 
 
 def _load() -> Iterator[Figure]:
-    """Below capacity with blocks of 50: a block of 500 takes longer to fill than the latency that was measured."""
+    """Yield latency and throughput below, at and above capacity.
+
+    Below capacity this uses blocks of 50, because a block of 500 takes longer to fill than the measured latency.
+    """
     small_blocks, capacity = replace(LARGE, max_message_count=50), _rate(LARGE)
     for share in (0.5, 0.85):
         latency_s = _latency_s(small_blocks, share * _rate(small_blocks))
@@ -153,7 +167,7 @@ def _load() -> Iterator[Figure]:
 
 
 def _weak_peers() -> Iterator[Figure]:
-    """Of 850 a second, 417 that write and 307 that read and write were committed."""
+    """Yield the slowdown from two weak peers. Of 850 offered per second, 417 writes or 307 read-writes committed."""
     rate = min(_rate(EARLY, note="16 channels"), 850)
     weak = _rate(EARLY, note="16 channels; 2 of the 8 peers have 2 CPUs")
     yield Figure("rate with two weak peers over that without", weak / rate, (0.36, 0.49), RATIO_FACTOR)
@@ -172,7 +186,7 @@ RELATIONS: dict[str, Callable[[], Iterator[Figure]]] = {
 
 
 def check_relations() -> Iterator[Check]:
-    """One check for each relation: all its figures have to hold."""
-    for name, figures in RELATIONS.items():
-        wrong = [str(figure) for figure in figures() if not figure.holds]
+    """Yield one check per relation. It agrees if all its values are within their tolerance."""
+    for name, values in RELATIONS.items():
+        wrong = [str(value) for value in values() if not value.holds]
         yield Check(name=f"relation {name}", agreed=not wrong, detail="; ".join(wrong))

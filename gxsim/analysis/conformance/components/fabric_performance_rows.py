@@ -1,4 +1,8 @@
-"""A published measurement of Hyperledger Fabric as a channel and a load, by its columns and the facts in its note."""
+"""Convert a published measurement of Hyperledger Fabric to a channel and a load, using its columns and its note.
+
+Without other information a network has two organizations with one peer each, majority endorsement, goleveldb, and one
+machine per peer. All releases from 1.1 on have the same costs.
+"""
 
 import math
 import re
@@ -9,9 +13,8 @@ from msgspec import Meta, Struct
 
 from gxsim.analysis.conformance.base.record import Count
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.fitted import FITTED, Fitted
+from gxsim.fabric.fitted import ENVELOPE_BYTES, FITTED, Fitted, work_of
 from gxsim.fabric.resources import ASSUMED_CPUS, GATEWAY_SINCE, Resources
-from gxsim.fabric.work import ENVELOPE_BYTES, work_of
 from gxsim.model.spec.ledger import CACHED, COUCHDB, GOLEVELDB, SSD, Ledger, LedgerCosts
 
 Figure = Annotated[float, Meta(ge=1e-4, le=1e6, description="a number from 0.0001 to 1,000,000")]
@@ -21,15 +24,15 @@ ALL, QUERY, COMMIT = "all", "query", "commit"  # phases
 # The three changes from Fabric 1.0 to 1.1, which arXiv 1805.11390 measures one by one.
 PARALLEL, CACHE, BULK = "parallel validation", "identity cache", "bulk reads and writes"
 UNSTATED_BLOCKS = 50, 0.25  # count and timeout of the network in hyperledger/caliper-benchmarks
-UNSTATED_TIMEOUT_S = 2.0  # beside a stated count; BatchTimeout in sampleconfig/configtx.yaml
-PREFERRED_BYTES = 2 * 1024**2  # PreferredMaxBytes, there too
-CARRIED = 0.95  # chosen: a network that achieves less of the submitted rate is overloaded
-MOST_ORGANISATIONS = MOST_PEERS_EACH = 16  # that are played; further ones commit the same blocks at the same pace
+UNSTATED_TIMEOUT_S = 2.0  # if only the count is given; BatchTimeout in sampleconfig/configtx.yaml
+PREFERRED_BYTES = 2 * 1024**2  # PreferredMaxBytes in the same file
+CARRIED = 0.95  # a network that achieves less of the submitted rate is overloaded; chosen
+MOST_ORGANISATIONS = MOST_PEERS_EACH = 16  # simulated at most; further ones commit the same blocks at the same pace
 FREE_CLIENTS = LedgerCosts(submitters=100, submit_s=0.0, outbox_batch=100_000, project_s=0.0)
 
 
 class Row(Struct, frozen=True, kw_only=True):
-    """One measurement; None or an empty text: its source does not say. Source and date are not read."""
+    """One published measurement. None or an empty string means that its source does not say."""
 
     fabric_version: str = ""
     phase: str = ALL
@@ -53,50 +56,50 @@ class Row(Struct, frozen=True, kw_only=True):
     note: str = ""
 
     def noted(self, pattern: str) -> re.Match[str] | None:
-        """Where the note has *pattern*."""
+        """Search the note for the regular expression *pattern*, ignoring case."""
         return re.search(pattern, self.note, re.IGNORECASE)
 
     @property
     def release(self) -> tuple[int, int] | None:
-        """Major and minor version; None where that does not tell Fabric 1.0 from later ones."""
+        """The major and minor version, or None if the text does not distinguish Fabric 1.0 from later releases."""
         match = re.match(r"v?([1-9])\.([0-9]{1,3})|v?([2-9])(\.x)?\b", self.fabric_version)
         return (int(match[1] or match[3]), int(match[2] or 0)) if match else None
 
     @property
     def lacks(self) -> set[str]:
-        """The changes of Fabric 1.1 that its peers do not have."""
+        """The optimizations of Fabric 1.1 that the measured peers do not have."""
         if self.release != (1, 0) or "all three" in self.fabric_version:
             return set()
         return {change for change in (PARALLEL, CACHE, BULK) if change not in self.fabric_version}
 
     @property
     def keys(self) -> int:
-        """Those that a transaction writes, one if not stated; of a query with a payload, the one that it reads."""
+        """The number of keys that a transaction writes, 1 by default. A query reads one key if it has a payload."""
         if self.phase == QUERY:
             return int(self.payload_bytes != 0)
         return 1 if self.keys_written is None else round(self.keys_written)
 
     @property
     def is_overloaded(self) -> bool:
-        """Whether a stated rate was more than the network carried, so that latency grew as long as the run lasted."""
+        """Whether the submitted rate exceeded capacity, so that latency grew throughout the run."""
         if self.submitted_tps and self.achieved_tps:
             return self.achieved_tps < CARRIED * self.submitted_tps
         return bool(self.submitted_tps and self.noted("above saturation|overloaded"))
 
     @property
     def is_at_capacity(self) -> bool:
-        """Whether more was not to be had; else the achieved rate is a lower bound."""
+        """Whether the achieved rate is the network's maximum. Otherwise it is only a lower bound."""
         return not self.submitted_tps or self.is_overloaded or bool(self.noted("higher rate gave"))
 
     @property
     def latency_s(self) -> float | None:
-        """The mean, else the median, where the row states a load that decides it."""
+        """The mean or else the median latency, or None unless the row gives a load that determines it."""
         is_decided = self.phase == COMMIT or self.in_flight or (self.submitted_tps and not self.is_overloaded)
         return (self.latency_avg_s or self.latency_median_s) if is_decided else None
 
 
 def why_left_out(row: Row) -> str:
-    """Why the conditions of *row* do not count as stated; empty if they do."""
+    """Return the reason why *row* cannot be compared, or "" if it can."""
     changes = {change.strip() for change in row.fabric_version.split("+")[1:]} - {PARALLEL, CACHE, BULK}
     if row.release is None or any(not change.startswith("all three") for change in changes):
         return "not a Fabric release of 1.0 or later"
@@ -113,18 +116,18 @@ def why_left_out(row: Row) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Setup:
-    """What measurements have and gxsim's peers have not; times are those of one logical CPU."""
+    """Costs of the benchmark setups that gxsim's peers do not have. Times are for one logical CPU."""
 
-    open_share: float  # of in_flight, that a load generator keeps open on average
+    open_share: float  # mean fraction of in_flight that a load generator keeps open
     query_open_share: float
-    generator_s: float  # for each call: the proposal, and the broadcast
+    generator_s: float  # per call: the proposal, and the broadcast
     generator_s_per_byte: float
-    javascript_s: float  # more than Go, for an execution
+    javascript_s: float  # per execution, in addition to Go
     javascript_s_per_key: float
     javascript_s_per_byte: float
-    javascript_1_s_per_byte: float  # in its place, before Fabric 2
-    uncached_s: float  # for each signature, without the identity cache
-    unbulked_s_per_key: float  # at CouchDB, without bulk reads and writes
+    javascript_1_s_per_byte: float  # replaces the previous cost before Fabric 2
+    uncached_s: float  # per signature, without the identity cache
+    unbulked_s_per_key: float  # in CouchDB, without bulk reads and writes
 
 
 SETUP = Setup(
@@ -143,7 +146,7 @@ SETUP = Setup(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trial:
-    """A channel, and its load: a ``rate`` that is offered, and requests that are kept ``open``; None: no limit."""
+    """A channel and its load: the offered ``rate``, and the number of requests kept ``open``. None means no limit."""
 
     channel: Channel
     phase: str
@@ -152,15 +155,15 @@ class Trial:
 
 
 def trial_of(row: Row, fitted: Fitted = FITTED, setup: Setup = SETUP) -> Trial:
-    """The channel and the load of *row*.
+    """Build the channel and the load that the measurement *row* describes.
 
-    Several channels are played as one whose block is a block of each: they validate side by side, and share the
+    Several channels are simulated as one whose block combines a block of each. They validate in parallel, and share the
     peer's database and disk.
     """
     channels = int(match[1]) if (match := row.noted(r"\b([1-9][0-9]{0,3}) channels")) else 1
     open_share = setup.query_open_share if row.phase == QUERY else setup.open_share
-    open_ = max(1.0, open_share * row.in_flight) if row.in_flight else None
-    ledger, costs = _ledger(row, channels, open_), _costs(row, channels, fitted, setup)
+    open_requests = max(1.0, open_share * row.in_flight) if row.in_flight else None
+    ledger, costs = _ledger(row, channels, open_requests), _costs(row, channels, fitted, setup)
     cpus = row.logical_cpus or ASSUMED_CPUS
     share = _peer_share(row, ledger, costs, setup)
 
@@ -171,17 +174,18 @@ def trial_of(row: Row, fitted: Fitted = FITTED, setup: Setup = SETUP) -> Trial:
     by_peer = dict.fromkeys(ledger.peers, resources(cpus))
     if weak := row.noted(r"\bof the [0-9]+ peers have ([1-9][0-9]{0,3}) v?CPU"):
         by_peer[ledger.event_peer] = resources(int(weak[1]))
-    histories = {peer: ((-math.inf, has),) for peer, has in by_peer.items()}
+    histories = {peer: ((-math.inf, peer_resources),) for peer, peer_resources in by_peer.items()}
     channel = Channel(ledger=ledger, resources=histories, fitted=costs)
-    return Trial(channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_)
+    return Trial(channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_requests)
 
 
-def _ledger(row: Row, channels: int, open_: float | None) -> Ledger:
+def _ledger(row: Row, channels: int, open_requests: float | None) -> Ledger:
+    """Build the Model's ledger for *row*, scaled to represent *channels* channels."""
     endorsers, policy = _endorsers(row)
     count, timeout_s, preferred_bytes = _blocks(row)
     costs = replace(
         FREE_CLIENTS,
-        submitters=round(open_) if open_ else FREE_CLIENTS.submitters,
+        submitters=round(open_requests) if open_requests else FREE_CLIENTS.submitters,
         transaction_bytes=ENVELOPE_BYTES + round(row.payload_bytes or 0),
         order_s=FREE_CLIENTS.order_s / channels,
     )
@@ -193,7 +197,7 @@ def _ledger(row: Row, channels: int, open_: float | None) -> Ledger:
         event_peer=endorsers["org0"][0],
         orderers="orderers",
         poll_s=0.001,
-        waits_for_commit=open_ is not None,
+        waits_for_commit=open_requests is not None,
         gateway_limit=int(gateway[1]) if gateway else 0,
         keys_written=row.keys,
         max_message_count=count * channels,
@@ -207,19 +211,22 @@ def _ledger(row: Row, channels: int, open_: float | None) -> Ledger:
 
 
 def _endorsers(row: Row) -> tuple[dict[str, tuple[str, ...]], str]:
-    """Peers by organisation, and the policy; where none of Fabric's implicit ones fits, only those that endorse."""
+    """Return the peers of each organization, and the endorsement policy.
+
+    If no implicit policy of Fabric fits, keep only the organizations that endorse, and require all of them.
+    """
     if row.phase != ALL:
         return {"org0": ("peer0.org0",)}, "ANY"
     count = min(row.organisations or row.endorsements or min(row.peers or 2, 2), MOST_ORGANISATIONS)
     needed = min(row.endorsements or count // 2 + 1, MOST_ORGANISATIONS)
     policy = {count // 2 + 1: "MAJORITY", 1: "ANY"}.get(needed, "ALL")
     count = needed if policy == "ALL" else count
-    each = min(max(1, (row.peers or count) // max(count, row.organisations or 1)), MOST_PEERS_EACH)
-    return {f"org{org}": tuple(f"peer{peer}.org{org}" for peer in range(each)) for org in range(count)}, policy
+    peers_per_org = min(max(1, (row.peers or count) // max(count, row.organisations or 1)), MOST_PEERS_EACH)
+    return {f"org{org}": tuple(f"peer{peer}.org{org}" for peer in range(peers_per_org)) for org in range(count)}, policy
 
 
 def _blocks(row: Row) -> tuple[int, float, int]:
-    """What cuts a block: count, timeout and bytes. Of a range of counts the best one has given the rate."""
+    """Return the message count, timeout and bytes that cut a block. For a range of counts, use the largest."""
     count, timeout_s = UNSTATED_BLOCKS
     if row.max_message_count:
         count, timeout_s = row.max_message_count, UNSTATED_TIMEOUT_S
@@ -227,14 +234,18 @@ def _blocks(row: Row) -> tuple[int, float, int]:
         count, timeout_s = int(match[1]), UNSTATED_TIMEOUT_S
     preferred_bytes = 1024**3 if row.noted("no limit by count or bytes") else PREFERRED_BYTES
     if match := row.noted(r"(?:preferred|blocks of) ([1-9][0-9]{0,3}) ?([KM])i?B"):
-        preferred_bytes = int(match[1]) * 1024 ** (1 + (match[2].upper() == "M"))
+        preferred_bytes = int(match[1]) * (1024**2 if match[2].upper() == "M" else 1024)
         count = row.max_message_count or preferred_bytes
     return count, row.batch_timeout_s or timeout_s, preferred_bytes
 
 
 def _costs(row: Row, channels: int, fitted: Fitted, setup: Setup) -> Fitted:
-    """Those of its peers; a transaction has the signature of its client and those of its endorsers."""
-    uncached_s, unbulked_s = setup.uncached_s * (CACHE in row.lacks), setup.unbulked_s_per_key * (BULK in row.lacks)
+    """Adjust the *fitted* peer costs to the release and phase of *row*.
+
+    A transaction carries the signature of its client and one per endorser.
+    """
+    uncached_s = setup.uncached_s if CACHE in row.lacks else 0.0
+    unbulked_s = setup.unbulked_s_per_key if BULK in row.lacks else 0.0
     costs = replace(
         fitted,
         validate_s=fitted.validate_s + uncached_s,
@@ -250,18 +261,18 @@ def _costs(row: Row, channels: int, fitted: Fitted, setup: Setup) -> Fitted:
 
 
 def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
-    """The share of a machine's CPUs that the busiest peer gets when all are busy: each process by its work.
+    """Return the fraction of its machine's CPUs that the busiest peer gets if processes share them by their work.
 
-    A peer's chaincode and CouchDB run on its machine. A client without a gateway asks every organisation. A generator
-    that sends all at once follows no transaction, and is taken to cost nothing.
+    A peer's chaincode and CouchDB run on its machine. A client without a gateway asks every organization. A generator
+    that sends everything at once tracks no transaction, and is assumed to cost nothing.
     """
     work, payload_bytes, is_written = work_of(ledger, costs, 1.0), row.payload_bytes or 0, row.phase != QUERY
     peers = (row.peers or len(ledger.peers)) if row.phase == ALL else 1
     neighbours = math.ceil(peers / row.machines) if row.machines else 1
-    asked = 1 / len(ledger.endorsers["org0"])
+    endorsing_share = 1 / len(ledger.endorsers["org0"])
     release = row.release or GATEWAY_SINCE
     organisations = ledger.endorsements if release >= GATEWAY_SINCE else len(ledger.endorsers)
-    executions = max(asked, organisations * neighbours / peers)
+    executions = max(endorsing_share, organisations * neighbours / peers)
     execution_s = work.endorse_s
     if row.noted(r"(JavaScript|Node(\.js)?) chaincode"):
         per_byte_s = setup.javascript_1_s_per_byte if release < (2, 0) else setup.javascript_s_per_byte
@@ -271,4 +282,4 @@ def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
     machine_s = executions * execution_s + neighbours * (commit_s + database_s)
     if row.machines == 1 and row.phase != COMMIT and not row.noted("sent at once"):
         machine_s += (1 + is_written) * (setup.generator_s + setup.generator_s_per_byte * payload_bytes)
-    return (asked * work.endorse_s + commit_s) / machine_s
+    return (endorsing_share * work.endorse_s + commit_s) / machine_s

@@ -1,4 +1,4 @@
-"""The rate and the latency that gxsim gives for the channel and the load of a published measurement."""
+"""Compute gxsim's rate and latency for the channel and load of a published measurement."""
 
 import math
 from dataclasses import dataclass
@@ -8,22 +8,22 @@ from gxsim.fabric.capacity import commit_latency_s, commit_limit, limits
 from gxsim.fabric.peer_speed import pace_at
 from gxsim.fabric.saturation import measure
 
-RATE_FACTOR, LATENCY_FACTOR = 1.5, 2.0  # by which gxsim may differ from a measurement
-# A trial is played for so many blocks, and so many times its latency, but for no more than the other three.
+RATE_FACTOR, LATENCY_FACTOR = 1.5, 2.0  # allowed factors between gxsim and a measurement
+# A trial runs for BLOCKS blocks and LATENCIES times its latency, within the three limits.
 BLOCKS, LATENCIES, MOST_BLOCKS, MOST_COMMANDS, LONGEST_S = 40, 10, 3000, 200_000, 3600.0
-EAGER = 2.0  # times the capacity: what is offered to a load generator that keeps a number of requests open
+EAGER = 2.0  # offered rate, as a multiple of capacity, for a generator with a fixed number of open requests
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """Transactions per second, and their mean latency."""
+    """A throughput in transactions per second, and the mean latency."""
 
     rate: float
     latency_s: float
 
 
 def capacity_of(trial: Trial) -> float:
-    """The most that *trial* achieves at any offered rate, in closed form."""
+    """Return the highest throughput of *trial* at any offered rate, in transactions per second, in closed form."""
     channel = trial.channel
     if trial.phase == ALL:
         return limits(channel)[0].rate
@@ -34,7 +34,7 @@ def capacity_of(trial: Trial) -> float:
 
 
 def outcome_of(trial: Trial) -> Outcome:
-    """Of a trial with a load, by playing the pipeline. Queries do not pass it: they wait by Little's law."""
+    """Simulate the pipeline of *trial* under its load. Queries bypass the pipeline, and follow Little's law."""
     channel, capacity = trial.channel, capacity_of(trial)
     rate, pace = min(trial.rate or math.inf, capacity), pace_at(channel, 0.0)
     open_s = trial.open / rate if trial.open and rate == capacity else 0.0
@@ -52,4 +52,5 @@ def outcome_of(trial: Trial) -> Outcome:
 
 
 def _query_s(trial: Trial) -> float:
+    """Return the latency of one query without queueing: an endorsement and a round trip."""
     return trial.channel.endorsement_s + 2 * trial.channel.ledger.costs.hop_s

@@ -1,7 +1,7 @@
-"""Fault trees in Open-PSA XML against the published probability of their top event, by the solver of availability.
+"""Check the availability solver against the published top-event probabilities of fault trees in Open-PSA XML.
 
-The probabilities stand in a table of the README.md beside the trees: a cell with the name of a tree, then one with its
-number. Gates are and, or, atleast, xor and not; basic events have constant probabilities.
+The probabilities are read from a table in the README.md beside the trees: one cell with the name of a tree, then one
+with its number. Supported gates are and, or, atleast, xor and not. Basic events have constant probabilities.
 """
 
 import graphlib
@@ -26,14 +26,14 @@ _EVENT = "basic-event"
 
 
 class Tree(Struct):
-    """The text of a file, and the probabilities beside it as they are printed, by the name of their tree."""
+    """The XML text of a fault tree, and the published probabilities as printed, by tree name."""
 
     open_psa: str
     published: dict[str, str]
 
 
 def document_of(path: Path) -> dict[str, object] | None:
-    """The fields of a Tree for an XML file; None unless it is Open-PSA."""
+    """Read the XML file *path* and its README into the fields of an OpenPsaTree. Return None unless it is Open-PSA."""
     text = text_of(path)
     if f"<{_ROOT}" not in text:
         return None
@@ -42,7 +42,7 @@ def document_of(path: Path) -> dict[str, object] | None:
 
 
 def system_of(text: str) -> System:
-    """The system whose one subject has the name of the tree and is down in its top event. Raises ScenarioError."""
+    """Parse Open-PSA XML into a fault tree whose only subject is the top event. Raises ScenarioError."""
     try:
         root = ElementTree.fromstring(text)
     except ElementTree.ParseError as error:
@@ -52,14 +52,16 @@ def system_of(text: str) -> System:
         raise ScenarioError(_ROOT, f"expected one define-fault-tree, got {len(trees)}")
     parts = [_part(name, event) for name, event in _defined(root, _EVENT).items()]
     definitions = _defined(root, "gate")
-    needs = {name: [one.get("name", "") for one in gate.iter("gate")] for name, gate in definitions.items()}
-    tops = sorted(set(needs).difference(*needs.values()))
+    references = {
+        name: [reference.get("name", "") for reference in gate.iter("gate")] for name, gate in definitions.items()
+    }
+    tops = sorted(set(references).difference(*references.values()))
     if len(tops) != 1:
         raise ScenarioError("define-fault-tree", f"expected one gate that no other refers to, got {len(tops)}")
     formula = Formula()
     gates = {(_EVENT, part.name): formula.event(index) for index, part in enumerate(parts)}
     try:
-        for name in graphlib.TopologicalSorter(needs).static_order():
+        for name in graphlib.TopologicalSorter(references).static_order():
             if name in definitions:
                 gates["gate", name] = _gate(formula, _content(definitions[name]), gates, f"define-gate {name}")
     except graphlib.CycleError as error:
@@ -71,22 +73,24 @@ def system_of(text: str) -> System:
 
 
 def _defined(root: ElementTree.Element, kind: str) -> dict[str, ElementTree.Element]:
-    found: dict[str, ElementTree.Element] = {}
+    """Return the ``define-KIND`` elements below *root* by name. Raises ScenarioError for a duplicate."""
+    by_name: dict[str, ElementTree.Element] = {}
     for element in root.iter(f"define-{kind}"):
-        if found.setdefault(name := element.get("name", ""), element) is not element:
+        if by_name.setdefault(name := element.get("name", ""), element) is not element:
             raise ScenarioError(f"define-{kind} {name}", "is defined twice")
-    return found
+    return by_name
 
 
 def _content(definition: ElementTree.Element) -> ElementTree.Element:
-    content = [one for one in definition if one.tag not in ("label", "attributes")]
+    """Return the only child of *definition* that is not a label or attributes. Raises ScenarioError."""
+    content = [child for child in definition if child.tag not in ("label", "attributes")]
     if len(content) != 1:
         raise ScenarioError(f"{definition.tag} {definition.get('name')}", f"expected one element, got {len(content)}")
     return content[0]
 
 
 def _part(name: str, definition: ElementTree.Element) -> Part:
-    """A part that is out for the share of the time which is the probability of the event."""
+    """Convert a basic event to a part whose long-run unavailability equals the event's probability."""
     content = _content(definition)
     try:
         probability = float(content.get("value", ""))
@@ -97,27 +101,28 @@ def _part(name: str, definition: ElementTree.Element) -> Part:
     return Part(name, "event", (1 - probability) / probability if probability else math.inf, (1.0, 1.0))
 
 
-def _gate(formula: Formula, element: ElementTree.Element, gates: dict[tuple[str, str], int], place: str) -> int:
+def _gate(formula: Formula, element: ElementTree.Element, gates: dict[tuple[str, str], int], location: str) -> int:
+    """Add the gate for the XML formula *element* to *formula*, and return it. *location* is used in errors."""
     if element.tag in ("gate", _EVENT):
         if (key := (element.tag, element.get("name", ""))) not in gates:
-            raise ScenarioError(place, f"the {key[0]} {key[1]!r} is not defined")
+            raise ScenarioError(location, f"the {key[0]} {key[1]!r} is not defined")
         return gates[key]
-    match element.tag, [_gate(formula, one, gates, place) for one in element]:
+    match element.tag, [_gate(formula, child, gates, location) for child in element]:
         case "and", inputs:
             return formula.all_of(inputs)
         case "or", inputs:
             return formula.any_of(inputs)
         case "atleast", inputs if re.fullmatch(r"[0-9]{1,9}", element.get("min", "")):
             return formula.at_least(int(element.attrib["min"]), inputs)
-        case "not", [one]:
-            return formula.negated(one)
-        case "xor", [one, other]:
-            return formula.xor(one, other)
-    raise ScenarioError(place, f"expected and, or, atleast with min, not of one or xor of two, got {element.tag!r}")
+        case "not", [operand]:
+            return formula.negated(operand)
+        case "xor", [left, right]:
+            return formula.xor(left, right)
+    raise ScenarioError(location, f"expected and, or, atleast with min, not of one or xor of two, got {element.tag!r}")
 
 
 def replay(tree: Tree) -> Iterator[Check]:
-    """One check: the probability of the top event, rounded to the published digits, is the published one."""
+    """Check that the probability of the top event, rounded to the published digits, is the published one."""
     system = system_of(tree.open_psa)
     (name,) = system.subjects
     if name not in tree.published:
@@ -128,4 +133,4 @@ def replay(tree: Tree) -> Iterator[Check]:
     yield Check(name=name, agreed=agreed, detail=f"published {tree.published[name]}, computed {computed:.9g}")
 
 
-FAMILY = Family(name="fault trees", bound=1.0, forms=(Form(lambda one: has(one, "open_psa"), Tree, replay),))
+FAMILY = Family(name="fault trees", bound=1.0, forms=(Form(lambda document: has(document, "open_psa"), Tree, replay),))

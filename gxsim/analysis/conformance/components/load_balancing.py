@@ -1,4 +1,4 @@
-"""Recordings of backend choice: an iptables chain like kube-proxy's, keep-alive connections, nginx upstreams."""
+"""Check backend selection against recordings of a kube-proxy-style iptables chain, keep-alive clients and nginx."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -14,12 +14,12 @@ from gxsim.util.kernels.balancing import chain_pick
 from gxsim.util.kernels.upstream import Balancer, meet, new_balancer, peers_of, tried_in_turn
 from gxsim.util.rng import Streams
 
-TRIALS = 100_000  # many times a recording's 10 000: its own error stays the greater one
-PHASES = 20  # of nginx's whole seconds against the recording's clock, which is not recorded
+TRIALS = 100_000  # many times a recording's 10,000, so that the recording's error dominates
+PHASES = 20  # offsets tried between nginx's whole seconds and the recording's clock
 
 
 class Run(Struct):
-    """Connections through a chain: the backend of each, a digit."""
+    """Connections through an iptables chain. ``picks`` has the backend of each as a digit."""
 
     id: str
     backends: Annotated[int, Meta(ge=1, le=10, description="a whole number from 1 to 10")]
@@ -27,14 +27,14 @@ class Run(Struct):
 
 
 class Group(Struct):
-    """Keep-alive connections of one client: how many each backend got."""
+    """The keep-alive connections of one client, and how many went to each backend."""
 
     connections: Count
     conns_per_backend: Annotated[tuple[int, ...], Meta(min_length=1, description="a number for each backend")]
 
 
 class Request(Struct):
-    """A request through nginx: the backends that were tried, and what each answered."""
+    """A request through nginx: the backends that it tried, and the status that each returned."""
 
     t: float
     worker: int
@@ -49,7 +49,7 @@ class Requests(Struct):
 
 
 class Balanced(Struct):
-    """What a recording holds of an iptables chain, of keep-alive connections and of nginx."""
+    """A recording with any of the three parts: iptables runs, keep-alive groups and nginx sequences."""
 
     runs: tuple[Run, ...] = ()
     groups: tuple[Group, ...] = ()
@@ -57,13 +57,13 @@ class Balanced(Struct):
 
 
 def replay(recording: Balanced) -> list[Check]:
-    """Shares and repetitions of the chain; groups of connections that use every backend; each try of nginx."""
+    """Check the distribution of the iptables chain, the spread of keep-alive connections, and each nginx retry."""
     checks = [check for run in recording.runs for check in _chain(run)]
     return [*checks, *_pinned(recording.groups), *map(_nginx, recording.sequences)]
 
 
 def _chain(run: Run) -> Iterator[Check]:
-    """The share of each backend, and how often a connection goes where the one before went."""
+    """Check the share of each backend, and how often a connection goes to the same backend as the previous one."""
     picks = np.array([int(digit) for digit in run.picks])
     simulated: NDArray = chain_pick(_uniforms(run.id, TRIALS), run.backends)
     for backend in range(run.backends):
@@ -74,7 +74,7 @@ def _chain(run: Run) -> Iterator[Check]:
 
 
 def _pinned(groups: Sequence[Group]) -> Iterator[Check]:
-    """Of groups with so many connections each, the share that reaches every backend."""
+    """Check, for each number of connections, the share of *groups* that reach every backend."""
     for count, size in sorted(Counter(group.connections for group in groups).items()):
         same = [group.conns_per_backend for group in groups if group.connections == count]
         recorded = float(np.mean([min(connections) > 0 for connections in same]))
@@ -86,7 +86,7 @@ def _pinned(groups: Sequence[Group]) -> Iterator[Check]:
 
 
 def _nginx(sequence: Requests) -> Check:
-    """The backends that each request tried, in order, for some phase of the clock's seconds."""
+    """Check that each request tried the same backends in the same order, for some offset of nginx's clock."""
     differing = min(_differing(sequence, phase / PHASES) for phase in range(PHASES))
     requests = len(sequence.requests)
     return Check(
@@ -97,7 +97,10 @@ def _nginx(sequence: Requests) -> Check:
 
 
 def _differing(sequence: Requests, phase_s: float) -> int:
-    """How many requests try other backends; a worker's first backend shows where its turn stood."""
+    """Count the requests that try other backends than recorded, with nginx's clock offset by *phase_s*.
+
+    The round-robin position of each worker is initialized from its first recorded backend.
+    """
     workers: dict[int, Balancer] = {}
     count = 0
     failing = frozenset(

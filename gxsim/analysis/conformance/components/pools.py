@@ -1,7 +1,7 @@
-"""Recordings of waiting for a connection of a PostgreSQL pool, against a station with as many servers.
+"""Check a multi-server queue against recorded waits for a connection of a PostgreSQL pool.
 
-A stall of the host stops every connection at once, and the queue that builds up meanwhile waits for all of it. How
-often and how long the host stalled is in the recorded service times: what they exceed the statement's own sleep by.
+A stall of the host stops every connection at once, and the queue that builds up waits for all of it. The frequency and
+length of stalls are inferred from how far the recorded service times exceed the statement's own sleep.
 """
 
 import math
@@ -17,20 +17,20 @@ from gxsim.util.kernels.service_times import service_times
 from gxsim.util.rng import Streams
 
 SLEEP_MS = 20.0
-# The sleep of each service: its squared coefficient of variation, and its quantile. tpcb waits for locks and the disk
-# besides: no station describes it.
+# The squared coefficient of variation and the quantile function of each service's sleep. tpcb also waits for locks and
+# the disk, so no station describes it.
 SLEEPS: dict[str, tuple[float, Callable[[float], float]]] = {
     "exp20ms": (1.0, lambda share: -SLEEP_MS * math.log1p(-share)),
     "fixed20ms": (0.0, lambda share: SLEEP_MS),
 }
 RECORDED = {"p90": 0.90, "p95": 0.95, "p99": 0.99}
 LANES = 10
-FACTOR = 2.5  # recorded on a crowded host: shapes, not speeds
-FLOOR_MS = 3.0  # what the host's scheduler adds to a wait of nearly nothing
+FACTOR = 2.5  # the host was crowded, so this tests shapes rather than speeds
+FLOOR_MS = 3.0  # what the host's scheduler adds to a near-zero wait
 
 
 class Cell(Struct):
-    """One service under one load."""
+    """The results of one service under one load."""
 
     service: str
     pool: Count
@@ -45,7 +45,7 @@ class Cell(Struct):
 
 
 def replay(rows: Sequence[Cell]) -> list[Check]:
-    """Per cell with a known service: the mean wait over as long a run, from an empty pool."""
+    """Check the mean wait of each row with a known service against equally long runs from an empty pool."""
     return [_compared(row) for row in rows if row.service in SLEEPS]
 
 
@@ -59,14 +59,14 @@ def _compared(row: Cell) -> Check:
 
 
 def _mean_waits_ms(row: Cell) -> NDArray:
-    """(lanes,) mean waits of independent runs of the recorded length."""
+    """Simulate independent runs of the recorded length, and return the mean wait of each."""
     pool, rate, lasts_s = row.pool, row.offered_tps, row.duration_s
     rng = Streams(0).take(f"validate/pool/{row.service}/{pool}/{rate}")
     means = []
     for _ in range(LANES):
         arrivals = np.cumsum(rng.standard_exponential(math.ceil(rate * lasts_s)) / rate)
         begins_s, lengths_s = stalls(rng, row)
-        stalled_s = lengths_s.sum() * _served(row) / (rate * lasts_s)  # of a mean visit
+        stalled_s = lengths_s.sum() * _served(row) / (rate * lasts_s)  # per visit, on average
         mean_s = row.service_mean_ms / 1000 - stalled_s
         services = service_times(rng, len(arrivals), mean_s, scv=SLEEPS[row.service][0])
         pauses = [
@@ -78,11 +78,12 @@ def _mean_waits_ms(row: Cell) -> NDArray:
 
 
 def stalls(rng: np.random.Generator, row: Cell) -> tuple[NDArray, NDArray]:
-    """Begins and lengths, in seconds, of stalls such as a cell's service times tell of; less than a floor is none.
+    """Draw host stalls that match the service times of *row*. Return their starts and lengths in seconds.
 
-    A stall extends every visit in service by its length, so that the share of visits that exceed their sleep by more
-    than a length, times the rate of visits over those in service, is the rate of longer stalls. The logarithm of that
-    share is taken to be linear between the recorded quantiles, and on beyond the last.
+    A stall extends every visit in service by its length. The rate of stalls beyond some length is therefore the share
+    of visits that exceed their sleep by that much, times the visit rate, over the visits in service. The log of that
+    share is assumed to be linear between the recorded quantiles and beyond the last. Stalls shorter than ``FLOOR_MS``
+    are dropped.
     """
     sleep = SLEEPS[row.service][1]
     usual_ms = row.service_p50_ms - sleep(0.5)
@@ -98,7 +99,7 @@ def stalls(rng: np.random.Generator, row: Cell) -> tuple[NDArray, NDArray]:
 
 
 def _served(row: Cell) -> float:
-    """Visits in service at a time, on average."""
+    """Return the mean number of visits in service."""
     return min(row.offered_tps * row.service_mean_ms / 1000, row.pool)
 
 

@@ -1,4 +1,4 @@
-"""Recordings of partitions of a Raft group, trial by trial with the voters of ``consensus``."""
+"""Check the Raft model against recorded network partitions, by simulating each configuration several times."""
 
 import math
 from collections.abc import Callable, Iterator, Mapping
@@ -16,22 +16,23 @@ from gxsim.simulation.raft.profiles import Profile
 from gxsim.simulation.raft.voter import Role
 from gxsim.util.rng import Streams
 
-TRIALS = 12  # of every configuration; one takes 30 to 100 ms, and a recording holds some fifty configurations
-FLOOR_MS = 30.0  # between two proposals of the client and the way there and back; no shorter gap can be seen
+TRIALS = 12  # per configuration; one takes 30 to 100 ms, and a recording has about fifty configurations
+FLOOR_MS = 30.0  # resolution of a commit gap: the client's proposal interval plus a round trip
 Links = list[tuple[int, int]]
 
 
 def _sides(side: set[int], voters: int) -> Links:
-    """Both directions of every link between *side* and the rest."""
+    """Return both directions of every link between the members *side* and the rest."""
     others = set(range(voters)) - side
     return [pair for i in sorted(side) for j in sorted(others) for pair in ((i, j), (j, i))]
 
 
 def _deaf(member: int, voters: int) -> Links:
+    """Return the links that lead to *member*."""
     return [(i, member) for i in range(voters) if i != member]
 
 
-# Links that each scenario cuts, given the leader, the followers in random order, and the number of voters.
+# The links that each scenario cuts, given the leader, the followers in random order, and the number of voters.
 CUTS: Mapping[str, Callable[[int, list[int], int], Links]] = {
     "leader_in_minority": lambda leader, rest, n: _sides({leader, *rest[: (n - 1) // 2 - 1]}, n),
     "leader_alone": lambda leader, rest, n: _sides({leader}, n),
@@ -45,7 +46,7 @@ CUTS: Mapping[str, Callable[[int, list[int], int], Links]] = {
 
 @dataclass(slots=True)
 class Trial:
-    """What one partition did; times in milliseconds since the cut, gaps between commits as a client sees them."""
+    """The outcome of one partition. Times are in milliseconds since the cut; commits are those that a client sees."""
 
     new_leader_ms: float = math.nan
     stepdown_ms: float = math.nan
@@ -70,7 +71,7 @@ class Config(LibraryConfig):
 
 
 def trial(config: Config, partition_ticks: int, after_heal_ticks: int, rng: np.random.Generator) -> Trial:
-    """Cut links of a steady group under a steady load, restore them, and watch."""
+    """Simulate one partition of a stable group under load, heal it after *partition_ticks*, and keep observing."""
     tick_s, voters = config.tick_ms / 1000, config.nodes
     group = _steady_group(config, rng)
     interval_s = tick_s / config.proposals_per_tick
@@ -90,7 +91,7 @@ def trial(config: Config, partition_ticks: int, after_heal_ticks: int, rng: np.r
             result.new_leader_ms = since_ms
         if moment.after.id == leader and moment.after.role is not Role.LEADER and math.isnan(result.stepdown_ms):
             result.stepdown_ms = since_ms
-    result.terms_gained = max(v.term for v in group.voters) - term
+    result.terms_gained = max(voter.term for voter in group.voters) - term
     group.heal()
     for moment in _loaded(group, interval_s, heal_s + tick_s * after_heal_ticks):
         if accepted.see(moment):
@@ -102,13 +103,13 @@ def trial(config: Config, partition_ticks: int, after_heal_ticks: int, rng: np.r
 
 
 class _Accepted:
-    """Tells commits of a client's proposals, at the leader that took them, from those of a new leader's empty entry."""
+    """Distinguishes commits of client proposals from commits of a new leader's empty entry."""
 
     def __init__(self) -> None:
-        self.beyond: dict[int, int] = {}  # by leader: its empty entry
+        self.beyond: dict[int, int] = {}  # by leader
 
     def see(self, moment: Moment) -> bool:
-        """Whether this moment commits a proposal."""
+        """Process *moment*, and return True if a leader commits a client proposal in it."""
         if _won(moment):
             self.beyond[moment.after.id] = moment.after.log.last_index
         leads = moment.after.role is Role.LEADER and moment.before.role is Role.LEADER
@@ -120,7 +121,7 @@ def _won(moment: Moment) -> bool:
 
 
 def _steady_group(config: Config, rng: np.random.Generator) -> Group:
-    """A group that has followed one leader for 2 E to 3 E ticks."""
+    """Create a group that has followed one leader for two to three election timeouts."""
     tick_s = config.tick_ms / 1000
     low_s, high_s = config.one_way_delay_min_ms / 1000, config.one_way_delay_max_ms / 1000
     profile = Profile(
@@ -143,7 +144,7 @@ def _steady_group(config: Config, rng: np.random.Generator) -> Group:
 
 
 def _loaded(group: Group, interval_s: float, until_s: float) -> Iterator[Moment]:
-    """Run to *until_s* while a client proposes at every voter that believes it leads."""
+    """Advance *group* to *until_s* while a client proposes every *interval_s* at each voter that believes it leads."""
     start_s = group.now_s
     for i in range(1, math.floor((until_s - start_s) / interval_s) + 1):
         yield from group.advance(start_s + i * interval_s)
@@ -154,28 +155,32 @@ def _loaded(group: Group, interval_s: float, until_s: float) -> Iterator[Moment]
 
 
 def longest_gap_ms(commits_ms: NDArray, start_ms: float, end_ms: float) -> float:
-    """Longest time without a commit between two instants."""
+    """Return the longest time without a commit between *start_ms* and *end_ms*."""
     inside = commits_ms[(commits_ms > start_ms) & (commits_ms <= end_ms)]
     return float(np.diff(np.concatenate([[start_ms], inside, [end_ms]])).max())
 
 
-# Mean of what was measured, by the recording's name for it, given a trial and the ends of the cut and of the watch.
+# The value of a trial for each recorded mean, given the times of the heal and of the end of the observation.
 MEANS: Mapping[str, Callable[[Trial, float, float], float]] = {
-    "time_to_new_leader_ms": lambda t, heal, end: t.new_leader_ms,
-    "time_to_old_leader_stepdown_ms": lambda t, heal, end: t.stepdown_ms,
-    "longest_commit_gap_during_partition_ms": lambda t, heal, end: longest_gap_ms(np.array(t.commits_ms), 0.0, heal),
-    "longest_commit_gap_after_heal_ms": lambda t, heal, end: longest_gap_ms(np.array(t.commits_ms), heal, end),
-    "highest_term_growth_during_partition": lambda t, heal, end: t.terms_gained,
+    "time_to_new_leader_ms": lambda outcome, heal, end: outcome.new_leader_ms,
+    "time_to_old_leader_stepdown_ms": lambda outcome, heal, end: outcome.stepdown_ms,
+    "longest_commit_gap_during_partition_ms": lambda outcome, heal, end: longest_gap_ms(
+        np.array(outcome.commits_ms), 0.0, heal
+    ),
+    "longest_commit_gap_after_heal_ms": lambda outcome, heal, end: longest_gap_ms(
+        np.array(outcome.commits_ms), heal, end
+    ),
+    "highest_term_growth_during_partition": lambda outcome, heal, end: outcome.terms_gained,
 }
 SHARES: Mapping[str, Callable[[Trial], bool]] = {
-    "p_new_leader_during_partition": lambda t: not math.isnan(t.new_leader_ms),
-    "p_old_leader_stepped_down_during_partition": lambda t: not math.isnan(t.stepdown_ms),
-    "p_election_after_heal": lambda t: t.elections_after_heal > 0,
+    "p_new_leader_during_partition": lambda outcome: not math.isnan(outcome.new_leader_ms),
+    "p_old_leader_stepped_down_during_partition": lambda outcome: not math.isnan(outcome.stepdown_ms),
+    "p_election_after_heal": lambda outcome: outcome.elections_after_heal > 0,
 }
 
 
 class Partition(Struct):
-    """One configuration, and what a partition did to it."""
+    """One configuration, and the recorded effects of its partition."""
 
     name: str
     config: Config
@@ -196,7 +201,7 @@ class Partitions(Struct):
 
 
 def replay(recording: Partitions) -> list[Check]:
-    """Play every configuration TRIALS times; one check per recorded share and mean."""
+    """Simulate every configuration ``TRIALS`` times, and check each recorded proportion and mean."""
     return [check for recorded in recording.configurations for check in _compared(recorded)]
 
 
@@ -208,13 +213,15 @@ def _compared(recorded: Partition) -> Iterator[Check]:
     end_ms = heal_ms + config.tick_ms * ticks
     for name, holds in SHARES.items():
         share: Proportion = getattr(recorded, name)
-        yield same_share(f"{recorded.name} {name}", np.array([holds(t) for t in trials]), share.p, config.trials)
+        yield same_share(
+            f"{recorded.name} {name}", np.array([holds(outcome) for outcome in trials]), share.p, config.trials
+        )
     for name, value in MEANS.items():
-        values = np.array([value(t, heal_ms, end_ms) for t in trials])
-        values, facts = values[~np.isnan(values)], getattr(recorded, name)
-        if facts and len(values):
+        values = np.array([value(outcome, heal_ms, end_ms) for outcome in trials])
+        values, summary = values[~np.isnan(values)], getattr(recorded, name)
+        if summary and len(values):
             slack = FLOOR_MS if name.endswith("_ms") else 0.0
-            yield same_mean(f"{recorded.name} {name}", values, facts, slack=slack)
+            yield same_mean(f"{recorded.name} {name}", values, summary, slack=slack)
 
 
 _FORM = Form(lambda document: at(document, "configurations", 0, "config", "kind") == "partition", Partitions, replay)

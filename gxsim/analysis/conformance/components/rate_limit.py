@@ -1,4 +1,4 @@
-"""Recordings of nginx's limit_req: every decision, on the clock that nginx itself read."""
+"""Replay recordings of nginx's ``limit_req``, and compare every decision using the clock that nginx itself read."""
 
 from collections.abc import Sequence
 from typing import Literal
@@ -18,7 +18,7 @@ LIMITS = {
 
 
 class Request(Struct):
-    """One request, and what nginx decided."""
+    """One request, and nginx's decision on it."""
 
     seq: str
     config: Literal["none", "b20", "b20nd", "b20d8"]
@@ -30,7 +30,7 @@ class Request(Struct):
 
 
 def replay(rows: Sequence[Request]) -> list[Check]:
-    """Per request: whether it passes, its excess, and the delay; in the order in which nginx took them."""
+    """Check, in nginx's order, whether each request passes, its excess and its delay."""
     limit = LIMITS[rows[0].config]
     addresses = {ip: number for number, ip in enumerate(dict.fromkeys(row.ip for row in rows))}
     keys = np.array([addresses[row.ip] for row in rows])

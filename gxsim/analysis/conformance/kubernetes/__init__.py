@@ -1,1 +1,5 @@
-"""Replay recordings of the Kubernetes control plane, one module per family."""
+"""Replay recordings of the Kubernetes control plane.
+
+Each family has one module; ``scheduler`` is a good first one. The failure timelines span the ``failures*`` modules,
+starting with ``failures``.
+"""

@@ -1,4 +1,4 @@
-"""Replays a recorded sequence of creates and deletes in one namespace with quotas and LimitRanges."""
+"""Replay a recorded sequence of creates and deletes in one namespace with ResourceQuotas and LimitRanges."""
 
 import re
 from collections.abc import Mapping
@@ -17,7 +17,7 @@ from gxsim.util.units import Quantity
 
 Object = dict[str, Any]
 
-# Cluster-scoped objects present during every sequence (recorded once, in a file of its own).
+# Cluster-scoped objects that existed during every sequence. They were recorded once, in a separate file.
 _CLUSTER_OBJECTS: tuple[Object, ...] = (
     {
         "kind": "StorageClass",
@@ -40,21 +40,21 @@ _CLUSTER_OBJECTS: tuple[Object, ...] = (
 
 
 class Amounts(dict[str, Quantity]):
-    """What a quota counts of each resource."""
+    """The usage of each resource that a quota has counted."""
 
     @classmethod
     def of(cls, value: Any) -> "Amounts":
-        """The exact amounts of a plain *value*; raises ValueError."""
+        """Parse a mapping of quantities exactly. Raises ValueError."""
         return cls(read_resources(typed(dict[str, Any], value)))
 
 
 class Step(Struct):
-    """One request: what was created or deleted, the answer, and what each quota counted afterwards."""
+    """One request: what was created or deleted, the response, and the usage of each quota afterwards."""
 
     op: Literal["create", "delete"]
     httpStatus: int
-    object: Manifest | None = None  # that was created
-    kind: str = ""  # with the name: what was deleted
+    object: Manifest | None = None  # for a create
+    kind: str = ""  # with the name, for a delete
     name: str = ""
     allowed: bool = False
     message: str = ""
@@ -67,7 +67,7 @@ class Step(Struct):
 
 
 class Sequence(Struct):
-    """A recorded quota or LimitRange scenario; ``setup`` is what the namespace held before."""
+    """A recorded quota or LimitRange scenario. ``setup`` holds the objects that the namespace started with."""
 
     namespace: str
     setup: tuple[ReadObject, ...]
@@ -77,17 +77,17 @@ class Sequence(Struct):
 
 
 def is_sequence(document: Any, *, limit_range: bool) -> bool:
-    """Whether a document is a recorded scenario, in a namespace that holds a LimitRange or in another."""
+    """Return True if *document* is a recorded sequence that has a LimitRange exactly when *limit_range* is True."""
     setup = at(document, "setup")
-    ranges = isinstance(setup, list) and any(at(item, "kind") == "LimitRange" for item in setup)
-    return has(document, "setup", "steps", "namespace") and ranges == limit_range
+    has_limit_range = isinstance(setup, list) and any(at(obj, "kind") == "LimitRange" for obj in setup)
+    return has(document, "setup", "steps", "namespace") and has_limit_range == limit_range
 
 
 def replay_sequence(sequence: Sequence) -> list[Check]:
-    """Return one check per step: the verdict with its message, what was admitted, what is used afterwards."""
+    """Return one check per step: its verdict and message, the admitted object, and the quota usage afterwards."""
     namespace = sequence.namespace
-    setup = [_placed(item, namespace) for item in (*_CLUSTER_OBJECTS, *sequence.setup)]
-    quotas = [quota_of(item) for item in setup if item["kind"] == "ResourceQuota"]
+    setup = [_placed(obj, namespace) for obj in (*_CLUSTER_OBJECTS, *sequence.setup)]
+    quotas = [quota_of(obj) for obj in setup if obj["kind"] == "ResourceQuota"]
     context = context_of(setup)
     used: dict[str, Quantities] = {**(sequence.initialUsed or {})}
     stored: dict[tuple[str, str], Object] = {}
@@ -97,9 +97,9 @@ def replay_sequence(sequence: Sequence) -> list[Check]:
             admission = admit(_placed(step.object, namespace), context, quotas=quotas, used=used)
             actual, expected = _outcome(admission, step)
             if admission.refusal is None:
-                item = admission.stored
-                stored[item["kind"], name_of(item)] = item
-                used = add_usage(used, demands(quotas, item))
+                obj = admission.stored
+                stored[obj["kind"], name_of(obj)] = obj
+                used = add_usage(used, demands(quotas, obj))
         else:
             gone = stored.pop((step.kind, step.name), None)
             used = subtract_usage(used, demands(quotas, gone)) if gone else used
@@ -110,28 +110,29 @@ def replay_sequence(sequence: Sequence) -> list[Check]:
 
 
 def _outcome(admission: Admission, step: Step) -> tuple[Object, Object]:
-    """Return verdict, message and admitted object as gxsim has them and as they were recorded."""
-    refusal = admission.refusal
-    actual = {"allowed": refusal is None, "message": _complaints(refusal.message if refusal else "")}
+    """Return the verdict, message and admitted object of *step*, as simulated and as recorded."""
+    rejection = admission.refusal
+    actual = {"allowed": rejection is None, "message": _complaints(rejection.message if rejection else "")}
     expected = {"allowed": step.allowed, "message": _complaints(step.message)}
-    # The recorder noted the stored form of pods, claims and quotas only.
-    if refusal is None and step.admitted is not None:
+    # The recorder saved the stored form only of pods, PVCs and quotas.
+    if rejection is None and step.admitted is not None:
         actual["admitted"], expected["admitted"] = _admitted(admission.stored), step.admitted
     return actual, expected
 
 
 def _check(name: str, actual: Object, expected: Object) -> Check:
+    """Compare the keys that *expected* has with *actual*."""
     differing = [key for key in expected if actual.get(key) != expected[key]]
     detail = "; ".join(f"{key}: got {actual.get(key)}, recorded {expected[key]}" for key in differing)
     return Check(name=name, agreed=not differing, detail=detail)
 
 
-def _placed(item: Object, namespace: str) -> Object:
-    return item | {"metadata": item["metadata"] | {"namespace": namespace}}
+def _placed(obj: Object, namespace: str) -> Object:
+    return obj | {"metadata": obj["metadata"] | {"namespace": namespace}}
 
 
 def _complaints(message: str) -> tuple[str, frozenset[str]]:
-    """Return a message as its subject and the set of its complaints, which come in the order of a Go map."""
+    """Split a message into its subject and the set of its errors, which Go lists in random map order."""
     subject, _, rest = message.partition("[")
     return subject, frozenset(re.sub(r"\]$", "", rest).split(", "))
 
@@ -140,24 +141,24 @@ def _values(used: Mapping[str, Quantities]) -> dict[str, dict[str, Any]]:
     return {name: {key: quantity.value for key, quantity in amounts.items()} for name, amounts in used.items()}
 
 
-def _admitted(item: Object) -> Object:
-    """Return what the recorder noted of a stored object."""
-    spec = item.get("spec") or {}
-    if kind_of(item) is not KINDS["Pod"]:
+def _admitted(obj: Object) -> Object:
+    """Reduce a stored object to the fields that the recorder saved."""
+    spec = obj.get("spec") or {}
+    if kind_of(obj) is not KINDS["Pod"]:
         return {"spec": spec}
-    noted: Object = {
+    fields: Object = {
         "containers": {container["name"]: container.get("resources") or {} for container in spec["containers"]},
         "priority": spec["priority"],
         "preemptionPolicy": spec["preemptionPolicy"],
         "qosClass": qos_class(spec),
     }
     if spec.get("initContainers"):
-        noted["initContainers"] = {
+        fields["initContainers"] = {
             container["name"]: container.get("resources") or {} for container in spec["initContainers"]
         }
     for field in ("overhead", "priorityClassName", "resources", "runtimeClassName"):
         if spec.get(field):
-            noted[field] = spec[field]
-    if item["metadata"].get("annotations"):
-        noted["annotations"] = item["metadata"]["annotations"]
-    return noted
+            fields[field] = spec[field]
+    if obj["metadata"].get("annotations"):
+        fields["annotations"] = obj["metadata"]["annotations"]
+    return fields

@@ -1,4 +1,4 @@
-"""Recordings of what a kube-apiserver refuses and accepts: one request per case, with the causes it returned."""
+"""Check validation against recorded kube-apiserver responses: one request per case, with the causes it returned."""
 
 import json
 import re
@@ -20,9 +20,9 @@ from gxsim.kube.apiserver.validation.updates import update_violations
 Object = dict[str, Any]
 
 _NAMESPACE = "val"
-# No ServiceAccount but "default", no classes; the recorded server had the default flags.
+# The recorded server had default flags, no classes, and no ServiceAccount but "default".
 _CONTEXT = AdmissionContext(service_accounts=frozenset(), ip_families=("IPv4",), node_ports=(30_000, 32_767))
-# A Go struct shown as a value: internal names, not the API's.
+# A Go struct printed as a value. It uses internal field names, not the API's.
 _DUMP = re.compile(r"((?:Invalid|Unsupported|Duplicate) value: )[{\[].*[}\]]")
 # The recorder shortened one value.
 _SHORTENED = re.compile(r"<(\d+) times the letter (\w)>")
@@ -34,7 +34,7 @@ class Cause(Struct):
 
 
 class Case(Struct):
-    """A request and its answer: an ``object`` or ``raw`` text that was sent, or a ``patch`` of ``base``."""
+    """A request and its response. The request is an ``object``, ``raw`` text, or a ``patch`` of ``base``."""
 
     id: str
     op: str
@@ -57,26 +57,27 @@ class Recording(Struct):
 
 
 def _replay(recording: Recording) -> Iterator[Check]:
-    """Yield two checks per case: the verdict with its fields and reasons, and the words of the message."""
+    """Yield two checks per case: the verdict with its fields and reasons, and the text of the message."""
     for case in recording.cases:
-        refusal = _created(case) if case.base is None else _patched(case.base, case.patch)
-        actual, expected = _verdict(refusal), _recorded_verdict(case)
+        rejection = _created(case) if case.base is None else _patched(case.base, case.patch)
+        actual, expected = _verdict(rejection), _recorded_verdict(case)
         detail = "" if actual == expected else f"got {actual}, recorded {expected}"
         yield Check(name=case.id, agreed=actual == expected, detail=detail)
-        words, recorded_words = _words(refusal.message if refusal else ""), _words(case.message)
+        words, recorded_words = _words(rejection.message if rejection else ""), _words(case.message)
         detail = "" if words == recorded_words else f"got {sorted(words)}, recorded {sorted(recorded_words)}"
         yield Check(name=f"{case.id}: message", agreed=words == recorded_words, detail=detail)
 
 
 def _created(case: Case) -> Refusal | None:
+    """Simulate the create request of *case*. Return its rejection, or None if it is accepted."""
     if case.raw:
         try:
             sent, repeated = read_json(case.raw)
         except ValueError as unreadable:
             return Refusal(status=400, message=str(unreadable))
-        unread = undecodable(sent, repeated)
-        if unread:
-            return Refusal(status=400, message=unread[0].message, violations=tuple(unread))
+        decode_errors = undecodable(sent, repeated)
+        if decode_errors:
+            return Refusal(status=400, message=decode_errors[0].message, violations=tuple(decode_errors))
     else:
         sent = json.loads(_SHORTENED.sub(_lengthened, json.dumps(case.object)))
     problem = _request_problem(sent)
@@ -86,21 +87,22 @@ def _created(case: Case) -> Refusal | None:
 
 
 def _patched(base: Object, patch: Object) -> Refusal | None:
+    """Simulate a merge *patch* of *base*. Return its rejection, or None if it is accepted."""
     old = default(_placed(base), _CONTEXT)
     merged = merge_patch.merged(old, patch)
     if name_of(merged) != name_of(old):
         message = f"the name of the object ({name_of(merged)}) does not match the name on the URL ({name_of(old)})"
         return Refusal(status=400, message=message)
-    unread = undecodable(merged)
-    if unread:
-        return Refusal(status=400, message=unread[0].message, violations=tuple(unread))
+    decode_errors = undecodable(merged)
+    if decode_errors:
+        return Refusal(status=400, message=decode_errors[0].message, violations=tuple(decode_errors))
     new = default_fields(merged)
     problems = [*violations(new, _CONTEXT), *update_violations(old, new)]
     return invalid_refusal(new, problems) if problems else None
 
 
 def _request_problem(sent: Object) -> str | None:
-    """Return what is wrong with the document as the body of this request: it was sent to its kind's URL."""
+    """Return the error if the API version or namespace of *sent* does not match the request URL, else None."""
     kind, version = KINDS.get(str(sent.get("kind"))), str(sent.get("apiVersion") or "")
     if kind and version not in kind.api_versions:
         expected = kind.api_versions[0]
@@ -112,6 +114,7 @@ def _request_problem(sent: Object) -> str | None:
 
 
 def _placed(sent: Object) -> Object:
+    """Put a namespaced object into the recording's namespace."""
     kind = kind_of(sent)
     if kind is None or not kind.namespaced:
         return sent
@@ -122,15 +125,17 @@ def _lengthened(match: re.Match[str]) -> str:
     return match[2] * int(match[1])
 
 
-def _verdict(refusal: Refusal | None) -> Any:
-    if refusal is None:
+def _verdict(rejection: Refusal | None) -> Any:
+    """Reduce *rejection* to "accepted", its status code, or 422 with the sorted (field, reason) pairs."""
+    if rejection is None:
         return "accepted"
-    if not refusal.violations or refusal.status != 422:
-        return refusal.status
-    return 422, sorted({(violation.path, violation.reason) for violation in refusal.violations})
+    if not rejection.violations or rejection.status != 422:
+        return rejection.status
+    return 422, sorted({(violation.path, violation.reason) for violation in rejection.violations})
 
 
 def _recorded_verdict(case: Case) -> Any:
+    """Reduce the recorded response to the same form as ``_verdict``."""
     if case.allowed:
         return "accepted"
     if case.httpStatus != 422:
@@ -139,10 +144,7 @@ def _recorded_verdict(case: Case) -> Any:
 
 
 def _words(message: str) -> frozenset[str]:
-    """Return the complaints of a message as a set, without dumps of Go structs (internal names, not the API's).
-
-    Of a message that ends in a diff only the first line is compared.
-    """
+    """Return the errors in *message* as a set, without dumps of Go structs. Only its first line counts."""
     subject, _, listed = message.split("\n")[0].partition(" is invalid: ")
     parts = re.split(r", (?=[a-zA-Z]+[\w.\[\]/-]*: )", listed.removeprefix("[").removesuffix("]"))
     return frozenset([subject, *(_DUMP.sub(r"\1", part) for part in parts)])

@@ -1,6 +1,6 @@
-"""Lists of the connections that manifests allow, as netpol-analyzer of np-guard prints them.
+"""Check NetworkPolicy evaluation against the connection lists that np-guard's netpol-analyzer prints.
 
-A case is a folder with ``manifests/`` and ``expected.txt``. A line of that is ``source => target : ports``.
+A case is a folder with ``manifests/`` and ``expected.txt``. Each line of that file is ``source => target : ports``.
 """
 
 import re
@@ -27,7 +27,7 @@ from gxsim.model.k8s.network_policy import LAST_PORT, PROTOCOLS
 
 EXPECTED, MANIFESTS = "expected.txt", "manifests"
 CONTROLLER = "{ingress-controller}"
-# The lists take no pod to be in an ipBlock, and their blocks are of IPv4. Nothing selects the controller by a label.
+# The lists assume that no pod is in an ipBlock, and their blocks are IPv4. No policy selects the controller by label.
 _IN_NO_BLOCK = "fd00::1"
 _CONTROLLER_END = End(namespace="ingress-controller-ns", address=_IN_NO_BLOCK)
 _LINE = re.compile(r"(\S+) => (\S+) : (.+)")
@@ -39,42 +39,49 @@ Connections = dict[tuple[str, str], PortSet]
 
 @dataclass(frozen=True, slots=True)
 class Listed:
-    """The *folder* of a case."""
+    """The *folder* of one case."""
 
     folder: Path
 
 
 def is_case(folder: Path) -> bool:
-    """Whether *folder* has manifests and a list."""
+    """Return True if *folder* has manifests and a list of expected connections."""
     return (folder / EXPECTED).is_file() and (folder / MANIFESTS).is_dir()
 
 
 def _replay(case: Listed) -> Iterator[Check]:
-    """A check for each pair of workloads, and for each workload's connections to and from outside."""
-    documents = list({one.identity: one for one in read([case.folder / MANIFESTS]) if one.identity}.values())
+    """Yield a check for each pair of workloads, and for each workload's connections to and from outside."""
+    documents = list(
+        {document.identity: document for document in read([case.folder / MANIFESTS]) if document.identity}.values()
+    )
     cluster = _cluster(documents)
     policies, ends = policies_of(cluster), _workloads(cluster, documents)
-    found = _allowed(policies, ends) | _through_controller(cluster, documents, ends)
-    ours, listed = _by_pair(found), _by_pair(_listed(case.folder / EXPECTED))
+    allowed = _allowed(policies, ends) | _through_controller(cluster, documents, ends)
+    simulated, expected = _by_pair(allowed), _by_pair(_listed(case.folder / EXPECTED))
     names = [*ends, "outside"]
-    for pair in sorted({*ours, *listed, *((a, b) for a in names for b in names if a != b)}):
-        mine, theirs = ours.get(pair, "none"), listed.get(pair, "none")
-        detail = "" if mine == theirs else f"{mine}, listed {theirs}"
+    for pair in sorted({*simulated, *expected, *((a, b) for a in names for b in names if a != b)}):
+        simulated_ports, expected_ports = simulated.get(pair, "none"), expected.get(pair, "none")
+        detail = "" if simulated_ports == expected_ports else f"{simulated_ports}, listed {expected_ports}"
         yield Check(name=" to ".join(pair), agreed=not detail, detail=detail)
 
 
 def _cluster(documents: Sequence[Document]) -> Cluster:
-    """The objects as if a server had stored them: many are cut down so far that none would, as pods without images."""
+    """Load *documents* without validation. Many are too minimal for an API server, such as pods without images."""
 
-    def refuse(index: int, error: Exception) -> None:
+    def raise_error(index: int, error: Exception) -> None:
         raise ScenarioError(documents[index].source, f"cannot be read: {error}")
 
-    return objects.cluster([(in_current_version(one.value), one.source) for one in documents], refuse)
+    return objects.cluster(
+        [(in_current_version(document.value), document.source) for document in documents], raise_error
+    )
 
 
 def _workloads(cluster: Cluster, documents: Sequence[Document]) -> dict[str, list[End]]:
-    """The Ends of each workload by its name in the lists; a pod stands under its first owner, unless that is a Node."""
-    templates = [(f"{one.key}[{one.kind}]", one.template) for one in cluster.workloads]
+    """Return the connection ends of each workload, by its name in the lists.
+
+    A pod is listed under its first owner, unless that is a Node.
+    """
+    templates = [(f"{workload.key}[{workload.kind}]", workload.template) for workload in cluster.workloads]
     owners = {}
     for obj in (document.value for document in documents):
         namespace, owner = namespace_of(obj), at(obj, "metadata", "ownerReferences", 0)
@@ -92,7 +99,7 @@ def _workloads(cluster: Cluster, documents: Sequence[Document]) -> dict[str, lis
 
 
 def _allowed(policies: Policies, workloads: dict[str, list[End]]) -> Connections:
-    """What any pod of each of *workloads* may do with those of the others, and with hosts outside."""
+    """Return the ports that are allowed for any pod of each workload, to other workloads and to outside hosts."""
     named = [(name, end) for name, ends in workloads.items() for end in dict.fromkeys(ends)]
     named += [(addresses, outside(addresses)) for addresses in policies.address_ranges()]
     ends = [end for _, end in named]
@@ -106,12 +113,15 @@ def _allowed(policies: Policies, workloads: dict[str, list[End]]) -> Connections
 
 
 def _through_controller(cluster: Cluster, documents: Sequence[Document], ends: dict[str, list[End]]) -> Connections:
-    """What a pod of an unknown namespace may reach of the ports that Ingresses and Routes name."""
-    services, result = {one.key: one for one in cluster.services}, defaultdict[tuple[str, str], PortSet](PortSet)
+    """Return the ports named by Ingresses and Routes that a controller in an unknown namespace can reach."""
+    services, result = (
+        {service.key: service for service in cluster.services},
+        defaultdict[tuple[str, str], PortSet](PortSet),
+    )
     for key, called in _routed(documents):
         if (service := services.get(key)) is None or service.selector is None:
             continue
-        for name, end in ((name, end) for name, own in ends.items() for end in own):
+        for name, end in ((name, end) for name, workload_ends in ends.items() for end in workload_ends):
             if end.namespace == service.namespace and service.selector.matches(dict(end.labels)):
                 numbers = (end.port_of(port) for port in service.ports if _is_called(port, called))
                 ports = PortSet.union(PortSet.of("TCP", number) for number in numbers if number)
@@ -120,7 +130,7 @@ def _through_controller(cluster: Cluster, documents: Sequence[Document], ends: d
 
 
 def _routed(documents: Sequence[Document]) -> Iterator[tuple[str, Any]]:
-    """The Services that Ingresses and the Routes of OpenShift name, each with the port if one is given."""
+    """Yield (Service key, port) for each backend of an Ingress or OpenShift Route. The port may be absent."""
     yield from ((backend.service, backend.port) for backend in backends_of(documents) if backend.kind == INGRESS)
     for route in (document.value for document in documents if document.kind == "Route"):
         for backend in (at(route, "spec", "to"), *(at(route, "spec", "alternateBackends") or ())):
@@ -128,10 +138,12 @@ def _routed(documents: Sequence[Document]) -> Iterator[tuple[str, Any]]:
 
 
 def _is_called(port: ServicePort, called: Any) -> bool:
+    """Return True if a route to the port name or number *called* uses *port*. Without one, all TCP ports match."""
     return port.protocol == "TCP" and (not called or called in (port.name, port.port, port.target_port))
 
 
 def _listed(path: Path) -> Connections:
+    """Parse the list of expected connections at *path*. Raises ScenarioError."""
     connections = {}
     for number, line in enumerate(text_of(path).splitlines(), 1):
         if match := _LINE.fullmatch(line.strip()):
@@ -141,8 +153,8 @@ def _listed(path: Path) -> Connections:
     return connections
 
 
-def _ports(text: str, place: str) -> PortSet:
-    """The ports of a text such as ``TCP 80,8080-8081,UDP 53``."""
+def _ports(text: str, location: str) -> PortSet:
+    """Parse ports such as ``TCP 80,8080-8081,UDP 53``. Raises ScenarioError at *location*."""
     if text == "All Connections":
         return ALL_PORTS
     ports, protocol = NO_PORTS, ""
@@ -151,13 +163,13 @@ def _ports(text: str, place: str) -> PortSet:
             (match[1] or protocol, int(match[2]), int(match[3] or match[2])) if match else ("", 0, 0)
         )
         if not protocol or not 0 < first <= last <= LAST_PORT:
-            raise ScenarioError(place, f"expected ports such as TCP 80,8080-8081,UDP 53, got {text!r}")
+            raise ScenarioError(location, f"expected ports such as TCP 80,8080-8081,UDP 53, got {text!r}")
         ports |= PortSet.of(protocol, first, last)
     return ports
 
 
 def _by_pair(connections: Connections) -> dict[tuple[str, str], str]:
-    """The ports of each pair in words; all hosts outside are one side, with the merged ranges for each set of ports."""
+    """Format the ports of each pair. All outside hosts form one side, with merged address ranges per set of ports."""
     texts, ranges = {}, defaultdict[tuple[str, str], dict[str, list[Addresses]]](dict)
     for (source, target), ports in connections.items():
         if ports and (match := _OUTSIDE.fullmatch(source) or _OUTSIDE.fullmatch(target)):
@@ -166,7 +178,10 @@ def _by_pair(connections: Connections) -> dict[tuple[str, str], str]:
         elif ports:
             texts[source, target] = str(ports)
     for pair, by_ports in ranges.items():
-        parts = (f"{ports} for {', '.join(Addresses.union(own).texts())}" for ports, own in sorted(by_ports.items()))
+        parts = (
+            f"{ports} for {', '.join(Addresses.union(addresses).texts())}"
+            for ports, addresses in sorted(by_ports.items())
+        )
         texts[pair] = " and ".join(parts)
     return texts
 

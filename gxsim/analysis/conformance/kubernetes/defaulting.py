@@ -1,4 +1,4 @@
-"""Recordings of API defaulting: objects as sent, and as a kube-apiserver returned them from a dry-run create."""
+"""Check API defaulting against objects that a kube-apiserver returned from dry-run creates."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -16,7 +16,7 @@ from gxsim.kube.apiserver.pod_requests import qos_class
 Object = dict[str, Any]
 
 _NAMESPACE = "defs"
-# Everything a server returns is compared but this: what it allots, stamps or notes for its own use.
+# Fields that are not compared, because the server allocates them or sets them for its own use.
 _NOT_MODELLED = re.compile(
     r"""^(
         status(\..*)?                                                       # reported, not asked for
@@ -31,7 +31,7 @@ _NOT_MODELLED = re.compile(
 )
 _MASKED = re.compile(r"<(allocated|rand|uid)>")
 _TOKEN_VOLUME = "kube-api-access-"
-# What each of the recorder's other conditions did to the cluster, by a part of its description.
+# The objects that the recorder added for cases with a ``condition``.
 _GLOBAL_DEFAULT = {
     "kind": "PriorityClass",
     "metadata": {"name": "gd"},
@@ -50,7 +50,7 @@ _NEWER_DEFAULT = {
 
 
 class Case(Struct):
-    """An object as it was sent, and as it was returned or the *message* that refused it."""
+    """An object as it was sent, and either the *returned* object or the *message* that rejected it."""
 
     id: str
     sent: ReadObject
@@ -60,7 +60,7 @@ class Case(Struct):
 
 
 class Recording(Struct):
-    """``extras`` are cases under another condition of the cluster."""
+    """The recorded cases. ``extras`` were recorded with other cluster-scoped objects, as their condition says."""
 
     clusterObjects: tuple[ReadObject, ...]
     cases: tuple[Case, ...]
@@ -68,13 +68,13 @@ class Recording(Struct):
 
 
 def _replay(recording: Recording) -> Iterator[Check]:
-    """Yield one check per object, and one per pod for its quality-of-service class."""
+    """Yield one check per object, and one more per pod for its QoS class."""
     for case in (*recording.cases, *recording.extras):
         context = _context(recording.clusterObjects, case.condition)
         sent = _placed(case.sent)
         if case.returned is None:
-            refusal = admit(sent, context).refusal
-            message = refusal.message if refusal else "accepted"
+            rejection = admit(sent, context).refusal
+            message = rejection.message if rejection else "accepted"
             yield _check(case.id, [message] if message != case.message else [])
             continue
         yield _check(case.id, list(_differences(default(sent, context), _without_token(case.returned), sent, "")))
@@ -88,16 +88,18 @@ def _check(name: str, differences: list[str]) -> Check:
 
 
 def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
+    """Build the admission context from the cluster's *objects*, changed as the case's *condition* describes."""
     if "PriorityClass gd" in condition:
         objects = [*objects, _GLOBAL_DEFAULT]
     if "newer" in condition:
         objects = [*objects, _NEWER_DEFAULT]
     if condition == "no default StorageClass":
-        objects = [item for item in objects if item["kind"] != "StorageClass"]
+        objects = [obj for obj in objects if obj["kind"] != "StorageClass"]
     return context_of(objects)
 
 
 def _placed(sent: Object) -> Object:
+    """Give a namespaced object the recording's namespace, unless it has one."""
     kind = kind_of(sent)
     if kind is None or not kind.namespaced:
         return sent
@@ -105,7 +107,7 @@ def _placed(sent: Object) -> Object:
 
 
 def _without_token(value: Any) -> Any:
-    """Return a returned object without the service account's token volume and its mounts."""
+    """Remove the ServiceAccount token volume and its mounts from a returned object."""
     if isinstance(value, dict):
         fields = {key: _without_token(inner) for key, inner in value.items()}
         return {
@@ -123,18 +125,21 @@ def _without_token(value: Any) -> Any:
 
 
 def _differences(actual: Any, returned: Any, sent: Any, path: str) -> Iterator[str]:
-    """Yield where two objects differ; Go drops zero values that were sent, and adds empty metadata."""
+    """Yield each difference between the defaulted object *actual* and the *returned* one, below *path*.
+
+    Zero values that were *sent* and that Go drops are ignored, and so is the empty metadata that Go adds.
+    """
     if _NOT_MODELLED.match(path) or (isinstance(returned, str) and _MASKED.search(returned)):
         return
     if isinstance(actual, dict) and isinstance(returned, dict):
         before = sent if isinstance(sent, dict) else {}
         for key in sorted(actual.keys() | returned.keys()):
-            place = f"{path}.{key}" if path else key
+            field_path = f"{path}.{key}" if path else key
             if key not in returned and not actual[key] and before.get(key) == actual[key]:
                 continue
             if key == "metadata" and returned.get(key) == {} and key not in actual:
                 continue
-            yield from _differences(actual.get(key), returned.get(key), before.get(key), place)
+            yield from _differences(actual.get(key), returned.get(key), before.get(key), field_path)
     elif isinstance(actual, list) and isinstance(returned, list) and len(actual) == len(returned):
         before_items = sent if isinstance(sent, list) and len(sent) == len(actual) else [None] * len(actual)
         for index, parts in enumerate(zip(actual, returned, before_items, strict=True)):

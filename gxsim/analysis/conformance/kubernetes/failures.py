@@ -1,4 +1,9 @@
-"""Failure timelines recorded from a real control plane: one check per milestone of a node or a pod."""
+"""Check failure timelines against recordings of a real control plane, with one check per node, pod or Job milestone.
+
+A recording cannot show the phases of periodic loops or the outcome of races, so these are fitted. The ``failures``
+family is the one that counts. It fits only the phases of the node monitor and of pod GC, and ties between equal
+candidates. A second family also fits the phases of kubelets, lost watches and restarted controllers.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -27,67 +32,70 @@ Object = dict[str, Any]
 TAINTED = "taintAdded unreachable:NoExecute"
 UNKNOWN = "Ready=Unknown"
 PASS_S = 2.0  # no recorded pass of the node monitor took longer
-PASSES = (UNKNOWN, "taintRemoved unreachable:NoExecute")  # what only a pass of the node monitor does
+PASSES = (UNKNOWN, "taintRemoved unreachable:NoExecute")  # milestones that only a pass of the node monitor causes
 
 
 def replay(document: Object) -> list[Check]:
-    """Run the recorded cluster under the recorded actions, and compare what happened.
+    """Simulate the recorded cluster under the recorded actions, and compare the milestones.
 
-    Fitted once per run: the phases of the node monitor and of pod GC, which of equal nodes was picked, and which
-    of two events of one instant was first.
+    Fitted once per run: the phases of the node monitor and of pod GC, the choice among equal nodes, and the order of
+    simultaneous events.
     """
     recording = Recording(document)
     return _checks(recording, strictly_fitted(recording)[1])
 
 
 def replay_fitted(document: Object) -> list[Check]:
-    """The same with every other phase fitted, too: kubelets, back-off of lost watches, start of controllers."""
+    """Replay *document* with all phases fitted, including kubelets, lost watches and controller starts."""
     recording = Recording(document)
     return _checks(recording, freely_fitted(recording))
 
 
-def _checks(recording: Recording, compared: list[Comparison]) -> list[Check]:
+def _checks(recording: Recording, comparisons: list[Comparison]) -> list[Check]:
+    """Convert *comparisons* to checks, and add a failed check for each action that gxsim cannot replay."""
     unknown = [("action", what, False, "unsupported action") for what in unknown_actions(recording)]
     return [
         Check(name=f"{recording.letter}/{recording.name}: {name} {what}", agreed=good, detail=detail)
-        for name, what, good, detail in (*unknown, *compared)
+        for name, what, good, detail in (*unknown, *comparisons)
     ]
 
 
 def strictly_fitted(recording: Recording) -> tuple[Chance, list[Comparison]]:
-    """The chance that agrees best among what a recording cannot know by the rules of the validation."""
+    """Fit only the phases and races that the ``failures`` family allows. Return the best fit and its comparisons."""
     nodes = recorded_nodes(recording.run.summary)
     base = Chance(raced=_raced(nodes), node_order=_node_order(nodes))
     return _best(recording, base, [_monitor_phases(recording), _collection_phases(recording), _job_races(recording)])
 
 
 def freely_fitted(recording: Recording) -> list[Comparison]:
-    """The comparison with all phases fitted, one after another; that of the strict fit where nothing is gained."""
+    """Fit all phases in turn, and return the comparisons. Keep the strict fit if that is no worse."""
     nodes, pods = recorded_nodes(recording.run.summary), recording.run.summary.pods
-    strict, compared = strictly_fitted(recording)
+    strict, comparisons = strictly_fitted(recording)
     status_s, reconcile_s = _kubelet_phases(nodes, pods)
     base = replace(strict, status_s=status_s, reconcile_s=reconcile_s)
     free = _best(recording, base, [_watch_phases(recording), _start_phases(recording)])[1]
-    return min(compared, free, key=_disagreements)
+    return min(comparisons, free, key=_disagreements)
 
 
-def _best(recording: Recording, chance: Chance, tries: list[list[dict[str, Any]]]) -> tuple[Chance, list[Comparison]]:
-    """The best of *chance* with the values of *tries*, one list after another."""
-    best = list(_compared(recording, chance))
-    for values in tries:
-        fixed = chance
+def _best(
+    recording: Recording, phases: Chance, candidates: list[list[dict[str, Any]]]
+) -> tuple[Chance, list[Comparison]]:
+    """Improve *phases* greedily: from each list in *candidates*, apply the values that disagree least."""
+    best = list(_compared(recording, phases))
+    for values in candidates:
+        fixed = phases
         for changed in values:
             if not _disagreements(best):
                 break
             candidate = replace(fixed, **changed)
-            compared = list(_compared(recording, candidate))
-            if _disagreements(compared) < _disagreements(best):
-                best, chance = compared, candidate
-    return chance, best
+            comparisons = list(_compared(recording, candidate))
+            if _disagreements(comparisons) < _disagreements(best):
+                best, phases = comparisons, candidate
+    return phases, best
 
 
 def _monitor_phases(recording: Recording) -> list[dict[str, Any]]:
-    """Phases at which the node monitor was seen to act; its whole period where the times of its passes are unknown."""
+    """Return the node monitor phases to try: near its observed passes, or its whole period after an API outage."""
     passes_s = _seen_passes(recording)
     period_s = recording.control_plane.node_monitor_period_s
     if passes_s and "kube-apiserver" in _stopped(recording):
@@ -97,7 +105,7 @@ def _monitor_phases(recording: Recording) -> list[dict[str, Any]]:
 
 
 def _middles(recording: Recording) -> list[float]:
-    """For each pass that marked a node and then its pods, the start of one of gxsim's with the same middle."""
+    """Return, for each pass that marked a node and its pods, the start of a simulated pass with the same midpoint."""
     summary, middles_s = recording.run.summary, []
     marking_s = recording.control_plane.node_monitor_marking_s
     for node, milestones in recorded_nodes(summary).items():
@@ -109,9 +117,10 @@ def _middles(recording: Recording) -> list[float]:
 
 
 def _collection_phases(recording: Recording) -> list[dict[str, Any]]:
-    """Phases at which pod GC was seen to act; where a Node was deleted, with either order of quarantine and pass."""
+    """Return the pod GC phases to try. If a Node was deleted, also try both orders of quarantine and pass."""
     failed = [pod for pod in recording.run.summary.pods if pod.phaseAtEnd == "Failed"]
-    swept = [(pod.finished_ms or pod.gone_ms) / 1000 for pod in failed if pod.gone_ms]  # a finalizer keeps some longer
+    # a finalizer keeps some pods longer
+    swept = [(pod.finished_ms or pod.gone_ms) / 1000 for pod in failed if pod.gone_ms]
     phases_s = _phases_of(swept, (0.05,), recording.control_plane.pod_gc_period_s)
     is_raced = any((action.verb, action.kind) == ("delete", "Node") for _, action in actions(recording))
     orders = (True, False) if is_raced else (True,)
@@ -119,7 +128,7 @@ def _collection_phases(recording: Recording) -> list[dict[str, Any]]:
 
 
 def _job_races(recording: Recording) -> list[dict[str, Any]]:
-    """The other order of a Job's sync and a pod's end, where a pod ended about one batch period after its deletion."""
+    """Return the reverse order of Job sync and pod exit to try, if a pod exited one batch period after deletion."""
     stops_s = [
         (pod.finished_ms - pod.deletionTimestamp_ms) / 1000
         for pod in recording.run.summary.pods
@@ -129,15 +138,19 @@ def _job_races(recording: Recording) -> list[dict[str, Any]]:
 
 
 def _watch_phases(recording: Recording) -> list[dict[str, Any]]:
-    """Jitters of lost watches, with every phase of the monitor that they may meet."""
+    """Return the combinations of watch back-off jitter and monitor phase to try after an API server outage."""
     if "kube-apiserver" not in _stopped(recording) or not _seen_passes(recording):
         return []
     phases_s = np.arange(0.0, recording.control_plane.node_monitor_period_s, 0.5)
-    return [{"monitor_s": float(p), "watch_jitter": float(j)} for p in phases_s for j in np.arange(0.1, 1.0, 0.1)]
+    return [
+        {"monitor_s": float(phase_s), "watch_jitter": float(jitter)}
+        for phase_s in phases_s
+        for jitter in np.arange(0.1, 1.0, 0.1)
+    ]
 
 
 def _start_phases(recording: Recording) -> list[dict[str, Any]]:
-    """Times from the start of controllers to their first pass: a phase of theirs like any other."""
+    """Return the delays to try between a controller restart and its first pass."""
     if not _stopped(recording) & {"kube-controller-manager", "kube-apiserver", "etcd"} or not _seen_passes(recording):
         return []
     starts_s = np.arange(0.1, recording.control_plane.node_monitor_period_s, 0.5)
@@ -145,6 +158,7 @@ def _start_phases(recording: Recording) -> list[dict[str, Any]]:
 
 
 def _seen_passes(recording: Recording) -> list[float]:
+    """Return the times of the recorded milestones that only the node monitor causes."""
     nodes = recorded_nodes(recording.run.summary)
     return [time_s for milestones in nodes.values() for what in PASSES for time_s in milestones.get(what, ())]
 
@@ -155,19 +169,19 @@ def _stopped(recording: Recording) -> set[str]:
 
 
 def _phases_of(times_s: list[float], delays_s: tuple[float, ...], period_s: float) -> list[float]:
-    """Where a loop may stand whose effects were seen: a little before each of them."""
+    """Return the distinct phases of a loop with *period_s* that acts each of *delays_s* before each of *times_s*."""
     return list(dict.fromkeys(round((time_s - delay_s) % period_s, 2) for delay_s in delays_s for time_s in times_s))
 
 
 def _kubelet_phases(nodes: Mapping[str, Milestones], pods: Iterable[Pod]) -> tuple[dict[str, float], dict[str, float]]:
-    """When each node's kubelet compared its node and its pods with the API's: the last time it put something right."""
+    """Return, by node, when its kubelet last corrected the node status, and when it last corrected a pod status."""
     status_s = {node: milestones["Ready=True"][-1] for node, milestones in nodes.items() if "Ready=True" in milestones}
     ready = {pod.node: pod.ready_ms[-1] / 1000 for pod in pods if pod.node and pod.initial and pod.ready_ms}
     return status_s, ready
 
 
 def _raced(nodes: Mapping[str, Milestones]) -> frozenset[str]:
-    """Nodes that got a NoExecute taint during a pass that marked nodes; it counts where that pass ended evictions."""
+    """Return the nodes that got a NoExecute taint during a pass that marked nodes, and so raced with that pass."""
     marked_s = [time_s for milestones in nodes.values() for time_s in milestones.get(UNKNOWN, ())]
     return frozenset(
         node
@@ -177,13 +191,14 @@ def _raced(nodes: Mapping[str, Milestones]) -> frozenset[str]:
 
 
 def _node_order(nodes: Mapping[str, Milestones]) -> tuple[str, ...]:
-    """Nodes in the order in which they were tainted: that of the pass that noticed them together."""
+    """Return the nodes in the order in which they were tainted, which is the order of the monitor's pass."""
     tainted = {node: milestones[TAINTED][0] for node, milestones in nodes.items() if milestones.get(TAINTED)}
     return tuple(sorted(tainted, key=lambda node: tainted[node]))
 
 
-def _compared(recording: Recording, chance: Chance) -> Iterator[Comparison]:
-    replayed = Stage(recording, chance).run()
+def _compared(recording: Recording, phases: Chance) -> Iterator[Comparison]:
+    """Simulate *recording* with *phases*, and yield a comparison for each milestone of its nodes, Jobs and pods."""
+    replayed = Stage(recording, phases).run()
     yield from _nodes(recording, replayed)
     yield from _jobs(recording, replayed)
     for recorded, simulated in pairs(recorded_pods(recording.run.summary), simulated_pods(replayed)):
@@ -206,13 +221,13 @@ def _jobs(recording: Recording, replayed: Replayed) -> Iterator[Comparison]:
         yield from compare(f"Job {job}", recorded.get(job, {}), simulated.get(job, {}), recording.horizon_s)
 
 
-def _disagreements(compared: list[Comparison]) -> int:
-    return sum(not good for _, _, good, _ in compared)
+def _disagreements(comparisons: list[Comparison]) -> int:
+    return sum(not good for _, _, good, _ in comparisons)
 
 
-def _form(replay_: Callable[[Object], list[Check]]) -> Form:
+def _form(replay_document: Callable[[Object], list[Check]]) -> Form:
     names = ("effectiveDefaults", "initialState", "summary", "events")
-    return Form(lambda document: has(document, *names), dict[str, Any], replay_)
+    return Form(lambda document: has(document, *names), dict[str, Any], replay_document)
 
 
 FITTED = Family(name="failures, every phase fitted", bound=0.95, forms=(_form(replay_fitted),))

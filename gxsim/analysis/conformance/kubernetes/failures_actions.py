@@ -1,4 +1,4 @@
-"""What was done during a recorded run: each action's verb, and what it does to a simulation."""
+"""Replay the operator actions of a recorded run on a simulation."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Protocol
@@ -21,7 +21,7 @@ from gxsim.simulation.simulator import Simulation
 Object = dict[str, Any]
 
 REBOOT = Fault(kind="NodeChaos", action="node-reboot")
-SILENCE = Fault(kind="NodeChaos", action="kubelet-stop")  # what the control plane sees of a node that is cut off
+SILENCE = Fault(kind="NodeChaos", action="kubelet-stop")  # how a partitioned node looks to the control plane
 DRAIN = Fault(kind="NodeChaos", action="node-drain")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
 QUOTA = "ResourceQuota"
@@ -29,14 +29,14 @@ POLICIES = ("Service", "PodDisruptionBudget")
 
 
 class Manifests:
-    """The objects of a run as they were last written, by kind and name."""
+    """The latest version of each object of a run, by kind and name."""
 
     def __init__(self, recording: Recording):
         self._objects = {(obj["kind"], obj["metadata"]["name"]): obj for obj in recording.objects()}
         self._earlier_templates: dict[tuple[str, str], Object] = {}
 
     def write(self, action: Action) -> Object:
-        """The object after an action with one of the verbs in ``WRITING``."""
+        """Apply an *action* with one of the ``WRITE_VERBS``, and return the resulting object."""
         if action.object is not None:
             self._objects[action.object["kind"], action.object["metadata"]["name"]] = action.object
             return action.object
@@ -55,12 +55,12 @@ class Manifests:
 
 
 class Stage(Protocol):
-    """One replay, as an action sees it."""
+    """The interface through which an action accesses the running replay."""
 
     recording: Recording
     sim: Simulation
     manifests: Manifests
-    silent: dict[str, Fault]  # nodes that are away, and the fault that began there
+    silent: dict[str, Fault]  # nodes that are down, each with its fault
 
     @property
     def now(self) -> float: ...
@@ -76,7 +76,7 @@ class Stage(Protocol):
 
 
 def actions(recording: Recording) -> Iterator[tuple[float, Action]]:
-    """When what was done, in order of time; what gxsim cannot do again is left out."""
+    """Yield (time in seconds, action) in recorded order, skipping the actions that gxsim cannot replay."""
     for event in sorted(recording.run.events, key=lambda event: event.t_ms):
         if event.kind == "Action" and event.action is not None:
             for action in filter(_is_known, _steps(event.action)):
@@ -84,38 +84,39 @@ def actions(recording: Recording) -> Iterator[tuple[float, Action]]:
 
 
 def unknown_actions(recording: Recording) -> list[str]:
-    """The sentences of what was done that gxsim cannot do again."""
+    """Return the descriptions of the recorded actions that gxsim cannot replay."""
     done = [event for event in recording.run.events if event.kind == "Action"]
     return [event.what for event in done if event.action is None or not all(map(_is_known, _steps(event.action)))]
 
 
-def perform(stage: Stage, action: Action) -> None:
-    """Do *action* now."""
-    VERBS[action.verb](stage, action)
+def perform(replay: Stage, action: Action) -> None:
+    """Execute *action* at the current time of the *replay*."""
+    VERBS[action.verb](replay, action)
 
 
 def written_objects(recording: Recording) -> list[Object]:
-    """Every object of the run in every form that it had."""
+    """Return every version of every object of the run."""
     manifests = Manifests(recording)
     later = [manifests.write(action) for _, action in actions(recording) if action.verb in WRITING]
     return [*recording.objects(), *later]
 
 
 def pod_timings(recording: Recording) -> list[PodTiming]:
-    """Durations of every set of annotations that a template of the run carries."""
+    """Return the pod timings that the annotations of the run's templates set, most specific first."""
     specs = [at(obj, "spec", "jobTemplate", "spec") or obj.get("spec") for obj in written_objects(recording)]
     all_annotations = [at(spec, "template", "metadata", "annotations") or {} for spec in specs]
     timings = [timing for annotations in all_annotations if (timing := timing_of(annotations)) is not None]
-    return sorted(timings, key=lambda timing: -len(timing.annotations))  # the first that fits a pod counts
+    return sorted(timings, key=lambda timing: -len(timing.annotations))  # the first match applies
 
 
 def will_reboot(recording: Recording, node: str, now_s: float) -> bool:
-    """Whether the containers of a node that is lost at *now_s* will have stopped when it returns."""
+    """Return True if the *node* that goes down at *now_s* returns by a reboot, so that its containers have stopped."""
     later = (action.verb for time_s, action in actions(recording) if time_s > now_s and action.node == node)
     return next((verb for verb in later if verb in ("reboot", "kubelet-start")), None) == "reboot"
 
 
 def _steps(action: Action) -> list[Action]:
+    """Flatten nested ``sequence`` actions."""
     return [step for part in action.actions for step in _steps(part)] if action.verb == "sequence" else [action]
 
 
@@ -126,143 +127,154 @@ def _is_known(action: Action) -> bool:
 
 
 def _begun_s(action: Action, time_s: float, events: Sequence[Event]) -> float:
-    """When an action of *time_s* took effect: a drain when kubectl had started and printed its first line.
+    """Return when an action that was recorded at *time_s* took effect.
 
-    A Job was applied when kubectl had created it: its back-offs count from whole seconds.
+    A drain begins when kubectl prints its first line. A Job is applied when it is created, because its back-offs count
+    from whole seconds.
     """
     if action.object is not None and action.object["kind"] == "Job":
-        made = ("Job", action.object["metadata"]["name"], "created")
+        creation = ("Job", action.object["metadata"]["name"], "created")
         return next(
-            (e.t_ms / 1000 for e in events if (e.kind, e.name, e.what) == made and e.t_ms >= time_s * 1000), time_s
+            (
+                event.t_ms / 1000
+                for event in events
+                if (event.kind, event.name, event.what) == creation and event.t_ms >= time_s * 1000
+            ),
+            time_s,
         )
     return _printed_s(events, action.node, time_s) if action.verb == "drain" else time_s
 
 
-def _printed_s(events: Sequence[Event], node: str, from_s: float, words: str = "") -> float:
-    """When the drain of *node* first printed a line that begins with *words*, from *from_s* on; else *from_s*."""
-    lines = (event for event in events if (event.kind, event.name) == ("Drain", node) and event.what.startswith(words))
+def _printed_s(events: Sequence[Event], node: str, from_s: float, prefix: str = "") -> float:
+    """Return when the drain of *node* first printed a line with *prefix* at or after *from_s*, else *from_s*."""
+    lines = (event for event in events if (event.kind, event.name) == ("Drain", node) and event.what.startswith(prefix))
     return min((line.t_ms / 1000 for line in lines if line.t_ms / 1000 >= from_s), default=from_s)
 
 
 # ---- nodes ----------------------------------------------------------------------------------------------------------
 
 
-def _stop_kubelet(stage: Stage, action: Action) -> None:
-    stage.silent[action.node] = REBOOT if will_reboot(stage.recording, action.node, stage.recorded_s) else SILENCE
-    stage.sim.begin(stage.silent[action.node], stage.node(action.node))
+def _stop_kubelet(replay: Stage, action: Action) -> None:
+    """Take the node down: by a reboot if it later returns by one, otherwise by stopping its kubelet."""
+    replay.silent[action.node] = REBOOT if will_reboot(replay.recording, action.node, replay.recorded_s) else SILENCE
+    replay.sim.begin(replay.silent[action.node], replay.node(action.node))
 
 
-def _return_node(stage: Stage, action: Action) -> None:
-    """A kubelet that starts registers its Node if there is none (registerWithAPIServer in pkg/kubelet)."""
-    state, node = stage.sim.state, stage.node(action.node)
-    if action.node in stage.silent:
-        stage.sim.end(stage.silent.pop(action.node), node)
+def _return_node(replay: Stage, action: Action) -> None:
+    """Bring a node back. Its kubelet registers the Node if it is missing (registerWithAPIServer in pkg/kubelet)."""
+    state, node = replay.sim.state, replay.node(action.node)
+    if action.node in replay.silent:
+        replay.sim.end(replay.silent.pop(action.node), node)
     if not state.node_exists[node]:
         state.restore_node(node)
 
 
-def _taint(stage: Stage, action: Action) -> None:
-    stage.sim.state.taint(stage.node(action.node), Taint(action.key, action.value, action.effect), stage.now)
+def _taint(replay: Stage, action: Action) -> None:
+    replay.sim.state.taint(replay.node(action.node), Taint(action.key, action.value, action.effect), replay.now)
 
 
-def _untaint(stage: Stage, action: Action) -> None:
-    stage.sim.state.untaint(stage.node(action.node), action.key, action.effect)
+def _untaint(replay: Stage, action: Action) -> None:
+    replay.sim.state.untaint(replay.node(action.node), action.key, action.effect)
 
 
-def _drain(stage: Stage, action: Action) -> None:
-    """Cordon now, and evict when kubectl said that it asks for the first eviction, or that it held one back."""
-    node = stage.node(action.node)
-    stage.sim.begin(DRAIN, node)
-    drain = stage.sim.components.evictions.drains.get(node)
+def _drain(replay: Stage, action: Action) -> None:
+    """Cordon the node now, and time the evictions by kubectl's recorded output, including its throttling."""
+    node = replay.node(action.node)
+    replay.sim.begin(DRAIN, node)
+    drain = replay.sim.components.evictions.drains.get(node)
     if drain is None:
         return
-    waits_s = _printed_s(stage.recording.run.events, action.node, stage.recorded_s, "evicting pod") - stage.recorded_s
+    waits_s = (
+        _printed_s(replay.recording.run.events, action.node, replay.recorded_s, "evicting pod") - replay.recorded_s
+    )
     drain.next_try_s = {pod: try_s + waits_s + EVICTION_WRITES * WRITE_S for pod, try_s in drain.next_try_s.items()}
     for pod in drain.next_try_s:
-        request = f"/pods/{stage.sim.state.pod_names[pod]}/eviction"  # ends the line about client-side throttling
-        lines = (e for e in stage.recording.run.events if e.kind == "Drain" and e.what.endswith(request))
-        if line := next((line for line in lines if line.t_ms / 1000 >= stage.recorded_s), None):
-            drain.next_try_s[pod] = stage.now + line.t_ms / 1000 - stage.recorded_s + EVICTION_WRITES * WRITE_S
+        request = f"/pods/{replay.sim.state.pod_names[pod]}/eviction"  # ends kubectl's client-side throttling line
+        lines = (
+            event for event in replay.recording.run.events if event.kind == "Drain" and event.what.endswith(request)
+        )
+        if line := next((line for line in lines if line.t_ms / 1000 >= replay.recorded_s), None):
+            drain.next_try_s[pod] = replay.now + line.t_ms / 1000 - replay.recorded_s + EVICTION_WRITES * WRITE_S
     if action.timeoutSeconds:
-        drain.gives_up_s = stage.now + action.timeoutSeconds
+        drain.gives_up_s = replay.now + action.timeoutSeconds
 
 
-def _cordon(stage: Stage, action: Action) -> None:
-    stage.sim.state.cordon(stage.node(action.node))
+def _cordon(replay: Stage, action: Action) -> None:
+    replay.sim.state.cordon(replay.node(action.node))
 
 
-def _uncordon(stage: Stage, action: Action) -> None:
-    stage.sim.state.uncordon(stage.node(action.node))
+def _uncordon(replay: Stage, action: Action) -> None:
+    replay.sim.state.uncordon(replay.node(action.node))
 
 
-def _label(stage: Stage, action: Action) -> None:
-    state, node = stage.sim.state, stage.node(action.node)
+def _label(replay: Stage, action: Action) -> None:
+    state, node = replay.sim.state, replay.node(action.node)
     state.relabel(node, merged(dict(state.nodes[node].labels), action.labels))
 
 
 # ---- objects --------------------------------------------------------------------------------------------------------
 
 
-def _write(stage: Stage, action: Action) -> None:
-    """Create or change a workload, a quota, a Service or a budget, as ``kubectl apply`` of a scenario does."""
-    obj, state, admission = stage.manifests.write(action), stage.sim.state, stage.sim.components.admission
+def _write(replay: Stage, action: Action) -> None:
+    """Create or update a workload, quota, Service or PDB, as ``kubectl apply`` does in a Scenario."""
+    obj, state, admission = replay.manifests.write(action), replay.sim.state, replay.sim.components.admission
     kind, name = obj["kind"], obj["metadata"]["name"]
     if kind == QUOTA:
-        admission.set_quota(stage.recording.namespace, name, at(obj, "spec", "hard") or {})
+        admission.set_quota(replay.recording.namespace, name, at(obj, "spec", "hard") or {})
     elif kind in POLICIES:
-        apply_policies(stage.sim.components, stage.recording.applied(obj))
+        apply_policies(replay.sim.components, replay.recording.applied(obj))
     elif any((owner.kind, owner.name) == (kind, name) and not owner.deleted for owner in state.owners):
-        update_workload(state, stage.owner(kind, name), stage.recording.created(obj), admission.context)
+        update_workload(state, replay.owner(kind, name), replay.recording.created(obj), admission.context)
     else:
-        stage.sim.create(stage.recording.created(obj))
+        replay.sim.create(replay.recording.created(obj))
 
 
-def _scale(stage: Stage, action: Action) -> None:
-    stage.manifests.write(action)
-    stage.sim.state.scale(stage.owner(action.kind, action.name), action.replicas)
+def _scale(replay: Stage, action: Action) -> None:
+    replay.manifests.write(action)
+    replay.sim.state.scale(replay.owner(action.kind, action.name), action.replicas)
 
 
-def _undo(stage: Stage, action: Action) -> None:
-    stage.manifests.write(action)
-    roll_back(stage.sim.state, stage.owner(action.kind, action.name), stage.now)
+def _undo(replay: Stage, action: Action) -> None:
+    replay.manifests.write(action)
+    roll_back(replay.sim.state, replay.owner(action.kind, action.name), replay.now)
 
 
-def _delete(stage: Stage, action: Action) -> None:
-    state = stage.sim.state
+def _delete(replay: Stage, action: Action) -> None:
+    state = replay.sim.state
     if action.kind == "Pod":
-        delete_pod(state, stage.pod(action.name), stage.now, action.gracePeriodSeconds)
+        delete_pod(state, replay.pod(action.name), replay.now, action.gracePeriodSeconds)
     elif action.kind == "Node":
-        state.remove_node(stage.node(action.name))
-    elif action.kind == "PersistentVolumeClaim":  # the volume goes with its claim: reclaim policy Delete
-        state.storage.release_claim(f"{stage.recording.namespace}/{action.name}")
+        state.remove_node(replay.node(action.name))
+    elif action.kind == "PersistentVolumeClaim":  # reclaim policy Delete: the PV goes with its PVC
+        state.storage.release_claim(f"{replay.recording.namespace}/{action.name}")
     else:
-        state.disown(stage.owner(action.kind, action.name))
+        state.disown(replay.owner(action.kind, action.name))
 
 
-def _set_phase(stage: Stage, action: Action) -> None:
-    """As the kubelet does when it evicts a pod."""
-    state, pod = stage.sim.state, stage.pod(action.name)
-    state.emit(StateEvent(stage.now, "Pod", state.pod_key(pod), "Evicted", "set to phase Failed"))
+def _set_phase(replay: Stage, action: Action) -> None:
+    """Mark a pod as Failed, as the kubelet does when it evicts one."""
+    state, pod = replay.sim.state, replay.pod(action.name)
+    state.emit(StateEvent(replay.now, "Pod", state.pod_key(pod), "Evicted", "set to phase Failed"))
     state.finish(pod, PHASE_FAILED)
 
 
 # ---- the control plane ----------------------------------------------------------------------------------------------
 
 
-def _stop_component(stage: Stage, action: Action) -> None:
-    stage.sim.components.fail(action.component, stage.now)
+def _stop_component(replay: Stage, action: Action) -> None:
+    replay.sim.components.fail(action.component, replay.now)
 
 
-def _start_component(stage: Stage, action: Action) -> None:
-    """Only a scheduler that is asked to end gives its lease back (ReleaseOnCancel in cmd/kube-scheduler)."""
-    earlier = [other for time_s, other in actions(stage.recording) if time_s < stage.recorded_s]
+def _start_component(replay: Stage, action: Action) -> None:
+    """Restart a component. Only a scheduler that got SIGTERM has released its Lease (ReleaseOnCancel)."""
+    earlier = [other for time_s, other in actions(replay.recording) if time_s < replay.recorded_s]
     signals = [other.signal for other in earlier if (other.verb, other.component) == ("stop", action.component)]
     released = action.component == "kube-scheduler" and signals[-1:] == ["SIGTERM"]
-    stage.sim.components.repair(action.component, stage.now, released=released)
+    replay.sim.components.repair(action.component, replay.now, released=released)
 
 
-def _nothing(stage: Stage, action: Action) -> None:
-    """Said for the reader only."""
+def _nothing(replay: Stage, action: Action) -> None:
+    """Do nothing. The action is only a remark in the recording."""
 
 
 VERBS: dict[str, Callable[[Stage, Action], None]] = {
@@ -286,7 +298,7 @@ VERBS: dict[str, Callable[[Stage, Action], None]] = {
     "none": _nothing,
 }
 WRITING = ("apply", "patch", "scale", "rollout-undo")
-SUBJECTS = {  # the kinds or components that gxsim can do a verb to
+SUBJECTS = {  # the kinds or components that each verb supports
     "delete": ("Pod", "Node", "PersistentVolumeClaim", *WORKLOADS),
     "apply": (QUOTA, *POLICIES, *WORKLOADS),
     "patch": (QUOTA, *POLICIES, *WORKLOADS),

@@ -1,4 +1,4 @@
-"""The cluster of a recorded run, as it stood when the fault came."""
+"""Rebuild the cluster and the component settings of a recorded run, as they were when the fault began."""
 
 import math
 import re
@@ -21,13 +21,13 @@ from gxsim.util.units import duration_s
 Object = dict[str, Any]
 
 CLUSTER_WIDE = ("Node", "StorageClass", "PriorityClass")
-LOCAL, NETWORK = "local-path", "fake-csi"  # the classes of the recordings, with what stands behind them
+LOCAL, NETWORK = "local-path", "fake-csi"  # the StorageClasses of the recordings
 PROVISIONERS = {LOCAL: "rancher.io/local-path", NETWORK: "driver.longhorn.io"}
-EARLY_S = 0.75  # an API server answers requests so long before its /readyz is ok
-LEASE_BEHIND_S = 0.6  # about three renewals at 2 % jitter on average: runs begin half a minute after their kubelets
-MARKING_S = 0.3  # the median on the recording machine: how much later passes came after one that marked nodes
-CONTROLLERS_START_S = 1.1  # the median on the recording machine: from their start to their first write
-WRITE_S = 0.036  # the median on the recording machine: from a write of a pod to the next one, which waits for it only
+EARLY_S = 0.75  # an API server answers this long before its /readyz is ok
+LEASE_BEHIND_S = 0.6  # about three renewals at 2% mean jitter; runs begin 30 s after their kubelets
+MARKING_S = 0.3  # recorded median of how much a pass that marks nodes delays later passes
+CONTROLLERS_START_S = 1.1  # recorded median from the start of the controllers to their first write
+WRITE_S = 0.036  # recorded median between two dependent writes of a pod
 AT_ONCE_S = 0.05  # actions at t = 0 are recorded within this time
 API_START = ("start", "kube-apiserver")
 TIMINGS = ("sim/start", "sim/ready", "sim/stop", "sim/run")
@@ -35,7 +35,7 @@ EXITS = ("sim/exit", "sim/fail-index", "sim/term-exit")
 
 
 class Recording:
-    """A recorded run: what it began with, in nouns, and what was done and seen, as written."""
+    """A recorded run: its raw data in ``run``, and its settings converted to gxsim's types."""
 
     def __init__(self, document: Object):
         self.run = run = typed(Run, document, strict=False)
@@ -47,7 +47,8 @@ class Recording:
             priority_classes=tuple(obj for obj in run.workloads if obj["kind"] == "PriorityClass"),
         )
         self.namespace = run.namespace
-        self.burst_write_s = WRITE_S * (run.runsInSameCluster + 1) / 2  # on average behind those of half the other runs
+        # on average it queues behind half the other runs
+        self.burst_write_s = WRITE_S * (run.runsInSameCluster + 1) / 2
         provision_s = kubelet.provisionerDelaySeconds
         self.control_plane = ControlPlane(
             leader_election=settings.leader_elect.startswith("true"),
@@ -65,7 +66,7 @@ class Recording:
         )
         self.kubelet = Kubelet(
             lease_renew_s=kubelet.leaseRenewSeconds * (1 + kubelet.leaseRenewJitter / 2),  # with its mean jitter
-            relist_s=0.0,  # the imitated kubelet has no containers to look at, and no images
+            relist_s=0.0,  # the fake kubelet has no containers to list, and no images
             image_check_s=0.0,
             restart_s=WRITE_S,  # it reports the end of a container before it starts the next
             minimum_grace_s=0.0,
@@ -77,24 +78,25 @@ class Recording:
         self.name = f"{run.scenario} {run.variant}"
 
     def cluster(self) -> Cluster:
-        """Nodes, workloads and what they need, as the API server stored them."""
+        """Load the initial nodes, StorageClasses and workloads as the API server stored them."""
         objects = [*self._nodes(), *_storage_classes(), *self.objects()]
         return load.cluster([self._stored(obj) for obj in objects])
 
     def created(self, obj: Object) -> Workload:
-        """A workload that is created during the run."""
+        """Load a workload that is created or updated during the run."""
         return load.workload(self._stored(obj))
 
     def applied(self, obj: Object) -> Cluster:
-        """A Service or a budget that is written during the run."""
+        """Load a Service or PDB that is written during the run, as a cluster with only that object."""
         return load.cluster([self._stored(obj)])
 
     def _stored(self, obj: Object) -> Object:
+        """Apply defaulting, and for a workload also pod admission, to *obj*."""
         stored = default(_named(obj, self.namespace), self.context)
         return admitted_template(stored, self.context) if stored["kind"] in load.WORKLOADS else stored
 
     def placement(self) -> Placement:
-        """Where the pods lay."""
+        """Return the recorded nodes of the initial pods."""
         placed: list[PlacedPods] = []
         for deployment, pods in self.initial("ReplicaSet").items():
             nodes = tuple(pod.node for pod in pods)
@@ -104,7 +106,7 @@ class Recording:
         return Placement(pods=tuple(placed))
 
     def initial(self, kind: str) -> dict[str, list[InitialPod]]:
-        """The pods at the start by workload, for owners of *kind*."""
+        """Return the initial pods whose owner has *kind*, by workload. An empty *kind* selects bare pods."""
         by_workload: dict[str, list[InitialPod]] = {}
         for pod in self.run.initialState.pods:
             owner_kind = (pod.owner or "").partition("/")[0]
@@ -113,13 +115,14 @@ class Recording:
         return by_workload
 
     def renewed_s(self, node: str) -> float:
-        """When the node last renewed its Lease before the fault; no earlier than that the next one follows it."""
+        """Return when *node* last renewed its Lease before the fault, at most one renewal period before it."""
         return max(self.run.fault.lastLeaseRenewal_ms.get(node, 0.0) / 1000, AT_ONCE_S - self.kubelet.lease_renew_s)
 
     def compared_s(self, node: str) -> float:
-        """When the node's kubelet compared its status with the API's: both loops began with the kubelet.
+        """Return when the kubelet of *node* last synced its node status before the fault.
 
-        The Lease's period is longer by its jitter, so that its renewals fall behind from then on.
+        The status and Lease loops start together, but jitter lengthens the Lease's period, so that its renewals fall
+        behind.
         """
         return self.renewed_s(node) - LEASE_BEHIND_S
 
@@ -130,19 +133,19 @@ class Recording:
         ]
 
     def objects(self) -> list[Object]:
-        """Objects of the start; a Deployment or a quota that comes later, or comes twice, is an action."""
+        """Return the initial objects. Of several versions of an object the first counts; later ones are actions."""
         objects = {(obj["kind"], obj["metadata"]["name"]): obj for obj in reversed(self.run.workloads)}
         return list(reversed(objects.values()))
 
 
 def workload_name(owner: str | None) -> str:
-    """``ReplicaSet/web-786d886957`` is Deployment ``web``; any other owner is itself, and without one it is empty."""
+    """Return the workload of a recorded *owner*, such as ``web`` for ``ReplicaSet/web-786d886957``, or "" for None."""
     kind, _, name = (owner or "").partition("/")
     return name.rpartition("-")[0] if kind == "ReplicaSet" else name
 
 
 def revisions(pods: Sequence[Pod]) -> dict[str | None, int]:
-    """Of the owner of each pod, how many others of its workload had pods before it: ReplicaSets count from 0."""
+    """Number the ReplicaSets of each Deployment from 0, in the order of their first pods. Keyed by owner."""
     owners: dict[str, dict[str | None, int]] = {}
     for pod in sorted(pods, key=lambda pod: -math.inf if pod.initial else pod.created_ms or 0.0):
         if (pod.owner or "").startswith("ReplicaSet/"):
@@ -152,7 +155,10 @@ def revisions(pods: Sequence[Pod]) -> dict[str | None, int]:
 
 
 def timing_of(annotations: Mapping[str, str]) -> PodTiming | None:
-    """The durations that a template's annotations set, for the templates that carry them; negative is never."""
+    """Convert the ``sim/*`` *annotations* of a template to a pod timing, or return None if it has none.
+
+    A negative ready time means that the pod never becomes Ready.
+    """
     durations_s = {key: float(annotations[key]) for key in TIMINGS if key in annotations}
     numbers = {key: tuple(map(int, re.findall(r"\d+", annotations[key]))) for key in EXITS if key in annotations}
     if not durations_s and not numbers:
@@ -194,17 +200,21 @@ def _storage_classes() -> list[Object]:
 
 
 def _start_s(events: Sequence[Event]) -> float:
-    """How long the API server took to answer after its start, as far as the recording says."""
-    started = [e.t_ms / 1000 for e in events if e.action and (e.action.verb, e.action.component) == API_START]
-    ready = [e.t_ms / 1000 for e in events if e.kind == "Process" and e.what == "readyz ok"]
+    """Return how long the API server took to answer after its last start, or the default if it was not restarted."""
+    started = [
+        event.t_ms / 1000
+        for event in events
+        if event.action and (event.action.verb, event.action.component) == API_START
+    ]
+    ready = [event.t_ms / 1000 for event in events if event.kind == "Process" and event.what == "readyz ok"]
     return max(0.0, ready[-1] - EARLY_S - started[-1]) if started and ready else ControlPlane().apiserver_start_s
 
 
 def _duration_s(setting: str) -> float:
-    """``50s (default)`` in seconds."""
+    """Parse a setting such as ``50s (default)`` into seconds."""
     return duration_s(_first(setting))
 
 
 def _first(setting: str) -> str:
-    """``300 (default)`` without its remark."""
+    """Strip the remark from a setting such as ``300 (default)``."""
     return setting.split()[0]

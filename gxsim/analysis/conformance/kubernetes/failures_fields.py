@@ -1,4 +1,4 @@
-"""The fields of a recorded failure timeline that gxsim reads."""
+"""Declare the fields that gxsim reads from a recorded failure timeline."""
 
 from datetime import datetime
 from typing import Annotated, Any
@@ -16,7 +16,7 @@ Seconds = Annotated[str, Meta(pattern=r"^[0-9]+( |$)", description="whole second
 
 
 class Settings(Struct, rename="kebab"):
-    """The flags that were in force; a remark may follow a value."""
+    """The effective flags of the control plane. A remark may follow a value."""
 
     node_monitor_period: Duration
     node_monitor_grace_period: Duration
@@ -29,7 +29,7 @@ class Settings(Struct, rename="kebab"):
 
 
 class Kubelet(Struct):
-    """How the imitated kubelet behaved."""
+    """The settings of the fake kubelet that the recording used."""
 
     leaseRenewSeconds: Positive = 10.0
     leaseRenewJitter: NotNegative = 0.04
@@ -46,7 +46,7 @@ class InitialPod(Struct):
 
 
 class BatchStatus(Struct):
-    """Of a Job or a CronJob."""
+    """The status of a Job or a CronJob."""
 
     startTime: datetime | None = None
     lastScheduleTime: datetime | None = None
@@ -55,7 +55,7 @@ class BatchStatus(Struct):
 
 
 class InitialJob(Struct):
-    """A Job or a CronJob."""
+    """A Job or a CronJob at the start of the run."""
 
     name: str
     owner: str | None = None
@@ -80,7 +80,7 @@ class Fault(Struct):
 
 
 class Pod(Struct):
-    """What happened to one pod, and when."""
+    """The milestones of one pod, in milliseconds since the fault."""
 
     name: str
     owner: str | None = None
@@ -103,7 +103,7 @@ class Pod(Struct):
 
 
 class Job(Struct):
-    """When a Job was created, and its conditions with their reasons."""
+    """The creation time of a Job, and its conditions as (time, condition, reason)."""
 
     name: str
     created_ms: float | None = None
@@ -111,7 +111,7 @@ class Job(Struct):
 
 
 class Summary(Struct):
-    """What happened to nodes, as times and words, and to pods."""
+    """The milestones of all nodes, as (time, description), and of all pods and Jobs."""
 
     nodes: dict[str, tuple[tuple[float, str], ...]]
     pods: tuple[Pod, ...]
@@ -119,7 +119,7 @@ class Summary(Struct):
 
 
 class Action(Struct):
-    """What the operator did; the verb says which of the other fields count."""
+    """One action of the operator. The verb determines which other fields apply."""
 
     verb: str
     node: str = ""

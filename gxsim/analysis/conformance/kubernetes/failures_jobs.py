@@ -1,4 +1,4 @@
-"""Jobs and CronJobs of a recorded run: how they stood at its start, and their milestones."""
+"""Restore the Jobs and CronJobs that a recorded run starts with, and extract their milestones."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -13,13 +13,14 @@ from gxsim.model.k8s.names import name_in
 
 Milestones = dict[str, list[float]]
 
-SUSPENSIONS = {"Suspended": "Suspended=True JobSuspended", "Resumed": "Suspended=False JobResumed"}  # by their Events
+# condition by Event reason
+SUSPENSIONS = {"Suspended": "Suspended=True JobSuspended", "Resumed": "Suspended=False JobResumed"}
 
 
 def restore_jobs(state: ClusterState, run: Run, zero_s: float) -> dict[str, int]:
-    """Give *state* the Jobs of the start with their pods; returns the rows of these by name.
+    """Add the initial Jobs and their pods to *state*, and return the rows of the pods by name.
 
-    The recording's zero is *zero_s* on the clock.
+    *zero_s* is the simulation time of the recording's time 0.
     """
     records, began_s = state.records.take(Jobs), began_unix_s(run, zero_s)
     for cron_job in run.initialState.cronJobs:
@@ -34,12 +35,12 @@ def restore_jobs(state: ClusterState, run: Run, zero_s: float) -> dict[str, int]
 
 
 def began_unix_s(run: Run, zero_s: float) -> float:
-    """The wall clock at the start of the replay, *zero_s* before the recording's zero; schedules go by it."""
+    """Return the Unix time at which the replay starts, *zero_s* before the recording's time 0. CronJobs use it."""
     return 0.0 if run.fault.t0UTC is None else run.fault.t0UTC.timestamp() - zero_s
 
 
 def replica_group(state: ClusterState, pod: int) -> str:
-    """The workload of *pod* as recordings name it: its Job, also where a CronJob made that."""
+    """Return the workload name of *pod* as recordings use it. A CronJob's pod belongs to its Job."""
     return state.owners[state.pod_owner[pod]].name if is_of_job(state, pod) else owner_name(state, pod)
 
 
@@ -48,7 +49,7 @@ def is_of_job(state: ClusterState, pod: int) -> bool:
 
 
 def recorded_jobs(summary: Summary) -> dict[str, Milestones]:
-    """The creation of each Job, and each of its conditions with its reason."""
+    """Return the recorded milestones of each Job: its creation, and each condition with its reason."""
     jobs: dict[str, Milestones] = {}
     for job in summary.jobs:
         milestones = jobs[job.name] = defaultdict(list)
@@ -60,13 +61,13 @@ def recorded_jobs(summary: Summary) -> dict[str, Milestones]:
 
 
 def simulated_jobs(state: ClusterState, events: Iterable[Event], zero_s: float) -> dict[str, Milestones]:
-    """The same of a replay, by its *events*."""
+    """Return the milestones of each simulated Job, in the recording's terms and time, from its *events*."""
     jobs: dict[str, Milestones] = {}
     for owner in state.owners:
         if owner.kind == "Job":
             milestones = jobs.setdefault(owner.name, defaultdict(list))
             milestones["created"] += [owner.created_s - zero_s] if owner.created_s > 0 else []
-    reasons: dict[str, str] = {}  # of the end of each Job
+    reasons: dict[str, str] = {}  # why each Job is ending
     for event in events:
         if event.kind == "Job" and (condition := _condition(event, reasons)):
             jobs[name_in(event.name)][condition].append(event.time_s - zero_s)
@@ -74,7 +75,10 @@ def simulated_jobs(state: ClusterState, events: Iterable[Event], zero_s: float) 
 
 
 def _condition(event: Event, reasons: dict[str, str]) -> str:
-    """The condition that *event* of a Job comes with; empty for none. *reasons* keeps those of interim conditions."""
+    """Return the Job condition that accompanies *event*, or "" if none does.
+
+    The reasons of interim conditions are stored in *reasons*, because the final condition repeats them.
+    """
     if event.reason in (FAILURE_TARGET, SUCCESS_CRITERIA_MET):
         reasons[event.name] = event.related
         return f"{event.reason}=True {event.related}"
@@ -84,11 +88,11 @@ def _condition(event: Event, reasons: dict[str, str]) -> str:
 
 
 def _restore_job(state: ClusterState, job: InitialJob, began_s: float) -> None:
-    row = (
-        _row(state, f"Job/{job.name}")
-        if job.owner is None
-        else state.own(job_of(state, _row(state, job.owner), job.name, 0.0))
-    )
+    """Restore the status of an initial *job*, first creating it if a CronJob owns it."""
+    if job.owner is None:
+        row = _row(state, f"Job/{job.name}")
+    else:
+        row = state.own(job_of(state, _row(state, job.owner), job.name, 0.0))
     started = job.status.startTime
     state.records.take(Jobs).statuses[row] = JobStatus(
         started_s=None if started is None else started.timestamp() - began_s,
@@ -98,6 +102,7 @@ def _restore_job(state: ClusterState, job: InitialJob, began_s: float) -> None:
 
 
 def _restore_pod(state: ClusterState, pod: InitialPod, zero_s: float) -> int:
+    """Create the running *pod* of a Job on its recorded node, and return its row."""
     job, index = _row(state, pod.owner or ""), -1 if pod.completionIndex is None else pod.completionIndex
     if pod.node not in state.node_index:
         raise ScenarioError("", f"the replay has no node {pod.node}")
@@ -109,7 +114,7 @@ def _restore_pod(state: ClusterState, pod: InitialPod, zero_s: float) -> int:
 
 
 def _row(state: ClusterState, reference: str) -> int:
-    """The owner that recordings write as ``Job/work``."""
+    """Return the row of the owner that recordings write as in ``Job/work``. Raises ScenarioError."""
     row = next((i for i, owner in enumerate(state.owners) if f"{owner.kind}/{owner.name}" == reference), None)
     if row is None:
         raise ScenarioError("", f"the replay has no {reference.replace('/', ' ')}")

@@ -1,4 +1,4 @@
-"""Recorded milestones against simulated ones: which pods belong together, and what agrees."""
+"""Match recorded pods with simulated ones, and compare the times of their milestones."""
 
 import math
 from collections import defaultdict
@@ -8,23 +8,27 @@ from operator import attrgetter
 from gxsim.analysis.conformance.kubernetes.failures_milestones import Milestones, PodRun
 
 TOLERANCE_S, TOLERANCE_SHARE = 0.5, 0.01
-BURST_S = 0.5  # pods created within it of one another may come in any order
-FATES = ("deletion", "bound")  # what tells pods of one burst apart
+BURST_S = 0.5  # pods created within this time may come in any order
+FATES = ("deletion", "bound")  # milestones that order the pods of one burst
 
 LIKENESSES = (attrgetter("revision", "node"), attrgetter("revision"), attrgetter("group"))
 
 Comparison = tuple[str, str, bool, str]  # object, milestone, whether it agrees, what differed
 
 
-def agrees(found_s: float, recorded_s: float) -> bool:
-    return abs(found_s - recorded_s) <= TOLERANCE_S + TOLERANCE_SHARE * abs(recorded_s)
+def agrees(simulated_s: float, recorded_s: float) -> bool:
+    """Return True if *simulated_s* is within 0.5 s plus 1% of *recorded_s*."""
+    return abs(simulated_s - recorded_s) <= TOLERANCE_S + TOLERANCE_SHARE * abs(recorded_s)
 
 
 def compare(name: str, recorded: Milestones, simulated: Milestones, horizon_s: float) -> Iterator[Comparison]:
-    """One comparison per milestone of either side, the first with the first; the end of the recording cuts both."""
-    for what in sorted({*recorded, *simulated}):
-        recorded_times = [time_s for time_s in recorded.get(what, ()) if time_s < horizon_s]
-        simulated_times = [time_s for time_s in simulated.get(what, ()) if time_s < horizon_s]
+    """Compare the n-th occurrence of each milestone on both sides, up to *horizon_s*.
+
+    A milestone that only one side has disagrees, unless it is close to the horizon.
+    """
+    for milestone in sorted({*recorded, *simulated}):
+        recorded_times = [time_s for time_s in recorded.get(milestone, ()) if time_s < horizon_s]
+        simulated_times = [time_s for time_s in simulated.get(milestone, ()) if time_s < horizon_s]
         for i in range(max(len(recorded_times), len(simulated_times))):
             recorded_s = recorded_times[i] if i < len(recorded_times) else None
             simulated_s = simulated_times[i] if i < len(simulated_times) else None
@@ -32,19 +36,19 @@ def compare(name: str, recorded: Milestones, simulated: Milestones, horizon_s: f
                 only_s = recorded_s if simulated_s is None else simulated_s
                 assert only_s is not None
                 if agrees(only_s, horizon_s):
-                    continue  # the other side may have it just after the end
+                    continue  # the other side may have it just after the horizon
                 side = "recorded" if simulated_s is None else "gxsim"
-                yield name, what, False, f"only {side} has it, at {only_s:.2f} s"
+                yield name, milestone, False, f"only {side} has it, at {only_s:.2f} s"
             else:
                 good = agrees(simulated_s, recorded_s)
-                yield name, what, good, "" if good else f"at {simulated_s:.2f} s, recorded {recorded_s:.2f} s"
+                yield name, milestone, good, "" if good else f"at {simulated_s:.2f} s, recorded {recorded_s:.2f} s"
 
 
 def pairs(recorded: Sequence[PodRun], simulated: Sequence[PodRun]) -> Iterator[tuple[PodRun | None, PodRun | None]]:
-    """Recorded and simulated pods that stand for one another; None where one side has no such pod.
+    """Yield matching (recorded, simulated) pods, with None where one side has no counterpart.
 
-    A pod of a StatefulSet has its name. Others are matched within their workload in order: first those of the same
-    ReplicaSet on the same node, then those of the same ReplicaSet, then what is left.
+    StatefulSet pods match by name. Others match in order within their workload: first by ReplicaSet and node, then by
+    ReplicaSet, then freely.
     """
     candidates: dict[str, list[PodRun]] = defaultdict(list)
     for run in in_order(simulated):
@@ -64,7 +68,7 @@ def pairs(recorded: Sequence[PodRun], simulated: Sequence[PodRun]) -> Iterator[t
 
 
 def in_order(runs: Sequence[PodRun]) -> list[PodRun]:
-    """Pods by creation; those of one burst, as those of the start, are each other's like: by their fates."""
+    """Sort pods by creation. Pods of one burst are interchangeable, so sort those by deletion, then by binding."""
     keys: dict[int, tuple[float, ...]] = {}
     burst_s: dict[str, float] = {}  # when the last burst of each group began
     for i in sorted(range(len(runs)), key=lambda i: runs[i].created_s):

@@ -1,4 +1,4 @@
-"""Milestones of a run: what was recorded, and what gxsim's Timeline says, in the same words."""
+"""Extract node and pod milestones, in the same terms, from a recording and from gxsim's Timeline."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -27,9 +27,9 @@ from gxsim.kube.state import (
 )
 
 Object = dict[str, Any]
-Milestones = dict[str, list[float]]  # by name, seconds in the recording's time, in order
+Milestones = dict[str, list[float]]  # sorted times in seconds of the recording's clock, by milestone
 
-SINGLE = {  # fields of a recorded pod that happen once
+SINGLE = {  # fields of a recorded pod that have a single time
     "created_ms": "created",
     "bound_ms": "bound",
     "running_ms": "running",
@@ -54,10 +54,10 @@ class PodRun:
     """The milestones of one pod, recorded or simulated."""
 
     name: str
-    group: str  # its workload, or its own name where that is not generated
+    group: str  # its workload, or its own name if that is not generated
     node: str
     initial: bool
-    revision: int = 0  # which of its Deployment's ReplicaSets made it; the completion index of a new pod of a Job
+    revision: int = 0  # index of its ReplicaSet; for a new Job pod, its completion index
     milestones: Milestones = field(default_factory=lambda: defaultdict(list))
 
     @property
@@ -69,6 +69,7 @@ class PodRun:
 
 
 def recorded_nodes(summary: Summary) -> dict[str, Milestones]:
+    """Return the recorded milestones of each node, by name."""
     result: dict[str, Milestones] = {}
     for node, entries in summary.nodes.items():
         milestones = result.setdefault(node, defaultdict(list))
@@ -78,6 +79,7 @@ def recorded_nodes(summary: Summary) -> dict[str, Milestones]:
 
 
 def recorded_pods(summary: Summary) -> list[PodRun]:
+    """Return the recorded milestones of each pod."""
     numbers = revisions(summary.pods)
     return [_recorded_pod(pod, numbers.get(pod.owner, 0)) for pod in summary.pods]
 
@@ -93,7 +95,9 @@ def _recorded_pod(pod: Pod, revision: int) -> PodRun:
         run.milestones[name] += [time_ms / 1000 for time_ms in getattr(pod, key)]
     if (pod.owner or "").startswith("Job/"):
         run.revision = pod.completionIndex or 0
-        run.milestones[f"finished {pod.finalPhase}"] += [] if pod.finished_ms is None else [pod.finished_ms / 1000]
+        finished_s = run.milestones[f"finished {pod.finalPhase}"]
+        if pod.finished_ms is not None:
+            finished_s.append(pod.finished_ms / 1000)
     for time_ms, what in pod.endpoint_ms:
         run.milestones[f"endpoint {what}"].append(time_ms / 1000)
     return run
@@ -103,6 +107,7 @@ def _recorded_pod(pod: Pod, revision: int) -> PodRun:
 
 
 def simulated_nodes(replayed: Replayed) -> dict[str, Milestones]:
+    """Return the simulated milestones of each node: Ready conditions, cordons, deletion and taints."""
     timeline = replayed.timeline
     result: dict[str, Milestones] = {node.name: defaultdict(list) for node in replayed.state.nodes}
     for row, node in enumerate(replayed.state.nodes):
@@ -125,6 +130,7 @@ def simulated_nodes(replayed: Replayed) -> dict[str, Milestones]:
 
 
 def simulated_pods(replayed: Replayed) -> list[PodRun]:
+    """Return the simulated milestones of each pod. Initial pods get their recorded names."""
     state, recorded = replayed.state, {row: name for name, row in replayed.rows.items()}
     disrupted = _disruptions(replayed.timeline.events)
     runs = []
@@ -152,13 +158,14 @@ def simulated_pods(replayed: Replayed) -> list[PodRun]:
 
 
 def _pod_milestones(replayed: Replayed, pod: int) -> Iterator[tuple[str, float]]:
-    """Name and time of every change of one pod; what the kubelet reports in one status is one change."""
+    """Yield (milestone, time) for each change of *pod*. Changes in one kubelet status update count once."""
     swept = {time_s for time_s, key, reason in _sweeps(replayed) if key == replayed.state.pod_key(pod)}
     running: set[float] = set()
     for quantity, value_is, name in CHANGES:
         for time_s, value in _changes(replayed, quantity, pod):
             if value_is(value):
-                running |= {time_s} if name == "running" else set()
+                if name == "running":
+                    running.add(time_s)
                 yield name, time_s
     ready = _changes(replayed, "pod_ready", pod)
     for time_s, value in ready:
@@ -188,12 +195,16 @@ CHANGES: tuple[tuple[str, Any, str], ...] = (
 
 
 def _sweeps(replayed: Replayed) -> list[tuple[float, str, str]]:
-    """Pods whose object pod GC took: nothing said that they were not ready."""
-    return [(e.time_s - START_S, e.name, e.reason) for e in replayed.timeline.events if e.reason == "DeletionByPodGC"]
+    """Return (time, pod key, reason) for each pod that pod GC deleted. Such pods never report not Ready."""
+    return [
+        (event.time_s - START_S, event.name, event.reason)
+        for event in replayed.timeline.events
+        if event.reason == "DeletionByPodGC"
+    ]
 
 
 def _disruptions(events: tuple[Event, ...]) -> dict[str, list[float]]:
-    """When each pod was marked as the target of a disruption, by its key."""
+    """Return the times at which each pod got the DisruptionTarget condition, by pod key."""
     times_s: dict[str, list[float]] = defaultdict(list)
     for event in events:
         if event.reason in DISRUPTED and not event.message.startswith("Cancelling"):
@@ -202,7 +213,10 @@ def _disruptions(events: tuple[Event, ...]) -> dict[str, list[float]]:
 
 
 def _changes(replayed: Replayed, quantity: str, row: int, *, initial: bool = False) -> list[tuple[float, float]]:
-    """Change-points of one row in the recording's time, without what held at the start."""
+    """Return the (time, value) changes of *quantity* for *row* in the recording's time.
+
+    The value at the start is included only with *initial*.
+    """
     times, values = replayed.timeline.changes(quantity).of(row)
     pairs = list(zip((times - START_S).tolist(), values.tolist(), strict=True))
     return pairs if initial else [pair for pair in pairs if pair[0] > -START_S]

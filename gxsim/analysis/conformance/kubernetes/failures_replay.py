@@ -1,4 +1,4 @@
-"""One recorded run, run again: the same cluster, the same actions, and what chance decided as it was recorded."""
+"""Simulate a recorded run again, with the same cluster and actions, and with ties broken as they were recorded."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -27,38 +27,38 @@ T = TypeVar("T")
 
 LOAD_SCORES = ("NodeResourcesFit", "NodeResourcesBalancedAllocation")
 NEVER_MS = 1e15
-START_S = 10.0  # the recording's zero on the simulation's clock: some actions come before it
+START_S = 10.0  # simulation time of the recording's time 0; some actions precede it
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Chance:
-    """What a recording cannot know of a run: phases of periodic loops, in the recording's time, and races."""
+    """The values that a recording cannot show: phases of periodic loops, in the recording's time, and race outcomes."""
 
-    monitor_s: float = 0.0  # of the node monitor's passes
+    monitor_s: float = 0.0  # phase of the node monitor
     pod_gc_s: float = 0.0
     component_start_s: float | None = None  # from the start of controllers to their first pass
     watch_jitter: float = 0.5
-    status_s: Mapping[str, float] = field(default_factory=dict)  # of each kubelet's node status
-    reconcile_s: Mapping[str, float] = field(default_factory=dict)  # of each kubelet's pod statuses
+    status_s: Mapping[str, float] = field(default_factory=dict)  # phase of each kubelet's node status sync
+    reconcile_s: Mapping[str, float] = field(default_factory=dict)  # phase of each kubelet's pod status sync
     raced: frozenset[str] = frozenset()  # nodes tainted while a pass cancelled all taints
-    quarantine_first: bool = True  # against the pass of pod GC of the same instant
-    syncs_first: bool = True  # of Jobs, against the kubelets' reports of the same instant
-    node_order: tuple[str, ...] = ()  # in which a pass looked at nodes
+    quarantine_first: bool = True  # the quarantine ends before a simultaneous pod GC pass
+    syncs_first: bool = True  # a Job syncs before a simultaneous kubelet report
+    node_order: tuple[str, ...] = ()  # order in which a pass visits nodes
 
 
 @dataclass(slots=True, kw_only=True)
 class Replayed:
-    """A run that is over."""
+    """The result of a finished replay."""
 
     state: ClusterState
     timeline: Timeline
-    rows: dict[str, int]  # recorded pods of the start by name
+    rows: dict[str, int]  # rows of the initial pods, by recorded name
 
 
 class Stage:
-    """A simulation under a recording's actions, and the rows that stand for recorded pods."""
+    """A simulation of *recording* with the *fitted* phases, which maps recorded names to rows of its state."""
 
-    def __init__(self, recording: Recording, chance: Chance):
+    def __init__(self, recording: Recording, fitted: Chance):
         self.recording = recording
         state = ClusterState(replace(recording.cluster(), taken_unix_s=began_unix_s(recording.run, START_S)))
         framework = self._framework = AsRecorded(state, recording)
@@ -80,11 +80,11 @@ class Stage:
                 pod_timings=pod_timings(recording),
                 began_unix_s=began_unix_s(recording.run, START_S),
             ),
-            phases=_phases(state, recording, chance, framework.new_uid),
+            phases=_phases(state, recording, fitted, framework.new_uid),
         )
 
     def run(self) -> Replayed:
-        """Everything that was done, done again at its time."""
+        """Perform every recorded action at its time, and simulate until the end of the recording."""
         for time_s, action in actions(self.recording):
             self.sim.at(START_S + time_s, self._operator_action(action))
         timeline = self.sim.run(START_S + self.recording.horizon_s)
@@ -99,7 +99,7 @@ class Stage:
 
     @property
     def recorded_s(self) -> float:
-        """Now in the recording's time."""
+        """The current time on the recording's clock."""
         return self.now - START_S
 
     def node(self, name: str) -> int:
@@ -112,59 +112,70 @@ class Stage:
         return _found(next(iter(rows), None), f"{kind} {name}")
 
     def pod(self, name: str) -> int:
-        """The row that stands for the recorded pod *name* now; else one of its workload, its node and about its age."""
+        """Return the row that currently represents the recorded pod *name*.
+
+        If none does, pick a pod of its workload, preferring the same node and a similar age. Raises ScenarioError.
+        """
         state = self.sim.state
         named = [pod for pod in np.flatnonzero(state.pod_exists).tolist() if state.pod_names[pod] == name]
         if rows := named or self._framework.rows_of(name):
             return rows[-1]
-        recorded = _found(next((p for p in self.recording.run.summary.pods if p.name == name), None), f"pod {name}")
+        recorded = _found(
+            next((candidate for candidate in self.recording.run.summary.pods if candidate.name == name), None),
+            f"pod {name}",
+        )
         workload, created_s = workload_name(recorded.owner) or name, START_S + (recorded.created_ms or 0.0) / 1000
-        there = np.flatnonzero(state.pod_exists & ~state.pod_terminating).tolist()
-        rows = [p for p in there if replica_group(state, p) == workload]
+        active = np.flatnonzero(state.pod_exists & ~state.pod_terminating).tolist()
+        rows = [pod for pod in active if replica_group(state, pod) == workload]
         node = state.node_index.get(recorded.node or "", PENDING)
-        nearest = sorted(rows, key=lambda p: (bool(state.pod_node[p] != node), abs(state.pod_created_s[p] - created_s)))
+        nearest = sorted(
+            rows, key=lambda pod: (bool(state.pod_node[pod] != node), abs(state.pod_created_s[pod] - created_s))
+        )
         return _found(next(iter(nearest), None), f"pod of {workload}")
 
 
-def _found(item: T | None, name: str) -> T:
-    """*item*; raises ScenarioError where there is none of this *name*."""
-    if item is None:
+def _found(value: T | None, name: str) -> T:
+    """Return *value*, or raise ScenarioError that the replay has no *name* if it is None."""
+    if value is None:
         raise ScenarioError("", f"the replay has no {name}")
-    return item
+    return value
 
 
 class AsRecorded(Framework):
-    """The scheduler, which among equally good nodes takes the one that was recorded for a pod of the workload."""
+    """A scheduler that breaks ties by picking the node that the recording has for a pod of the same workload."""
 
     def __init__(self, state: ClusterState, recording: Recording):
         super().__init__(state, budgets=lambda: live_budgets(state))
         self._expected: dict[str, list[Pod]] = defaultdict(list)  # recorded pods without a row yet, by workload
-        self._recorded: dict[int, Pod] = {}  # row: the recorded pod it stands for
+        self._recorded: dict[int, Pod] = {}  # the recorded pod that each row represents
         self._summary = recording.run.summary.pods
         self._revisions = revisions(self._summary)
         self._is_shared = recording.run.runsInSameCluster > 1
         self._started = False
 
     def begin(self, rows: Mapping[str, int]) -> None:
-        """From now on nodes are chosen as recorded; *rows* are those of the start."""
+        """Start breaking ties as recorded. *rows* maps the names of the initial pods to their rows."""
         self._started = True
-        for pod in sorted(self._summary, key=lambda pod: pod.bound_ms or 0.0):  # as the scheduler took them
+        for pod in sorted(self._summary, key=lambda pod: pod.bound_ms or 0.0):  # in scheduling order
             if pod.initial:
                 self._recorded[_found(rows.get(pod.name), f"pod {pod.name} at the start")] = pod
             elif pod.node:
                 self._expected[workload_name(pod.owner) or pod.name].append(pod)
 
     def rows_of(self, name: str) -> list[int]:
-        """The rows that have stood for the recorded pod *name*, oldest first."""
+        """Return the rows that have represented the recorded pod *name*, oldest first."""
         return sorted(row for row, recorded in self._recorded.items() if recorded.name == name)
 
     def new_uid(self, pod: int) -> str:
-        """A UID that sorts pods as they were replaced: recordings have none, and of equal victims the lowest goes."""
+        """Return a UID for *pod* that sorts in recorded replacement order.
+
+        Recordings have no UIDs, and controllers delete the lowest UID among equal victims.
+        """
         recorded = self._recorded.get(pod)
         return f"{NEVER_MS if recorded is None else _replaced_ms(recorded, self._summary):020.3f}"
 
     def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
-        """One pod at a time: the next may find another node taken than the first by name."""
+        """Schedule *pods* one at a time, because each tie may be broken differently than by name."""
         return ([self.decide(pod)] for pod in pods)
 
     def decide(self, pod: int) -> Decision:
@@ -184,7 +195,10 @@ class AsRecorded(Framework):
         return decision
 
     def _equals(self, pod: int) -> Sequence[int]:
-        """The best nodes for *pod*; whatever their load where it also comes from pods that the recording lacks."""
+        """Return the nodes that tie for *pod*.
+
+        In a shared cluster, ignore load scores, which include unrecorded pods.
+        """
         explanation = self.explain(pod)
         if not self._is_shared:
             return explanation.best
@@ -193,7 +207,7 @@ class AsRecorded(Framework):
         return [*explanation.best, *np.flatnonzero(total == total.max()).tolist()]
 
     def _alike(self, pod: int) -> list[Pod]:
-        """The recorded pods without a row that are of the workload and the ReplicaSet of *pod*, or have its name."""
+        """Return the unmatched recorded pods with the ReplicaSet and index of *pod*, preferring those with its name."""
         revision = revision_of(self.state, pod)
         expected = self._expected[replica_group(self.state, pod)]
         expected = [recorded for recorded in expected if recorded.name == self.state.pod_names[pod]] or expected
@@ -203,7 +217,7 @@ class AsRecorded(Framework):
         return [recorded for recorded in expected if self._revisions.get(recorded.owner, 0) == revision]
 
     def _nominate_as_recorded(self, pod: int, decision: Decision) -> None:
-        """Among nodes where preemption costs the same, take one that got such a pod and is not promised yet."""
+        """Break a preemption tie in favor of a node that got such a pod and is not nominated yet."""
         nomination = decision.nomination
         if nomination is None or len(nomination.tied) < 2:
             return
@@ -218,7 +232,7 @@ class AsRecorded(Framework):
 
 
 def _replaced_ms(pod: Pod, pods: Sequence[Pod]) -> float:
-    """When its controller picked *pod*: its deletion, or the creation of a daemon pod that surged beside it."""
+    """Return when its controller chose to replace *pod*: its deletion, or the creation of a DaemonSet surge pod."""
     times_ms = [pod.deletionTimestamp_ms]
     if (pod.owner or "").startswith("DaemonSet/"):
         beside = (other.created_ms for other in pods if (other.owner, other.node) == (pod.owner, pod.node))
@@ -227,7 +241,7 @@ def _replaced_ms(pod: Pod, pods: Sequence[Pod]) -> float:
 
 
 def revision_of(state: ClusterState, pod: int) -> int:
-    """How many ReplicaSets of its Deployment had pods before that of *pod*; 0 for other pods."""
+    """Return how many ReplicaSets of the same Deployment had pods before that of *pod*, or 0 for other pods."""
     owner = int(state.pod_owner[pod])
     if owner == NO_OWNER or state.owners[owner].kind != "ReplicaSet" or state.owners[owner].parent == NO_OWNER:
         return 0
@@ -236,35 +250,36 @@ def revision_of(state: ClusterState, pod: int) -> int:
 
 
 def _initial_rows(state: ClusterState, recording: Recording) -> dict[str, int]:
-    """The row of every pod of the start by its recorded name."""
-    rows_of: dict[tuple[str, str], list[int]] = defaultdict(list)
+    """Map the recorded name of each initial pod to its row, matching by workload and node."""
+    rows_by_workload_and_node: dict[tuple[str, str], list[int]] = defaultdict(list)
     for row in range(len(state.pod_names)):
         node = state.nodes[state.pod_node[row]].name if state.pod_node[row] != PENDING else ""
-        rows_of[owner_name(state, row), node].append(row)
+        rows_by_workload_and_node[owner_name(state, row), node].append(row)
     rows: dict[str, int] = {}
     for kind in ("StatefulSet", "ReplicaSet", "DaemonSet", ""):
         for workload, recorded in recording.initial(kind).items():
             for pod in recorded:
-                there = rows_of[workload, pod.node]
-                rows[pod.name] = _found(there.pop(0) if there else None, f"pod {pod.name} on {pod.node}")
+                candidates = rows_by_workload_and_node[workload, pod.node]
+                rows[pod.name] = _found(candidates.pop(0) if candidates else None, f"pod {pod.name} on {pod.node}")
     return rows
 
 
-def _phases(state: ClusterState, recording: Recording, chance: Chance, new_uid: Callable[[int], str]) -> Phases:
+def _phases(state: ClusterState, recording: Recording, fitted: Chance, new_uid: Callable[[int], str]) -> Phases:
+    """Convert the *fitted* phases from the recording's time to the simulation's."""
     control_plane, names = recording.control_plane, [node.name for node in state.nodes]
     return Phases(
-        monitor_s=(START_S + chance.monitor_s) % control_plane.node_monitor_period_s,
-        pod_gc_s=(START_S + chance.pod_gc_s) % control_plane.pod_gc_period_s,
+        monitor_s=(START_S + fitted.monitor_s) % control_plane.node_monitor_period_s,
+        pod_gc_s=(START_S + fitted.pod_gc_s) % control_plane.pod_gc_period_s,
         flush_s=0.0,
         quota_s=0.0,
         leases_s=np.array([START_S + recording.renewed_s(node.name) for node in state.nodes]),
-        status_s=np.array([START_S + chance.status_s.get(name, recording.compared_s(name)) for name in names]),
-        reconcile_s=np.array([START_S + chance.reconcile_s.get(name, np.nan) for name in names]),
-        watch_jitter=chance.watch_jitter,
-        component_start_s=chance.component_start_s,
-        raced=chance.raced,
-        quarantine_first=chance.quarantine_first,
-        syncs_first=chance.syncs_first,
-        node_order=chance.node_order,
+        status_s=np.array([START_S + fitted.status_s.get(name, recording.compared_s(name)) for name in names]),
+        reconcile_s=np.array([START_S + fitted.reconcile_s.get(name, np.nan) for name in names]),
+        watch_jitter=fitted.watch_jitter,
+        component_start_s=fitted.component_start_s,
+        raced=fitted.raced,
+        quarantine_first=fitted.quarantine_first,
+        syncs_first=fitted.syncs_first,
+        node_order=fitted.node_order,
         new_uid=new_uid,
     )

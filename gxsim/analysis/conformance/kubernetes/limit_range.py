@@ -1,4 +1,4 @@
-"""Recordings of LimitRange: sequences of creates in a namespace that holds at least one."""
+"""Declare the family of LimitRange recordings: sequences of creates in a namespace that has at least one."""
 
 from gxsim.analysis.conformance.base.record import Family, Form
 from gxsim.analysis.conformance.kubernetes.admission_sequences import Sequence, is_sequence, replay_sequence

@@ -1,4 +1,4 @@
-"""Recordings of kube-network-policies: which connections it lets through; and of the endpoints of Services."""
+"""Check NetworkPolicy verdicts against recordings of kube-network-policies. The family includes Service endpoints."""
 
 from collections.abc import Iterator
 from typing import Literal
@@ -25,7 +25,7 @@ class _Recording(Struct):
 
 
 def _replay(recording: _Recording) -> Iterator[Check]:
-    """A check for each query: the ingress and the egress, each alone, and the cell of the matrix."""
+    """Yield a check for each query: the ingress verdict, the egress verdict, and the cell of the combined matrix."""
     cluster = cluster_of((Document(dict(obj), "objects") for obj in recording.objects), strict=True)
     policies = policies_of(cluster)
     ends = {pod.key: end_of_input_pod(pod) for pod in cluster.pods} | {ip: outside(ip) for ip in recording.externals}
@@ -38,8 +38,8 @@ def _replay(recording: _Recording) -> Iterator[Check]:
                 raise ScenarioError("queries", f"{unknown[0]} is neither a pod of objects nor one of externals")
             sides = (policies.open_ports(ends[source], ends[target], side) for side in (INGRESS, EGRESS))
             by_pair[source, target] = *sides, answers[table[rows[source], rows[target]]]
-        found = [ports.allow(port, protocol) for ports in by_pair[source, target]]
-        detail = "" if found == recorded else f"ingress, egress, allowed: {found}, recorded {recorded}"
+        actual = [ports.allow(port, protocol) for ports in by_pair[source, target]]
+        detail = "" if actual == recorded else f"ingress, egress, allowed: {actual}, recorded {recorded}"
         yield Check(name=f"{source} to {target} {protocol} {port}", agreed=not detail, detail=detail)
 
 

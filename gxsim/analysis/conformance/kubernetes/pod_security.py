@@ -1,4 +1,4 @@
-"""Recordings of Pod Security admission: the same pods sent to namespaces with different labels, and the answers."""
+"""Check Pod Security admission against recorded responses to the same pods in differently labeled namespaces."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -31,7 +31,7 @@ class Result(Struct):
 
 
 class Case(Struct):
-    """A pod, and by namespace the answers to it and to a Deployment of it."""
+    """A pod, with the responses to it and to a Deployment of it, by namespace."""
 
     id: str
     pod: ReadObject
@@ -40,7 +40,7 @@ class Case(Struct):
 
 
 class Ephemeral(Struct):
-    """Containers that were added to a pod which meets every level."""
+    """Ephemeral containers that were added to a pod that meets every level."""
 
     id: str
     ephemeralContainers: list[Object]
@@ -53,7 +53,7 @@ class Patch(Struct):
 
 
 class Relabel(Struct):
-    """Labels that were written on a namespace with stored pods."""
+    """Label changes on a namespace that already has pods."""
 
     pods: tuple[ReadObject, ...] = ()
     patches: tuple[Patch, ...] = ()
@@ -72,7 +72,7 @@ class Recording(Struct):
 
 
 def _replay(recording: Recording) -> Iterator[Check]:
-    """Yield a check for each answer: its whole message, or its warnings."""
+    """Yield a check for each recorded response, comparing its whole message or its warnings."""
     minor = Release.parse(recording.version).minor if recording.version else None
     context = AdmissionContext(namespaces=recording.namespaces, server_minor=minor)
     for case in recording.cases:
@@ -93,7 +93,7 @@ def _compared(name: str, actual: object, recorded: object) -> Check:
 
 
 def _created(case: Case, context: AdmissionContext) -> Iterator[Check]:
-    """The checks of one pod; what validation refuses says nothing about Pod Security."""
+    """Check the admission of one pod in each namespace. Validation errors are skipped, as they are unrelated."""
     for namespace, result in case.results.items():
         if result.allowed or result.httpStatus == FORBIDDEN:
             name = f"{case.id} in {namespace}"
@@ -104,17 +104,20 @@ def _created(case: Case, context: AdmissionContext) -> Iterator[Check]:
 
 
 def _warned(name: str, pod: Object, namespace: str, result: Result, context: AdmissionContext) -> Check:
+    """Check the warning that the ``warn`` label of *namespace* gives for *pod*."""
     standard = standard_of(context.namespaces.get(namespace, {}), WARN)
     recorded = next((text.removeprefix(_WARNING) for text in result.warnings if text.startswith(_WARNING)), "")
     return _compared(name, _words(standard, pod, context), recorded)
 
 
 def _words(standard: Standard, pod: Object, context: AdmissionContext) -> str:
+    """Format the violations of *standard* by *pod* as the API server does, or return "" if there are none."""
     violations = standard.violations(pod, context.server_minor)
     return standard.words(violations) if violations else ""
 
 
 def _debugged(added: Ephemeral, context: AdmissionContext) -> Iterator[Check]:
+    """Check the response to adding ephemeral containers in each namespace."""
     containers = [{"name": "app", "securityContext": _COMPLIANT}]
     pod = {"kind": "Pod", "spec": {"containers": containers, "ephemeralContainers": added.ephemeralContainers}}
     for namespace, result in added.results.items():
@@ -124,12 +127,12 @@ def _debugged(added: Ephemeral, context: AdmissionContext) -> Iterator[Check]:
 
 
 def _relabelled(patch: Patch, pods: Iterable[Object], context: AdmissionContext) -> Check:
-    """The check of the refusal of labels, or of the lists of reasons that the server gives for the stored pods."""
+    """Check a label *patch*: its rejection, or the violations that the server lists for the existing *pods*."""
     name = ", ".join(f"{key}={value}" for key, value in patch.labels.items())
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "relabelled", "labels": patch.labels}}
-    refusal = admit(namespace, context).refusal
-    if refusal or not patch.result.allowed:
-        messages = (refusal.message if refusal else "", patch.result.message)
+    rejection = admit(namespace, context).refusal
+    if rejection or not patch.result.allowed:
+        messages = (rejection.message if rejection else "", patch.result.message)
         return _compared(name, *(message.partition(" is invalid: ")[2] for message in messages))
     standard, first_pods = standard_of(patch.labels), dict[str, str]()
     for pod in sorted(pods, key=name_of):

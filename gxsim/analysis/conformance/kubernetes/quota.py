@@ -1,4 +1,4 @@
-"""Recordings of ResourceQuota: sequences of creates and deletes against real quotas."""
+"""Declare the family of ResourceQuota recordings: sequences of creates and deletes against real quotas."""
 
 from gxsim.analysis.conformance.base.record import Family, Form
 from gxsim.analysis.conformance.kubernetes.admission_sequences import Sequence, is_sequence, replay_sequence

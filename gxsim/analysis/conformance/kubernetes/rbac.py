@@ -1,4 +1,4 @@
-"""Recordings of the RBAC authorizer: roles and bindings, and what a kube-apiserver answered to SubjectAccessReviews."""
+"""Check the RBAC authorizer against a kube-apiserver's recorded answers to SubjectAccessReviews."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -54,7 +54,7 @@ class _Recording(Struct, rename="camel"):
 
 
 def _replay(recording: _Recording) -> Iterator[Check]:
-    """A check for each review that upstream Kubernetes answers alike, and one for each aggregated role."""
+    """Yield a check for each review that a Kubernetes fork does not affect, and for each aggregated ClusterRole."""
     permissions = permissions_of(cluster_of(Document(dict(obj), "objects") for obj in recording.objects))
     for index, review in enumerate(recording.reviews):
         if not review.fork_affected:
@@ -67,34 +67,37 @@ def _replay(recording: _Recording) -> Iterator[Check]:
 
 
 def _difference(review: _Review, decision: Decision) -> str:
-    """What differs: the answer, or the binding that the server names, which is any one of those that allow."""
+    """Describe how *decision* differs from the recorded *review*, or return "".
+
+    The server names any one of the bindings that allow a request, so that binding only has to be among gxsim's.
+    """
     if decision.allowed != review.allowed:
         recorded = "allowed" if review.allowed else "refused"
         return f"{review.spec.user} was {recorded} {review.spec.request}; gxsim disagrees"
     if review.allowed:
         is_named = any(review.reason.startswith(_reason(grant)) for grant in decision.grants)
-        is_of_fork = '"system:openshift:' in review.reason
-        return "" if is_named or is_of_fork or not review.reason else f"gxsim does not find: {review.reason}"
+        is_openshift_binding = '"system:openshift:' in review.reason
+        return "" if is_named or is_openshift_binding or not review.reason else f"gxsim does not find: {review.reason}"
     if ("not found" in review.reason) != bool(decision.without_role):
         return f"recorded {review.reason!r}; gxsim finds {len(decision.without_role)} bindings without a role"
     return ""
 
 
 def _reason(grant: Grant) -> str:
-    """How the server begins to describe the binding of *grant* (kubernetes pkg/registry/rbac/validation/rule.go)."""
+    """Return the start of the server's reason for *grant* (kubernetes pkg/registry/rbac/validation/rule.go)."""
     binding = grant.binding
     name = f"{binding.name}/{binding.namespace}" if binding.namespace else binding.name
     return f'RBAC: allowed by {binding.kind} "{name}" of {binding.role_kind} "{binding.role_name}" to '
 
 
 def _other_rules(permissions: Permissions, name: str, rules: list[dict[str, Any]] | None) -> str:
-    """The rules of the ClusterRole *name* that only gxsim or only the recording has."""
+    """List the rules of the ClusterRole *name* that only gxsim or only the recording has, or return ""."""
     written = {"kind": "ClusterRole", "metadata": {"name": name}, "rules": rules}
     read, notes = roles_and_bindings([(written, Document(written, "aggregatedRules"))])
     role = permissions.roles.get(("ClusterRole", "", name))
     if notes or role is None:
         return notes[0].reason if notes else "there is no such role"
-    recorded = {rule for one in read if isinstance(one, Role) for rule in one.rules}
+    recorded = {rule for obj in read if isinstance(obj, Role) for rule in obj.rules}
     return "; ".join(sorted(map(str, recorded ^ set(role.rules))))
 
 

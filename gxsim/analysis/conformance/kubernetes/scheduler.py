@@ -1,4 +1,4 @@
-"""Scheduling decisions recorded from the real kube-scheduler framework, one check per attempt."""
+"""Check scheduling decisions against recordings of the real kube-scheduler framework, one check per attempt."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -20,7 +20,7 @@ _EPOCH_S = 1_767_225_600  # 2026-01-01T00:00:00Z, the start of a recording's clo
 
 
 class Event(Struct):
-    """What happened between two attempts: an ``object`` is put in place of another, or one is deleted."""
+    """A change between two attempts: an ``object`` is applied, or the named one is deleted."""
 
     op: Literal["apply", "delete"]
     object: StoredObject | None = None
@@ -36,7 +36,7 @@ class Rejection(Struct):
 
 
 class Bound(Struct):
-    """A claim, and its volume."""
+    """A PVC and the PV that it was bound to."""
 
     pvc: str
     provisioned: bool
@@ -62,7 +62,7 @@ class Preemption(Struct):
 
 
 class Step(Struct):
-    """One attempt to place a pod; what is None was not recorded."""
+    """One scheduling attempt. Fields that are None were not recorded."""
 
     pod: StoredObject
     chosen: str | None = None
@@ -92,7 +92,7 @@ class Recording(Struct):
 
 
 def replay(recording: Recording) -> list[Check]:
-    """Take each recorded attempt again, with the recorded outcome of those before it."""
+    """Repeat each recorded attempt, starting from the recorded outcomes of the earlier ones."""
     cluster = _Recorded(recording.objects)
     checks = []
     for index, step in enumerate(recording.steps):
@@ -105,27 +105,27 @@ def replay(recording: Recording) -> list[Check]:
 
 
 class _Recorded:
-    """The objects of a recording as they stand, and the state and framework made from them."""
+    """The current objects of a recording, and the state and scheduler framework built from them."""
 
     def __init__(self, objects: Sequence[Object]):
-        self._objects = {_key(o): o for o in objects}
+        self._objects = {_key(obj): obj for obj in objects}
         self._build()
 
     def _build(self) -> None:
-        """Make the state anew: what changed is more than the verbs say."""
-        others = [o for o in self._objects.values() if o["kind"] != "Pod"]
+        """Rebuild the state from all objects, because applying an object can change anything."""
+        others = [obj for obj in self._objects.values() if obj["kind"] != "Pod"]
         cluster = load.cluster(others)
         as_given = tuple(replace(capacity, refreshed=False) for capacity in cluster.csi_storage_capacities)
         self.state = ClusterState(replace(cluster, csi_storage_capacities=as_given))  # no provisioner ran
         self.framework = Framework(self.state)
         self._rows: dict[str, int] = {}
-        self._owners = {w.full_key: self.state.own(Owner.of(w)) for w in cluster.workloads}
+        self._owners = {workload.full_key: self.state.own(Owner.of(workload)) for workload in cluster.workloads}
         for obj in self._objects.values():
             if obj["kind"] == "Pod":
                 self._run(load_pod(obj))
 
     def apply(self, events: Sequence[Event]) -> None:
-        """Put the objects an event applies in place, and remove those it deletes."""
+        """Apply or delete the object of each of *events*."""
         for event in events:
             if event.object is not None:
                 self._objects[_key(event.object)] = event.object
@@ -142,12 +142,12 @@ class _Recorded:
             self.state.delete(row)
 
     def create(self, pod: Pod) -> int:
-        """A row for *pod*, bound nowhere."""
+        """Add *pod* to the state without a node, and return its row."""
         owner = self._owners.get(pod.owner_key, NO_OWNER) if pod.owner_key else NO_OWNER
         return self.state.create(pod.name, pod.template, owner=owner)
 
     def settle(self, step: Step, index: int) -> None:
-        """Take the recorded outcome: the pod runs on the chosen node, with the volumes it was given."""
+        """Adopt the recorded outcome of *step*: the pod runs on the chosen node, with the volumes that it was given."""
         for obj in step.volumes.objects if step.volumes else ():
             self._objects[_key(obj)] = obj
             if obj["kind"] == "PersistentVolume":
@@ -164,6 +164,7 @@ class _Recorded:
         self._run(load_pod(pod))
 
     def _run(self, pod: Pod) -> None:
+        """Add a bound *pod* to the state in its phase. Pods on unknown nodes are ignored."""
         if pod.node_name not in self.state.node_index:
             return
         row = self._rows[pod.key] = self.create(pod)
@@ -181,16 +182,16 @@ def _key(obj: Object) -> tuple[str, str, str]:
 
 
 def _differences(cluster: _Recorded, step: Step) -> Iterator[str]:
-    """What gxsim answers otherwise than was recorded."""
+    """Schedule the pod of *step*, and yield each way in which the result differs from the recording."""
     state, framework = cluster.state, cluster.framework
-    noun = load_pod(step.pod)
-    pod = cluster.create(noun)
-    if noun.nominated_node_name in state.node_index:
-        framework.nominate(pod, state.node_index[noun.nominated_node_name])
+    manifest = load_pod(step.pod)
+    pod = cluster.create(manifest)
+    if manifest.nominated_node_name in state.node_index:
+        framework.nominate(pod, state.node_index[manifest.nominated_node_name])
     decision = framework.decide(pod)
     if step.preEnqueue:
-        refusal = decision.diagnosis.pod if decision.gated and decision.diagnosis else None
-        yield from _differ("preEnqueue", _refusal(refusal), _recorded_refusal(step.preEnqueue))
+        rejection = decision.diagnosis.pod if decision.gated and decision.diagnosis else None
+        yield from _differ("preEnqueue", _refusal(rejection), _recorded_refusal(step.preEnqueue))
     else:
         explanation = framework.explain(pod)
         yield from _filters(cluster, step, explanation)
@@ -206,6 +207,7 @@ def _differences(cluster: _Recorded, step: Step) -> Iterator[str]:
 
 
 def _filters(cluster: _Recorded, step: Step, explanation: Explanation) -> Iterator[str]:
+    """Yield the differences in the PreFilter result, the feasible nodes and the rejections."""
     names = [node.name for node in cluster.state.nodes]
     diagnosis = explanation.diagnosis
     recorded = step.preFilterFailure
@@ -216,12 +218,15 @@ def _filters(cluster: _Recorded, step: Step, explanation: Explanation) -> Iterat
         return
     yield from _differ("feasible", feasible, step.feasible)
     if recorded is None and step.rejections is not None:
-        actual = {name: _refusal(r) for i, name in enumerate(names) if (r := diagnosis.refusal(i)) is not None}
-        expected = {name: _recorded_refusal(r) for name, r in step.rejections.items()}
+        actual = {
+            name: _refusal(rejection) for i, name in enumerate(names) if (rejection := diagnosis.refusal(i)) is not None
+        }
+        expected = {name: _recorded_refusal(rejection) for name, rejection in step.rejections.items()}
         yield from _differ("rejections", actual, expected)
 
 
 def _scores(cluster: _Recorded, step: Step, explanation: Explanation) -> Iterator[str]:
+    """Yield the differences in plugin scores, totals and the best nodes."""
     names = [node.name for node in cluster.state.nodes]
     best = [names[i] for i in explanation.best]
     if step.chosenTotal is not None:
@@ -231,22 +236,26 @@ def _scores(cluster: _Recorded, step: Step, explanation: Explanation) -> Iterato
     if step.scores is None:
         return
     feasible = np.flatnonzero(explanation.feasible).tolist()
-    scores = {names[i]: {plugin: int(s[i]) for plugin, s in explanation.scores.items()} for i in feasible}
+    scores = {
+        names[i]: {plugin: int(plugin_scores[i]) for plugin, plugin_scores in explanation.scores.items()}
+        for i in feasible
+    }
     yield from _differ("scores", scores, step.scores)
     yield from _differ("totals", {names[i]: int(explanation.total[i]) for i in feasible}, step.totals)
     yield from _differ("argmax", best, step.argmax)
 
 
 def _volumes(framework: Framework, pod: int, node: int, recorded: Volumes) -> Iterator[str]:
-    """Which claims get a volume that was there, and which a new one; a new one's name is the provisioner's business."""
+    """Yield the differences in which PVCs bind an existing PV and which get a new one. New PV names are ignored."""
     planned = framework.volumes_for(pod, node)
-    actual = {claim.key: volume.name for claim, volume in planned.matched}
-    actual |= dict.fromkeys((claim.key for claim in planned.provisioned), "new")
-    expected = {b.pvc: "new" if b.provisioned else b.pv for b in recorded.bound}
+    actual = {pvc.key: volume.name for pvc, volume in planned.matched}
+    actual |= dict.fromkeys((pvc.key for pvc in planned.provisioned), "new")
+    expected = {binding.pvc: "new" if binding.provisioned else binding.pv for binding in recorded.bound}
     yield from _differ("volumes", actual, expected)
 
 
 def _preemption(cluster: _Recorded, nomination: Any, recorded: Preemption) -> Iterator[str]:
+    """Yield the differences in the nominated node, its victims and the preemption candidates."""
     if nomination is None:
         yield "preemption: not tried"
         return
@@ -255,15 +264,20 @@ def _preemption(cluster: _Recorded, nomination: Any, recorded: Preemption) -> It
     node = names[nomination.node] if nomination.node != PENDING else None
     yield from _differ("nominatedNode", node, recorded.nominatedNode)
     yield from _differ("tiedNodes", [names[i] for i in nomination.tied], recorded.tiedNodes or [])
-    victims = [state.pod_key(p) for p in nomination.victims]
+    victims = [state.pod_key(pod) for pod in nomination.victims]
     yield from _differ("victims", victims, recorded.victims or [])
-    actual = {names[c.node]: ([state.pod_key(p) for p in c.victims], c.violations) for c in nomination.candidates}
-    expected = {c.node: (c.victims or [], c.numPDBViolations) for c in recorded.candidates or ()}
+    actual = {
+        names[candidate.node]: ([state.pod_key(pod) for pod in candidate.victims], candidate.violations)
+        for candidate in nomination.candidates
+    }
+    expected = {
+        candidate.node: (candidate.victims or [], candidate.numPDBViolations) for candidate in recorded.candidates or ()
+    }
     yield from _differ("candidates", actual, expected)
 
 
-def _refusal(refusal: Refusal | None) -> object:
-    return None if refusal is None else (refusal.plugin, refusal.code, sorted(refusal.reasons))
+def _refusal(rejection: Refusal | None) -> object:
+    return None if rejection is None else (rejection.plugin, rejection.code, sorted(rejection.reasons))
 
 
 def _recorded_refusal(recorded: Rejection | None) -> object:
@@ -271,7 +285,7 @@ def _recorded_refusal(recorded: Rejection | None) -> object:
 
 
 def _differ(what: str, actual: Any, expected: Any) -> Iterator[str]:
-    """One sentence if *actual* is not *expected*; of two tables only the entries that differ."""
+    """Yield one message if *actual* differs from *expected*. For mappings it names the first differing key."""
     if actual == expected:
         return
     if isinstance(actual, dict) and isinstance(expected, dict):

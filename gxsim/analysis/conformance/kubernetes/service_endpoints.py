@@ -1,4 +1,4 @@
-"""Recordings of the EndpointSlice controller and kube-proxy: which pods stand behind each port of a Service."""
+"""Check the pods behind each Service port against recordings of the EndpointSlice controller and kube-proxy."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -39,9 +39,9 @@ class _Recording(Struct):
 
 
 def _replay(recording: _Recording) -> Iterator[Check]:
-    """Two checks for each port of a Service: its endpoints with their ports and conditions, and those that are used.
+    """Yield two checks per Service port: its endpoints with their conditions, and those that kube-proxy uses.
 
-    Pods whose Node is gone are not compared: ``gxsim snapshot`` leaves them out, and no run starts with one.
+    Pods whose Node is gone are not compared, because ``gxsim snapshot`` omits them and no run starts with one.
     """
     given = cluster(recording.objects)
     nodes = {"", *(node.name for node in given.nodes)}
@@ -49,7 +49,11 @@ def _replay(recording: _Recording) -> Iterator[Check]:
     state = ClusterState(replace(given, pods=tuple(pod for pod in given.pods if pod.key not in orphans)))
     start(state, Framework(state), schedules=False)
     EndpointSlice(state).reconcile(state, 0.0)
-    ports = {(one.key, port.port, port.protocol): (one, port) for one in state.cluster.services for port in one.ports}
+    ports = {
+        (service.key, port.port, port.protocol): (service, port)
+        for service in state.cluster.services
+        for port in service.ports
+    }
     for recorded in recording.services:
         for port in recorded.ports:
             name = f"{recorded.service} {port.protocol} {port.port}"
@@ -63,7 +67,7 @@ def _replay(recording: _Recording) -> Iterator[Check]:
 
 
 def _endpoints(state: ClusterState, service: Service, port: ServicePort) -> Iterator[tuple[str, int, bool, bool, bool]]:
-    """Pod and port of each endpoint, and whether it is ready, serving and terminating."""
+    """Yield (pod, port, ready, serving, terminating) for each endpoint of the Service *port*."""
     for pod, endpoint in enumerate(state.pod_endpoint.tolist()):
         number = end_of_pod(state, pod).port_of(port)
         if endpoint != NO_ENDPOINT and number and service.reaches(state.templates[state.pod_template[pod]]):
@@ -73,14 +77,15 @@ def _endpoints(state: ClusterState, service: Service, port: ServicePort) -> Iter
 
 
 def _targets(endpoints: list[tuple[str, int, bool, bool, bool]]) -> list[str]:
+    """Return the pods among *endpoints* that kube-proxy sends connections to."""
     ready, serving, terminating = (np.array([[row[column] for row in endpoints]], bool) for column in (2, 3, 4))
     used = usable(Slices(ready=ready, terminating=serving & terminating & ~ready, node=np.zeros(ready.shape, int)))
     return [row[0] for row, is_used in zip(endpoints, used[0].tolist(), strict=True) if is_used]
 
 
-def _check(name: str, found: list[Any], recorded: list[Any]) -> Check:
+def _check(name: str, actual: list[Any], recorded: list[Any]) -> Check:
     return Check(
-        name=name, agreed=found == recorded, detail="" if found == recorded else f"{found}, recorded {recorded}"
+        name=name, agreed=actual == recorded, detail="" if actual == recorded else f"{actual}, recorded {recorded}"
     )
 
 
