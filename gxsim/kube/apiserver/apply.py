@@ -1,16 +1,49 @@
-"""Apply a manifest to a live object, and validate the resulting update."""
+"""Apply a manifest to a live object, ignoring semantically equal fields, and validate the resulting update."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.equality import significant
 from gxsim.kube.apiserver.field_errors import Violation
 from gxsim.kube.apiserver.merge import last_applied, merged
 from gxsim.kube.apiserver.redaction import keep_redactions
-from gxsim.kube.apiserver.schema import structs
+from gxsim.kube.apiserver.schema import pointers, structs
 from gxsim.kube.apiserver.service_types import without_fields_of_old_type
 from gxsim.kube.apiserver.validation.updates import update_violations
+from gxsim.util.units import read_quantity
+
+
+def significant(value: Any, kind: str, *, spelled: bool = False) -> Any:
+    """Normalize *value*, of the schema type *kind*, so that semantically equal objects compare equal.
+
+    Empty lists and maps are dropped, as are zero values of non-pointer fields (``omitempty``). Quantities become
+    numbers, as with apiequality.Semantic in k8s.io/apimachinery/pkg/api/equality. With *spelled* they become canonical
+    strings instead, for controllers that compare revisions byte by byte.
+    """
+    if value is None or kind == "any":
+        return value
+    if kind.startswith("["):
+        return [significant(inner, kind[1:-1], spelled=spelled) for inner in value]
+    if kind.startswith("{"):
+        return {name: significant(inner, kind[1:-1], spelled=spelled) for name, inner in value.items()}
+    if kind in structs():
+        return _fields(value, kind, spelled=spelled)
+    if kind == "quantity":
+        quantity = read_quantity(value)
+        return str(quantity) if spelled and quantity.value else quantity.value
+    return value
+
+
+def _fields(value: Mapping[str, Any], struct: str, *, spelled: bool) -> dict[str, Any]:
+    fields = {}
+    for name, inner in value.items():
+        kind = structs()[struct].get(name, "any")
+        part = significant(inner, kind, spelled=spelled)
+        if part or (part is not None and (kind == "any" or (struct, name) in pointers())):
+            fields[name] = part
+    return fields
+
 
 Object = dict[str, Any]
 

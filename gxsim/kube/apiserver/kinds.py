@@ -1,4 +1,4 @@
-"""The built-in kinds that gxsim reads, with their group, versions, plural and scope in Kubernetes 1.33/1.34."""
+"""The built-in kinds of Kubernetes 1.33/1.34 that gxsim reads, and the identity of an API object."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -6,6 +6,7 @@ from difflib import get_close_matches
 from functools import lru_cache
 from typing import Any
 
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.model.k8s.export_command import EXPORTED_KINDS
 
 
@@ -132,3 +133,16 @@ def mistaken_kind(api_version: str, kind: str) -> str | None:
     suggestion = KINDS[names[close[0]]]
     former = group in _FORMER_GROUPS and suggestion.name == kind
     return None if former else f"{suggestion.api_versions[0]} {suggestion.name}"
+
+
+Identity = tuple[str, str, str, str]  # (group, kind, namespace, name)
+
+
+def identity(obj: Mapping[str, Any]) -> Identity:
+    """Return the (group, kind, namespace, name) of *obj*, with the namespace defaulted for known kinds."""
+    metadata, kind = obj.get("metadata"), kind_of(obj)
+    metadata = metadata if isinstance(metadata, dict) else {}
+    namespace = str(metadata.get("namespace") or "")
+    if kind is not None:
+        namespace = (namespace or DEFAULT_NAMESPACE) if kind.namespaced else ""
+    return obj["apiVersion"].rpartition("/")[0], obj["kind"], namespace, str(metadata.get("name") or "")

@@ -7,7 +7,7 @@ its type requires it to exist.
 
 from typing import NamedTuple
 
-from gxsim.kube.kubelet.host_paths import DEVICES, REQUIRED, required_paths
+from gxsim.kube.kubelet.empty_dirs import DEVICES, REQUIRED, required_paths
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.lost_disks import LostDisks, lost_volumes_of
 from gxsim.model.k8s.cluster import Volume

@@ -20,9 +20,8 @@ from gxsim.kube.controllers.common.sync_offsets import Phases
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.kubelet.emptied_disks import FAILED_MOUNT, why_not_mounted
-from gxsim.kube.kubelet.exit_codes import own_exit_code, stop_exit_code
 from gxsim.kube.kubelet.image_pulls import ImagePulls, Images
-from gxsim.kube.kubelet.pod_timing import StopSignals, Timing, Timings
+from gxsim.kube.kubelet.pod_timing import StopSignals, Timing, Timings, own_exit_code, stop_exit_code
 from gxsim.kube.kubelet.probes import Failure, Run, begun_s, hanging, passing_s, starting, unready_s
 from gxsim.kube.state import NOT_READY, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
 from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, differ

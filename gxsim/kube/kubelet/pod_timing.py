@@ -1,15 +1,47 @@
-"""How long a pod takes to pull images, start, respond, become Ready and stop."""
+"""How long a pod takes to pull images, start, respond, become Ready and stop, and with which exit code.
 
+A running container does not serve requests until its application has started up. That delay is independent of the
+kubelet, probes and the API server: without a readiness probe, a pod is Ready before it can respond.
+
+All containers of a pod share one exit code.
+"""
+
+import heapq
 import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, Log
 from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, root_of
+from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
 from gxsim.model.k8s.control_plane import Duration, PodTiming
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.pod import PodTemplate, Probe
+
+
+def own_exit_code(state: ClusterState, pod: int, configured: PodTiming) -> int:
+    """Return the code with which the pod's containers exit on their own in the current attempt."""
+    if not configured.exit_codes or (
+        configured.exit_indexes and int(state.pod_ordinal[pod]) not in configured.exit_indexes
+    ):
+        return 0
+    return configured.exit_codes[min(int(state.pod_restarts[pod]), len(configured.exit_codes) - 1)]
+
+
+def stop_exit_code(state: ClusterState, pod: int, configured: PodTiming, *, is_killed: bool) -> int:
+    """Return the exit code of containers that the kubelet stops: 0 for servers, and the signal's code for Jobs.
+
+    *is_killed* means that they outlast the grace period. The Model can configure another code.
+    """
+    owner = int(state.pod_owner[pod])
+    if owner == NO_OWNER or state.owners[owner].kind != "Job":
+        return configured.stop_exit_code or 0
+    if is_killed:
+        return EXIT_KILLED
+    return EXIT_TERMINATED if configured.stop_exit_code is None else configured.stop_exit_code
+
 
 # Assumed spread of start times. It is too small to affect reported times, but makes replicas become Ready one after
 # another as real ones do. A Deployment then replaces them one by one, which can violate a spread constraint.
@@ -255,3 +287,36 @@ def _mean_s(configured: Duration | None, otherwise_s: float) -> float:
     if configured is None:
         return otherwise_s
     return sum(configured) / 2 if isinstance(configured, tuple) else configured
+
+
+@dataclass(slots=True)
+class StartingPods:
+    """State record of the pods whose applications are starting up."""
+
+    pods: Log = field(default_factory=Log)
+    # Heap of (time it responds, pod, container start time).
+    answers: list[tuple[float, int, float]] = field(default_factory=list)
+
+
+class Applications:
+    """Marks each pod as responding once its startup time has passed since its containers started."""
+
+    def __init__(self, timings: Timings, starting: StartingPods):
+        self.timings, self._pods, self._answers = timings, starting.pods, starting.answers
+
+    def reconcile(self, state: ClusterState, now: float) -> bool:
+        for pod in self._pods.news(state.touched):
+            waits = state.pod_running[pod] and not state.pod_answering[pod] and not state.details.pod_stuck[pod]
+            if waits and not math.isinf(ready_s := self.timings.of(state, pod).ready_s):
+                started_s = float(state.pod_started_s[pod])
+                heapq.heappush(self._answers, (started_s + ready_s, pod, started_s))
+        changed = False
+        while self._answers and self._answers[0][0] <= now + TOLERANCE_S:
+            _, pod, started_s = heapq.heappop(self._answers)
+            if state.pod_running[pod] and not state.pod_answering[pod] and state.pod_started_s[pod] == started_s:
+                state.answer(pod)
+                changed = True
+        return changed
+
+    def due(self, state: ClusterState, now: float) -> float:
+        return self._answers[0][0] if self._answers else math.inf

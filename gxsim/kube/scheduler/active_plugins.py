@@ -28,8 +28,7 @@ from gxsim.kube.scheduler.plugin import (
 from gxsim.kube.scheduler.plugins.node_affinity import NodeAffinity
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.plugins.volume_binding import VolumeBinding
-from gxsim.kube.scheduler.pod_counts import PodCounts
-from gxsim.kube.scheduler.requested_resources import RequestedResources
+from gxsim.kube.scheduler.requested_resources import PodCounts, RequestedResources
 from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, Refusal, Rows, Verdict
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate

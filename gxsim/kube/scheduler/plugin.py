@@ -26,8 +26,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.pod_counts import PodCounts
-from gxsim.kube.scheduler.requested_resources import RequestedResources
+from gxsim.kube.scheduler.requested_resources import PodCounts, RequestedResources
 from gxsim.kube.scheduler.status import Refusal, Rows, Verdict
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import PodTemplate

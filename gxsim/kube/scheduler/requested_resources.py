@@ -1,6 +1,6 @@
 """A columnar log of pod bindings, and the plugin counters that are updated from it."""
 
-from abc import abstractmethod
+from abc import ABC, abstractmethod
 from array import array
 from bisect import bisect_left
 from collections import defaultdict
@@ -10,9 +10,37 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.pod_counts import PodCounts
 from gxsim.kube.scheduler.signatures import KnownSignatures
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
+
+
+class PodCounts(ABC):
+    """Plugin data that is updated incrementally as pods are bound and removed."""
+
+    __slots__ = ()
+
+    @property
+    @abstractmethod
+    def inert(self) -> bool:
+        """True if no known pod affects the counts."""
+
+    @property
+    def filters(self) -> bool:
+        """True if some pod can affect which nodes pass, rather than only their scores."""
+        return not self.inert
+
+    @abstractmethod
+    def catch_up(self) -> None:
+        """Count the pods that were bound or removed since the last call."""
+
+    @abstractmethod
+    def counted_signatures(self) -> Iterable[int]:
+        """Return the signatures whose pods affect the counts."""
+
+    @abstractmethod
+    def suppose(self, signature: int, node: int, sign: int) -> None:
+        """Hypothetically add (*sign* +1) or remove (-1) a pod on *node*. Undo it with the opposite sign."""
+
 
 _FEW_LINES = 16  # Up to this many entries are faster to count in Python than in numpy.
 

@@ -26,16 +26,15 @@ from gxsim.kube.apiserver.quota import (
 from gxsim.kube.apiserver.validation.resources import all_resource_violations
 from gxsim.kube.controllers.admission.new_defaults import defaults_of, with_defaults
 from gxsim.kube.controllers.admission.node_name import await_consumer, bind_to_named
-from gxsim.kube.controllers.admission.observed_denials import RefusedTemplates, refused_template
-from gxsim.kube.controllers.admission.observed_mutations import admitted
-from gxsim.kube.controllers.admission.webhook_calls import failed_call
+from gxsim.kube.controllers.admission.observed_mutations import RefusedTemplates, admitted, refused_template
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Log
 from gxsim.kube.controllers.common.inherited_failures import fail_alike
 from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims, lacking_claims
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner
+from gxsim.kube.state import ENDPOINT_READY, NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner
 from gxsim.kube.state.applied_objects import AppliedObjects
-from gxsim.kube.state.control_plane import QuotaBounds
+from gxsim.kube.state.control_plane import FailingServices, QuotaBounds
+from gxsim.kube.state.selection import selected
 from gxsim.model.k8s.cluster import Claim, Cluster
 from gxsim.model.k8s.denial import (
     INVALID,
@@ -49,7 +48,38 @@ from gxsim.model.k8s.denial import (
     WEBHOOK,
     Denial,
 )
+from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.webhook import Webhook
+
+
+def failed_call(state: ClusterState, template: PodTemplate) -> Denial | None:
+    """Return the denial from the first unavailable webhook that matches pods of *template*, or None."""
+    cluster = state.cluster
+    for webhook in cluster.webhooks:
+        is_failing = webhook.service in state.records.take(FailingServices).names
+        if is_failing and webhook.matches(template.namespace, template.labels, cluster.namespaces):
+            return unanswered(webhook, has_endpoint=_has_endpoint(state, webhook))
+    return None
+
+
+def unanswered(webhook: Webhook, *, has_endpoint: bool) -> Denial:
+    """Build the denial for an unavailable *webhook*. It is a timeout if its Service has an endpoint.
+
+    The wording follows k8s.io/apiserver: callHook in pkg/admission/plugin/webhook/validating/dispatcher.go, and
+    pkg/util/proxy/proxy.go.
+    """
+    name = name_in(webhook.service)
+    error = "context deadline exceeded" if has_endpoint else f'no endpoints available for service "{name}"'
+    call = f'failed to call webhook: Post "{webhook.url}": {error}'
+    problem = f'Internal error occurred: failed calling webhook "{webhook.name}": {call}'
+    return Denial(problem=problem, rule=WEBHOOK, rule_name=webhook.name)
+
+
+def _has_endpoint(state: ClusterState, webhook: Webhook) -> bool:
+    service = next(service for service in state.cluster.services if service.key == webhook.service)
+    return bool((state.pod_endpoint[selected(state, service)] == ENDPOINT_READY).any())
+
 
 Demands = Mapping[str, Quantities]  # Quota usage by ResourceQuota name.
 Combine = Callable[[Demands, Demands], dict[str, Quantities]]  # add_usage or subtract_usage

@@ -1,7 +1,12 @@
-"""Infer admission mutations from a snapshot's running pods and apply them to new pods.
+"""Admission behavior that a snapshot shows but the input does not explain: mutations and denials.
 
 Webhooks and admission plugins that are not in the input can add a service mesh sidecar, VPA-recommended requests or a
-namespace's node selector. Comparing a running pod with its controller's template reveals these changes.
+namespace's node selector. Comparing a running pod with its controller's template reveals these mutations, which are
+then applied to new pods.
+
+A controller's status can also report a denial that no quota in the input explains. Its cause is not simulated, so new
+pods keep being rejected, with two exceptions. A lost pod frees its quota for a replacement, and an operator can raise
+the quota. An unavailable webhook from the input can recover.
 """
 
 from collections.abc import Mapping
@@ -12,7 +17,35 @@ from typing import Any
 from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.decode.pods import pod_template
 from gxsim.kube.state import NO_OWNER, ClusterState, top_owner
+from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.pod import Container, PodTemplate
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RefusedTemplate:
+    """The denial observed for the pods of one ``revision`` of an owner.
+
+    ``share`` is the number of pods the owner may have at once, or None if every new pod is rejected.
+    """
+
+    namespace: str
+    revision: int
+    denial: Denial
+    share: int | None = None
+
+
+@dataclass(slots=True)
+class RefusedTemplates:
+    """State record of the observed denials, by owner row."""
+
+    owners: dict[int, RefusedTemplate] = field(default_factory=dict)
+
+
+def refused_template(state: ClusterState, owner: int) -> RefusedTemplate | None:
+    """Return the observed denial for the current revision of *owner*, or None."""
+    observed = state.records.take(RefusedTemplates).owners.get(owner)
+    return observed if observed is not None and observed.revision == state.owners[owner].revision else None
+
 
 # Mutable pod fields, besides containers, that affect scheduling and eviction.
 FIELDS = ("node_selector", "tolerations", "priority", "preemption_policy")

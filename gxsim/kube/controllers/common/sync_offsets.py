@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.common.deletion_order import drawn_uids
+from gxsim.kube.controllers.common.deletion import drawn_uids
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.util.rng import Streams

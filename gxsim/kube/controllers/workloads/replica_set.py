@@ -7,8 +7,7 @@ import numpy as np
 
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod, create
-from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.common.deletion_order import deletion_order, stored_s
+from gxsim.kube.controllers.common.deletion import delete_pod, deletion_order, stored_s
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.kube.controllers.common.names import HASH_LABEL, revision_name, suffix, template_hash
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Owner
