@@ -1,4 +1,4 @@
-"""Schedules of CronJobs: instants against robfig/cron's own cases, and against a clock that tries every minute."""
+"""CronJob schedules, compared with robfig/cron's test cases and with a minute-by-minute reference."""
 
 import math
 from datetime import UTC, datetime, timedelta

@@ -1,4 +1,4 @@
-"""Pod Security: its checks against a recorded API server, and what admission makes of them in each command."""
+"""Pod Security checks compared with a recorded API server, and their enforcement in each command."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""Volumes that are attached to nodes: which, and for how long a lost node keeps them from the successor of its pod."""
+"""Which volumes are attached to nodes, and how long a failed node withholds them from a replacement pod."""
 
 import json
 from pathlib import Path

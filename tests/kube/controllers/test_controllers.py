@@ -1,4 +1,4 @@
-"""Single rules of controllers, admission and the scheduler's queue, without a clock."""
+"""Individual rules of the controllers, admission and the scheduling queue, without running a simulation."""
 
 import dataclasses
 import math

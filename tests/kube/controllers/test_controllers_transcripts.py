@@ -1,4 +1,4 @@
-"""Failures and recoveries told as transcripts: what goes wrong, and what the control plane then does and believes."""
+"""Transcripts of failures and recoveries, showing how the control plane reacts."""
 
 from pathlib import Path
 

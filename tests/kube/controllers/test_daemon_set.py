@@ -1,4 +1,4 @@
-"""DaemonSets: pauses between failed pods, and what a daemon pod is given beside its template."""
+"""The DaemonSet controller's back-off after failed pods, and what it adds to the pod template."""
 
 import numpy as np
 import pytest

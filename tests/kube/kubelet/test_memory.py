@@ -1,4 +1,4 @@
-"""Memory that runs out: the sums and scores, and who is killed by the kernel or put out by the kubelet, when."""
+"""Memory exhaustion: usage, OOM scores, and when the kernel kills or the kubelet evicts which pod."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""Network volumes get full at the size of their claims; a loss says when a primary is full; unknown claims on disks."""
+"""Network volumes fill up at their PVC's size, including a primary's during a node failure, and unknown PVCs."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""``nodeName`` in a pod template binds each new pod to that node: no scheduler is asked, and no cordon heeded."""
+"""``nodeName`` in a pod template binds each new pod to that node, bypassing the scheduler and cordons."""
 
 from pathlib import Path
 

@@ -1,6 +1,6 @@
-"""Does placement tell the right story? Each file under testdata/scheduler is a transcript; read the diff of a rewrite.
+"""Placement transcripts, one per file in testdata/scheduler.
 
-A block is commands, ``----``, and what came of them. ``pytest --rewrite`` writes the files anew.
+Each block has commands, a ``----`` line and their output. ``pytest --rewrite`` regenerates the files; review the diff.
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Volumes on the disk of a node, and network disks whose zone has one node: what ``lose`` and ``drain`` say of them."""
+"""How ``lose`` and ``drain`` treat node-local volumes, and network disks in a zone with only one node."""
 
 import json
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Scores of nodes beside and for pods with pod-level resources, as kube-scheduler v1.34.3 logs them."""
+"""Node scores with pod-level resources, compared with the logs of kube-scheduler v1.34.3."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""What an API server refuses and accepts, against a recording and message by message."""
+"""Validation, compared with a recording of a real API server and tested message by message."""
 
 import gzip
 import json

@@ -1,6 +1,6 @@
-"""Which pod stays when a manifest scales a workload to one replica.
+"""Which pod survives when a manifest scales a workload down to one replica.
 
-The rules are those of ActivePodsWithRanks.Less in kubernetes pkg/controller/controller_utils.go.
+The rules follow ActivePodsWithRanks.Less in kubernetes pkg/controller/controller_utils.go.
 """
 
 import json
@@ -10,7 +10,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.whatif.whatif import whatif
-from gxsim.kube.controllers.common.deletion_order import DELETION_COST
+from gxsim.kube.controllers.common.deletion import DELETION_COST
 from tests.support.cases.web_app import node, web_deployment, web_pod
 
 Change = dict[str, object]

@@ -1,4 +1,4 @@
-"""A pod that the cluster has long refused stays Pending, although the snapshot shows room for it."""
+"""A pod that has long been unschedulable stays Pending even if the snapshot shows capacity for it."""
 
 from typing import Any
 

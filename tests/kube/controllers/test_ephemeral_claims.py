@@ -1,4 +1,4 @@
-"""Generic ephemeral volumes: each pod has claims of its own, which go with it."""
+"""Generic ephemeral volumes: each pod has its own PVCs, which are deleted with it."""
 
 import json
 from pathlib import Path

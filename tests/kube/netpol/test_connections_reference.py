@@ -1,4 +1,4 @@
-"""Random policies of all kinds: matrices, ports and verdicts equal those of the slow evaluator."""
+"""For random policies of all kinds, matrices, ports and verdicts match a slow reference implementation."""
 
 from dataclasses import replace
 from itertools import product

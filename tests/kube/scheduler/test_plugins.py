@@ -1,4 +1,4 @@
-"""Does each plugin answer as the obvious loop over pods and nodes does?"""
+"""Each scheduler plugin agrees with a straightforward loop over pods and nodes."""
 
 from random import Random
 

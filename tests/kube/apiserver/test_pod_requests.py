@@ -1,4 +1,4 @@
-"""What a pod asks of a node, and its quality-of-service class."""
+"""A pod's effective requests, limits and QoS class."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Shortcuts of the scheduler decide as the plain way does, and a workload costs what concerns it."""
+"""The scheduler's fast paths match one-by-one scheduling, and their cost depends only on the relevant pods."""
 
 from collections import Counter
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""A state that has not changed is not checked again; any change of what is checked is."""
+"""The invariant checker skips an unchanged state and notices a change to any checked column."""
 
 import inspect
 import re
@@ -10,7 +10,7 @@ import pytest
 from gxsim.analysis.core.runner import Start
 from gxsim.errors import InvariantError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.invariants import CHECKED, Checker
+from gxsim.kube.state.cluster_state import CHECKED, Checker
 from tests.support.small_world import small_world
 
 

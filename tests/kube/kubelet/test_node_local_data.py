@@ -1,4 +1,4 @@
-"""Data in an emptyDir: what a reboot, a replacement elsewhere and a drain leave of it, and whose data is named."""
+"""Whether emptyDir data survives a reboot, a reschedule or a drain, and which data loss is reported."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""A step costs the pods that live or changed: twice the work takes twice the calls."""
+"""The cost of a simulation step grows linearly with the number of live or changed pods."""
 
 import cProfile
 import pstats

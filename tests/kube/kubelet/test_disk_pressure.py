@@ -1,4 +1,4 @@
-"""Kubelets on a disk that fills: images, when they say so, whom they put out and refuse, and how it ends."""
+"""Disk pressure: image garbage collection, the node condition, evictions, rejected pods and recovery."""
 
 import math
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscalers on the clock: the examples of the Kubernetes documentation, a slow twin, and the reports."""
+"""HPAs in a run: the examples from the Kubernetes documentation, a slow reference implementation, and the reports."""
 
 import json
 from pathlib import Path

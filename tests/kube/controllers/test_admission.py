@@ -1,4 +1,4 @@
-"""Admission holds for every pod, however it comes in: bare, of a workload, asked for by headroom, or applied."""
+"""Admission applies to every pod: bare, created by a workload, tested by headroom, or applied during a run."""
 
 from pathlib import Path
 

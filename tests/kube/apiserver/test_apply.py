@@ -1,4 +1,4 @@
-"""A manifest applied to an object that exists: what changes, what stays, and what a server refuses."""
+"""Applying a manifest to a live object: which fields change, which stay, and which updates are rejected."""
 
 import copy
 import json

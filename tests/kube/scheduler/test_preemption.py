@@ -1,4 +1,4 @@
-"""A pod that no eviction helps costs no trial of a node, and no look at the disruption budgets."""
+"""When preemption cannot help a pod, no node is tried and no PDB is evaluated."""
 
 from functools import partial
 from unittest import mock

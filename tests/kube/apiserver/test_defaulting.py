@@ -1,4 +1,4 @@
-"""The object an API server would store, against recordings of a real one and rule by rule."""
+"""Defaulting, compared with recordings of a real API server and tested rule by rule."""
 
 import ast
 import dataclasses

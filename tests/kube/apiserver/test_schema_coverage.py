@@ -1,4 +1,4 @@
-"""Each field that the API has in pods, workloads, Services and budgets: set in turn, does anything follow from it?"""
+"""Set each API field of pods, workloads, Services and PDBs in turn, and check whether it has an effect."""
 
 import dataclasses
 from collections.abc import Callable

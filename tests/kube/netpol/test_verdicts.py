@@ -1,4 +1,4 @@
-"""What a verdict says, when it is not certain, whether policies are enforced, and that anonymising keeps all that."""
+"""Connection verdicts, their uncertainty, policy enforcement, and that anonymizing a snapshot preserves them."""
 
 from typing import Any
 

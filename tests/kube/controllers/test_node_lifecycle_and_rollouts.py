@@ -1,4 +1,4 @@
-"""Rules of the node lifecycle controller and of rollouts that no stored recording has, in ordinary scenarios."""
+"""Rules of the node lifecycle controller and of rollouts that no recording covers."""
 
 import math
 from pathlib import Path

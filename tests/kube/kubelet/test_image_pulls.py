@@ -1,4 +1,4 @@
-"""Images that no registry has, or that may not be pulled."""
+"""Images that are in no registry or whose imagePullPolicy forbids pulling."""
 
 from functools import partial
 from pathlib import Path

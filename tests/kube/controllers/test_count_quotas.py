@@ -1,4 +1,4 @@
-"""Count quotas for what controllers create, stated priority and overhead, and held volumes."""
+"""Object count quotas on ReplicaSets and Jobs, explicit priority and overhead, and volumes held by another node."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Disks on which nothing can be written: what programs, servers and their Services do, and how all that ends."""
+"""Full disks: their effect on programs, control-plane nodes and Services, and the recovery."""
 
 import numpy as np
 import pytest

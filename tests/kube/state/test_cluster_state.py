@@ -1,4 +1,4 @@
-"""ClusterState: its verbs keep the columns true, and what is not allowed raises and changes nothing."""
+"""ClusterState methods keep the columns consistent, and invalid changes raise without modifying the state."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Where drivers that track their capacity have room for new volumes."""
+"""Provisioning new volumes with CSI drivers that track storage capacity."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What belongs to a pod template follows its pods: a crash loop, a bad release, a nodeName."""
+"""A crash loop, a bad release or a nodeName in a pod template carries over to replacement pods."""
 
 from pathlib import Path
 

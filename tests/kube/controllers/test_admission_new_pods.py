@@ -1,4 +1,4 @@
-"""What stands around the scheduler holds for new pods however they come: quotas, drivers and RuntimeClasses."""
+"""Quotas, CSI drivers and RuntimeClasses apply to new pods however they are created."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""A plugin that is added to the registry takes part in everything the scheduler says."""
+"""A plugin added to the registry takes part in every scheduling decision and explanation."""
 
 import numpy as np
 import pytest

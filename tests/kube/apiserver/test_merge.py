@@ -1,4 +1,4 @@
-"""The three-way merge of ``kubectl apply``: only what was applied before and is no longer in the manifest goes."""
+"""The three-way merge of ``kubectl apply`` removes only previously applied fields that the manifest omits."""
 
 import json
 

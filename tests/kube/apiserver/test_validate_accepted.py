@@ -1,4 +1,4 @@
-"""What any API server accepts is read: other address families, names still to come, foreign kinds, old versions."""
+"""Objects that some API server accepts must load: other IP families, generated names, custom kinds and old versions."""
 
 import json
 from pathlib import Path
