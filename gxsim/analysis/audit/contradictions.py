@@ -37,7 +37,7 @@ def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
     for assertions in by_measure.values():
         for (first_id, first), (second_id, second) in combinations(assertions, 2):
             if first_id != second_id and _exclude_each_other(first, second):
-                why = f"{first.call} is {first.text} in the first, {second.text} in the second."
+                why = f"{first.call} is {first.text} in the first statement, but {second.text} in the second."
                 yield Contradiction(first_id, second_id, why)
 
 

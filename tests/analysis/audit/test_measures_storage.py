@@ -223,7 +223,7 @@ def test_without_a_rate_of_nodes_availability_is_unknown(calm, tmp_path):
     (tmp_path / "model.yaml").write_text(MODEL.replace("mtbf: 100d, ", ""))
     uptime = measured(subject, "availability(default/first)")
     assert uptime.value is None
-    assert "once a month 99.73–99.86%" in uptime.evidence  # two hours and one of 730
+    assert "99.73–99.86% if once a month" in uptime.evidence  # two hours and one of 730
 
 
 @pytest.mark.slow

@@ -131,7 +131,7 @@ def _notified_of(outcome: Seen, failure: str) -> Measured:
 def _fires_without_need(outcome: Seen, _: str) -> Measured:
     """Measure whether the alert fires in the baseline."""
     is_false_alarm = outcome.rule["verdict"] == WITHOUT_NEED
-    why = outcome.rule["why"] if is_false_alarm else "it is silent while nothing fails"
+    why = outcome.rule["why"] if is_false_alarm else "it does not fire without a failure"
     return Measured(value=is_false_alarm, evidence=f"I{why[1:]}.", command=outcome.command)
 
 
@@ -145,7 +145,9 @@ def _needs_correction(outcome: Seen, _: str) -> Measured:
 def _is_scraped(subject: Subject, metric: str) -> Measured:
     """Measure whether Prometheus has series of *metric* in the baseline."""
     if metric in MISNAMED:
-        return Measured(value=False, evidence=f"No program exports {metric}; the name is {MISNAMED[metric]}.")
+        return Measured(
+            value=False, evidence=f"No known exporter has {metric}; the correct name is {MISNAMED[metric]}."
+        )
     if not alerting_rules(subject.once(setup_of)):
         return not_measured("The input has no Prometheus with rules.", lacking="Prometheus's configuration")
     if not subject.case.cluster.nodes:
@@ -157,10 +159,10 @@ def _is_scraped(subject: Subject, metric: str) -> Measured:
     if not (jobs := sorted({dict(sample_series.labels).get("job", "a recording rule") for sample_series in series})):
         is_known = any(names & exporter.metrics.keys() for exporter in EXPORTERS)
         why = f"No target has {metric} in a run without faults." if is_known else f"gxsim does not simulate {metric}."
-        return not_measured(why, lacking="what the programs export")
+        return not_measured(why, lacking="which metrics the applications export")
     if metric.startswith(OF_THE_MODEL):
-        evidence = f"{listed(jobs, 3)} would scrape {metric}, which the programs of the Model are assumed to export."
-        return Measured(value=True, evidence=evidence, depends_on="whether the programs export it under this name")
+        evidence = f"{listed(jobs, 3)} would scrape {metric}, which the Model's applications are assumed to export."
+        return Measured(value=True, evidence=evidence, depends_on="whether the applications export it under this name")
     return Measured(value=True, evidence=f"Prometheus has {metric} from {listed(jobs, 3)}.")
 
 
@@ -169,21 +171,21 @@ MEASURES = {
     "fires_for": Measure(
         TRUTH,
         _IN_FAILURE,
-        "whether it fires for a failure of an hour: one as `gxsim alerts --matrix` names it, or `disk of NODE at 90%`",
+        "Whether the alert fires in a one-hour failure, named as in `gxsim alerts --matrix` or `disk of NODE at 90%`",
         partial(_of_alert, _fires_for),
     ),
     "fires_after": Measure(
-        DURATION, _IN_FAILURE, "how long after the failure it fires", partial(_of_alert, _fires_after)
+        DURATION, _IN_FAILURE, "Time from the failure until the alert fires", partial(_of_alert, _fires_after)
     ),
-    "notified_of": Measure(NAMES, _IN_FAILURE, "the receivers that are notified", partial(_of_alert, _notified_of)),
+    "notified_of": Measure(NAMES, _IN_FAILURE, "Receivers that are notified", partial(_of_alert, _notified_of)),
     "fires_without_need": Measure(
-        TRUTH, ("ALERT",), "whether it fires while nothing fails", partial(_of_alert, _fires_without_need)
+        TRUTH, ("ALERT",), "Whether the alert fires without any failure", partial(_of_alert, _fires_without_need)
     ),
     "needs_correction": Measure(
         TRUTH,
         ("ALERT",),
-        "whether its rule has a known defect, such as a rate instead of a ratio",
+        "Whether the rule has a known defect, such as a rate instead of a ratio",
         partial(_of_alert, _needs_correction),
     ),
-    "is_scraped": Measure(TRUTH, ("METRIC",), "whether Prometheus has series of this name", _is_scraped),
+    "is_scraped": Measure(TRUTH, ("METRIC",), "Whether Prometheus has series with this name", _is_scraped),
 }

@@ -79,7 +79,7 @@ def _all_are(expected: str, subject: Subject, sides: Sides, ports: str = "") -> 
         others = sum(group.pairs for group in groups) - 1
         evidence = f"{pair} is {expected}"
         if others:
-            evidence += f", like {counted(others, 'other pair')}"
+            evidence += f"; the same holds for {counted(others, 'other pair')}"
         return Measured(value=True, evidence=f"{evidence}.", command=command)
     why = connection_of(connections, written, source=source, target=target, asked=asked).why
     if verdict == UNKNOWN:
@@ -93,14 +93,14 @@ def _open_ports(subject: Subject, sides: Sides) -> Measured:
     port_sets = [ports[code] for code in np.unique(codes).tolist()]
     certain, pairs = of_all(port_sets).certain, product(*sides)
     first = next((pair for pair in pairs if pair[0].key != pair[1].key), (sides[0][0], sides[1][0]))
-    others = f", like {counted(codes.size - 1, 'other pair')}," if codes.size > 1 else ""
+    others = f" and {counted(codes.size - 1, 'other pair')}" if codes.size > 1 else ""
     return Measured(
         value=_port_names(certain),
-        evidence=f"{first[0].key} → {first[1].key}{others} has these ports open: {certain}.",
+        evidence=f"Open ports for {first[0].key} → {first[1].key}{others}: {certain}.",
         command=_command(subject, *first),
         depends_on=""
         if all(port_set.possible == certain for port_set in port_sets)
-        else "the pair: some have more ports open",
+        else "which pair is meant, because some have more open ports",
     )
 
 
@@ -126,11 +126,9 @@ def _denies_by_default(subject: Subject, patterns: str) -> Measured:
         return WITHOUT_POLICIES
     is_closed = [all(connections.is_isolated(pod, side) for side in (INGRESS, EGRESS)) for pod in pods]
     if unrestricted := [name for name, closed in zip(namespaces, is_closed, strict=True) if not closed]:
-        evidence = (
-            f"In {listed(unrestricted)}, policies leave the ingress or egress of a pod without labels unrestricted."
-        )
+        evidence = f"In {listed(unrestricted)}, ingress or egress of an unlabeled pod is unrestricted."
     else:
-        evidence = f"In {listed([*namespaces])}, policies restrict ingress and egress even of a pod without labels."
+        evidence = f"In {listed([*namespaces])}, policies restrict ingress and egress even for an unlabeled pod."
     command = subject.command("reach", "-n", (unrestricted or [*namespaces])[0])
     return Measured(value=not unrestricted, evidence=evidence, command=command)
 
@@ -139,25 +137,25 @@ MEASURES = {
     "may_connect": Measure(
         TRUTH,
         ("FROM", "TO", "[PORTS]"),
-        "whether policies let each of FROM connect to each of TO; names as in `reach --expect`, with spaces between",
+        "Whether policies allow every FROM to connect to every TO; space-separated names as in `reach --expect`",
         partial(_between, partial(_all_are, ALLOWED)),
     ),
     "is_blocked": Measure(
         TRUTH,
         ("FROM", "TO", "[PORTS]"),
-        "whether policies let none of FROM connect to any of TO, on these ports or on any",
+        "Whether policies deny every connection from FROM to TO, on PORTS or on all ports",
         partial(_between, partial(_all_are, DENIED)),
     ),
     "open_ports": Measure(
         NAMES,
         ("FROM", "TO"),
-        "the ports of each of TO that are open to each of FROM, such as 443, 3001-3007 or 53/UDP",
+        "Ports of every TO that are open to every FROM, such as 443, 3001-3007 or 53/UDP",
         partial(_between, _open_ports),
     ),
     "denies_by_default": Measure(
         TRUTH,
         ("NAMESPACES",),
-        "whether policies restrict both ingress and egress of a new pod without labels in each of them",
+        "Whether policies restrict both ingress and egress of an unlabeled pod in each namespace",
         _denies_by_default,
     ),
 }

@@ -35,8 +35,8 @@ def _count(column: str, subject: Subject, name: str) -> Measured:
         return _WITHOUT_GROUPS
     row = _group(subject, name)
     members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
-    evidence = f"{row['needed']} of {row['members']} form a quorum and {row['up']} are up, so any {members} can fail"
-    evidence += f"; of their {row['nodes']} nodes {'only ' if nodes < members else ''}{nodes}."
+    evidence = f"Quorum is {row['needed']} of {row['members']} and {row['up']} are up, so any {members} can fail"
+    evidence += f"; {'only ' if nodes < members else ''}{nodes} of their {row['nodes']} nodes can."
     return Measured(value=row[column], evidence=evidence, command=subject.command("quorum"))
 
 
@@ -51,10 +51,10 @@ def _heartbeat(subject: Subject, name: str) -> Measured:
     default_text = f"default of {row['protocol']} is {human_duration(default_s)}."
     return Measured(
         value=heartbeat_s,
-        evidence=f"The Model has {human_duration(heartbeat_s)} as an input; the {default_text}"
+        evidence=f"The Model sets {human_duration(heartbeat_s)}; the {default_text}"
         if heartbeat_s != default_s
         else f"The {default_text}",
-        depends_on="the group's own configuration",
+        depends_on="the group's actual configuration",
         command=subject.command("quorum"),
     )
 

@@ -23,7 +23,7 @@ from gxsim.util.units import duration_s, human_duration, listed
 
 Entry = TypeVar("Entry", Growth, Backup, SampleStore, Store)
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
-_BACKUP_IS_INPUT = "whether the backups are made as the Model says"
+_BACKUP_IS_INPUT = "whether backups actually run as configured in the Model"
 
 
 def _cluster(subject: Subject) -> figures.Cluster:
@@ -86,7 +86,7 @@ def _without_backup(subject: Subject, patterns: str, value: float) -> Measured:
     if not (stores and all(first and first[0].no_backup for first in stores)):
         return _lacks("backups", patterns)
     return Measured(
-        value=value, evidence="It has no backup: its store says noBackup.", command=forecast_command(subject)
+        value=value, evidence="There is no backup; the Model's store sets noBackup.", command=forecast_command(subject)
     )
 
 
@@ -109,8 +109,8 @@ def _daily_growth(subject: Subject, patterns: str, name: str) -> Measured:
     rates = _around(entry.per_day_bytes for entry in entries)
     return Measured(
         value=rates,
-        evidence=f"The Model has {span(*rates)} of {name} a day as an input; manifests do not say how data grows.",
-        depends_on="the growth that is measured in operation",
+        evidence=f"The Model sets {span(*rates)} of {name} a day; manifests do not show data growth.",
+        depends_on="the growth measured in production",
         command=forecast_command(subject),
     )
 
@@ -124,7 +124,7 @@ def _monthly_growth(subject: Subject, patterns: str) -> Measured:
     if not (month := figures.growth_of_all(cluster, entries)):
         return _lacks("growth", patterns)
     measured_growth = figures.growth_of_all(cluster, [entry for entry in entries if not is_chosen(entry.source)])
-    how = month.how if len(entries) <= 2 else f"{len(entries)} entries of growth on {len(volumes)} volumes"
+    how = month.how if len(entries) <= 2 else f"{len(entries)} growth entries on {len(volumes)} volumes"
     return Measured(
         value=month.amount,
         evidence=f"In the Model, {how} add {span(*month.amount)} a month.",
@@ -162,7 +162,7 @@ def _retention(subject: Subject, patterns: str) -> Measured:
         return _lacks("growth", patterns)
     ends = min(times_s), max(times_s)
     rule = "nothing is removed" if math.isinf(ends[0]) else f"data is removed after {shown_range(DURATION, *ends)}"
-    evidence = f"That {rule} is an input of the Model; gxsim reads no setting of {patterns} for it."
+    evidence = f"The Model says that {rule}; no setting of {patterns} confirms this."
     lines = _lines(subject, "growth", _growth_of(subject, patterns), "retention")
     lines += model_lines(subject, "monitoring", "store", "retention") if _samples_of(subject, patterns) else ()
     return Measured(
@@ -180,7 +180,7 @@ def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measure
     has_job = any(
         workload.cron and workload.namespace in namespaces for workload in subject.placed.state.cluster.workloads
     )
-    evidence = f"The interval is an input of the Model{'' if has_job else ', and no CronJob is there'}"
+    evidence = f"The interval comes from the Model{'' if has_job else ', and there is no CronJob'}"
     evidence += f"; a restore loses up to {max_loss}"
     evidence += "." if all(backup.off_node for backup in backups) else ", and a disk failure also destroys the copies."
     return Measured(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=forecast_command(subject))
@@ -193,7 +193,7 @@ def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
     period = figures.reach(backups[0])
     return Measured(
         value=_around((backup.keep, backup.keep) for backup in backups),
-        evidence=f"The number is an input of the Model: {period.how} reach back {human_duration(period.amount[0])}.",
+        evidence=f"The count comes from the Model: {period.how} cover {human_duration(period.amount[0])}.",
         depends_on=_BACKUP_IS_INPUT,
         read_from=_lines(subject, "backups", backups, "keep"),
     )
@@ -216,7 +216,7 @@ def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
     size = max(figures.kept_copies(cluster, backup) for backup in backups)
     assumed = _chosen_amounts([entry for backup in backups for entry in figures.saved_by(cluster, backup)])
     if not assumed and any(is_chosen(backup.source) for backup in backups):
-        assumed = f"the size of a copy, {AS_GIVEN}"
+        assumed = f"the size of a backup, {AS_GIVEN}"
     evidence = f"{size.how} = {span(*size.amount)}."
     return Measured(value=size.amount, evidence=evidence, depends_on=assumed, command=forecast_command(subject))
 
@@ -229,14 +229,14 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
         if not (store and saved and (duration := figures.restore(cluster, backup, store))):
             why = f"The Model does not say how much {backup.name} holds, or how fast it restores."
             return not_measured(why, lacking="growth and restoreRate in the Model")
-        rate = f"the rate of a restore, {AS_GIVEN}" if is_chosen(store.source) else ""
+        rate = f"the restore rate, {AS_GIVEN}" if is_chosen(store.source) else ""
         restores.append((duration, _chosen_amounts(saved) or rate))
     if not restores:
         return _lacks("backups", patterns)
     duration, _ = max(restores, key=lambda restore: restore[0].amount[1])
     return Measured(
         value=duration.amount,
-        evidence=f"{duration.how} take {shown_range(DURATION, *duration.amount)}.",
+        evidence=f"Restoring {duration.how} takes {shown_range(DURATION, *duration.amount)}.",
         depends_on=next((assumed for _, assumed in restores if assumed), ""),
         command=forecast_command(subject),
     )
@@ -268,9 +268,8 @@ def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
     worst = max(exposed, key=lambda exposure: exposure.lost_s.max())
     return Measured(
         value=(float(worst.lost_s.min()), float(worst.lost_s.max())),
-        evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
-        f"{worst.how}.",
-        depends_on=f"how it keeps its data, {AS_GIVEN}" if is_chosen(worst.store.source) else "",
+        evidence=f"{worst.workload} (store '{worst.store.name}' in the Model), {loss}: {worst.how}.",
+        depends_on=f"how it persists its data, {AS_GIVEN}" if is_chosen(worst.store.source) else "",
         command=forecast_command(subject),
     )
 
@@ -284,7 +283,7 @@ def _data_replicas(subject: Subject, patterns: str) -> Measured:
         value=_around((exposure.store.replicas, exposure.store.replicas) for exposure in exposed),
         of_each=True,
         evidence=f"The Model gives {weakest.workload} {weakest.store.replicas or 'no'} replicas; "
-        f"when its disk is lost, {weakest.how}.",
+        f"if its disk fails, {weakest.how}.",
         command=forecast_command(subject),
     )
 
@@ -292,15 +291,15 @@ def _data_replicas(subject: Subject, patterns: str) -> Measured:
 _OF_BACKUP = ("PODS", "[BACKUP]")
 MEASURES = {
     "daily_growth": Measure(
-        BYTES, ("PODS", "GROWTH"), "What an entry of the Model's `growth` adds to each volume in a day", _daily_growth
+        BYTES, ("PODS", "GROWTH"), "Daily growth of each volume from one `growth` entry of the Model", _daily_growth
     ),
     "monthly_growth": Measure(
-        BYTES, ("PODS",), "What all their volumes grow by in a month, before anything is removed", _monthly_growth
+        BYTES, ("PODS",), "Total monthly growth of their volumes, before retention", _monthly_growth
     ),
     "kept_data": Measure(
-        BYTES, ("PODS",), "What retention leaves on a volume; that of a year where nothing is removed", _kept_data
+        BYTES, ("PODS",), "Data retained on a volume; one year of growth if nothing is removed", _kept_data
     ),
-    "retention": Measure(DURATION, ("PODS",), "After how long their data is removed, or never", _retention),
+    "retention": Measure(DURATION, ("PODS",), "Retention period of their data, or never", _retention),
     "backup_interval": Measure(
         DURATION,
         _OF_BACKUP,

@@ -37,7 +37,7 @@ REQUESTS = 30_000  # per run; chosen to give a mean within a few percent
 SAMPLED = 0.9  # fraction of a sampled minimum that counts as a bound; chosen as several standard errors
 INSTANT_S = 1e-9
 MEAN, P99 = "mean", "p99"
-WITHOUT_NETWORK = not_measured("No Model says where the nodes are, or how far apart.", lacking=NO_NETWORK)
+WITHOUT_NETWORK = not_measured("No Model gives the locations of the nodes or their delays.", lacking=NO_NETWORK)
 
 
 def named(name: str, known: Mapping[str, T], kind: str) -> T:
@@ -66,7 +66,7 @@ def _delay_within_node(subject: Subject) -> Measured:
         return WITHOUT_NETWORK
     return Measured(
         value=network.same_node_delay_s,
-        evidence=f"The Model has {in_ms(network.same_node_delay_s)} one way between pods of one node.",
+        evidence=f"The Model sets a one-way delay of {in_ms(network.same_node_delay_s)} within a node.",
         depends_on="network.sameNodeDelay of the Model, which is assumed" if is_chosen(network.source) else "",
         read_from=model_lines(subject, "network", "sameNodeDelay"),
     )
@@ -82,7 +82,7 @@ def _delay_between_nodes(subject: Subject) -> Measured:
     delays_s = np.where(np.eye(len(nodes), dtype=bool), -1.0, node_delays(network, nodes))
     source, target = np.unravel_index(delays_s.argmax(), delays_s.shape)
     value_s, least_s = float(delays_s[source, target]), float(node_delays(straight(network), nodes)[source, target])
-    light = f"; light in straight fibre needs {in_ms(least_s)}" if least_s > 0 else ""
+    light = f"; the speed-of-light minimum is {in_ms(least_s)}" if least_s > 0 else ""
     return Measured(
         value=value_s,
         evidence=f"One way from {nodes[source].name} to {nodes[target].name} takes {in_ms(value_s)}{light}.",
@@ -143,10 +143,10 @@ def _call_latency(subject: Subject, caller: str, service: str, statistic: str = 
     if least_s:
         evidence = (
             f"{shares[light_s > 0].sum() / shares.sum():.0%} of the calls from {_own(caller)} to {_own(service)} leave "
-            f"their region: light needs {in_ms(least_s)} for a round trip ({statistic})."
+            f"their region; the speed-of-light round trip is {in_ms(least_s)} ({statistic})."
         )
     station_lines = entry_lines(subject, "stations", "serviceTime", step=station.step) if station else ()
-    open_inputs = filter(None, (open_delays(model.network), f"the time that {_own(service)} takes"))
+    open_inputs = filter(None, (open_delays(model.network), f"the service time of {_own(service)}"))
     return Measured(
         value=value_s,
         evidence=evidence,
@@ -228,7 +228,7 @@ def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Mea
     users = model.populations[0].name if len(model.populations) == 1 else users
     value_s = subject.once(_mean_latencies, False).get((path, users))
     if value_s is None:
-        return not_measured("No such request is answered in a run without faults.", lacking="requests that get answers")
+        return not_measured("No such request succeeds in a run without faults.", lacking="requests that succeed")
     fastest = subject.once(_mean_latencies, True)
     least_s = min(
         (
@@ -247,8 +247,8 @@ def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Mea
     }
     return Measured(
         value=None if any(station.assumed for station in stations) else value_s,
-        evidence=f"{'Even on the fastest path' if path == ALL else 'On this path'}, light in straight fibre needs "
-        f"{in_ms(least_s)} on average to the pods that are called and back.",
+        evidence=f"{'Even on the fastest path' if path == ALL else 'On this path'}, the mean speed-of-light "
+        f"round trip to the called pods is {in_ms(least_s)}.",
         depends_on=listed([words for words, is_open in open_inputs.items() if is_open]),
         bounds=at_least(SAMPLED * least_s, value_s),
         read_from=tuple(line for part in _OF_REQUESTS for line in model_lines(subject, part)),
@@ -263,14 +263,13 @@ MEASURES = {
     "call_latency": Measure(
         DURATION,
         ("CALLER", "SERVICE", "[STATISTIC]"),
-        "Round trip from the pods of a workload to those of a Service as they are placed, `mean` or `p99`, plus the "
-        "mean service time",
+        "Round trip (`mean` or `p99`) from a workload's pods to a Service's pods as placed, plus the mean service time",
         _call_latency,
     ),
     "request_latency": Measure(
         DURATION,
         ("[USERS]", "[PATH]"),
-        "Mean time until a request is answered while nothing fails; of `all` users and paths unless one is named",
+        "Mean request latency without any failure; USERS and PATH default to `all`",
         _request_latency,
     ),
 }

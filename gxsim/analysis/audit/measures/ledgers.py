@@ -88,14 +88,14 @@ def _of_channel(measure: Callable[..., Measured], subject: Subject, name: str, *
 
 
 def _without_writes(ledger: Ledger) -> Measured:
-    why = f"{ledger.name} commits too little in {human_duration(CALM_S)} without faults."
+    why = f"{ledger.name} commits too few writes in {human_duration(CALM_S)} without faults."
     return not_measured(why, lacking="writes, and the pods that order and commit them")
 
 
 def _outbox_poll(subject: Subject, ledger: Ledger) -> Measured:
     """Measure the interval at which the submitters of *ledger* poll the outbox."""
-    waits = f"a command waits {in_ms(ledger.poll_s / 2)} for that on average"
-    evidence = f"In the Model the submitters of {ledger.name} poll every {in_ms(ledger.poll_s)}; {waits}."
+    waits = f"a command waits {in_ms(ledger.poll_s / 2)} on average"
+    evidence = f"In the Model, the submitters of {ledger.name} poll every {in_ms(ledger.poll_s)}; {waits}."
     lines = entry_lines(subject, "ledgers", "poll", name=ledger.name)
     return Measured(value=ledger.poll_s, evidence=evidence, read_from=lines)
 
@@ -106,13 +106,13 @@ def _block_interval(subject: Subject, ledger: Ledger) -> Measured:
     if series is None or (value_s := _quantile(series.block_intervals, 0.5)) is None:
         return _without_writes(ledger)
     inputs = next(input_table(subject.case.model, [ledger]).rows())
-    assumed = "the rate of writes, which is assumed"
+    assumed = "the write rate, which is assumed"
     if inputs["contradicted_by"]:
         assumed += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
     return Measured(
         value=value_s,
-        evidence=f"A block is cut {human_duration(ledger.batch_timeout_s)} after its first write, or when full, and "
-        f"none without one; the Model has {inputs['writes_per_s']:.3g} writes/s.",
+        evidence=f"A block is cut {human_duration(ledger.batch_timeout_s)} after its first write, or when full. "
+        f"Idle channels cut none. The Model sets {inputs['writes_per_s']:.3g} writes/s.",
         command=subject.command("ledger", "-v"),
         depends_on=assumed if is_chosen(inputs["source"]) else "",
     )
@@ -128,16 +128,16 @@ def _write_latency(subject: Subject, ledger: Ledger, span: str, statistic: str =
     least_s = _quantile(subject.once(_series, True)[ledger.name].histograms[span], probability) or 0.0
     causes = []
     if LATENCIES[span][0] == "created_s":
-        causes.append(f"the poll of {in_ms(ledger.poll_s)}")
+        causes.append(f"the {in_ms(ledger.poll_s)} poll interval")
     if network is not None:
-        causes.append("light in straight fibre")
-    least = f"With {listed(causes)} alone it takes {in_ms(least_s)} ({statistic})"
+        causes.append("the speed of light")
+    least = f"The minimum from {listed(causes)} is {in_ms(least_s)} ({statistic})"
     delays = open_delays(network) if network else "the delays between nodes"
     return Measured(
         value=value_s,
-        evidence=f"{least if causes else 'No delay is known'}; the costs of the stages come on top.",
+        evidence=f"{least if causes else 'No delay is known'}; processing time adds to that.",
         command=subject.command("ledger", "-v"),
-        depends_on=listed([*filter(None, ("the costs of the stages", "the rate", delays))]),
+        depends_on=listed([*filter(None, ("the processing times", "the write rate", delays))]),
         bounds=at_least(SAMPLED * least_s, value_s),
     )
 
@@ -149,13 +149,13 @@ MEASURES = {
     "block_interval": Measure(
         DURATION,
         ("CHANNEL",),
-        "Median time between two blocks while nothing fails",
+        "Median time between two blocks without any failure",
         partial(_of_channel, _block_interval),
     ),
     "write_latency": Measure(
         DURATION,
         ("CHANNEL", "LATENCY", "[STATISTIC]"),
-        f"`p50` or `p99` of a latency of writes while nothing fails: {', '.join(f'`{name}`' for name in LATENCIES)}",
+        f"`p50` or `p99` of a write latency without any failure: {', '.join(f'`{name}`' for name in LATENCIES)}",
         partial(_of_channel, _write_latency),
     ),
 }

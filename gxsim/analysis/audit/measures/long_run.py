@@ -15,19 +15,27 @@ from gxsim.analysis.availability.fault_tree.cut_sets import rounded
 from gxsim.analysis.availability.rates import KINDS, TARGETS, chosen_kinds, rates_of
 from gxsim.analysis.availability.structure import Structure, structure_of
 from gxsim.analysis.availability.subjects import SUBJECT_KINDS
-from gxsim.analysis.availability.tables import BEFORE_REPAIR, NOT_BY_ITSELF, recovery_rows
+from gxsim.analysis.availability.tables import AFTER_REPAIR, BEFORE_REPAIR, NOT_BY_ITSELF, recovery_rows
 from gxsim.analysis.availability.words import minutes_text
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import unknown_name
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.units import counted, listed
 
+_RECOVERS = {
+    BEFORE_REPAIR: "recovered before the repair",
+    AFTER_REPAIR: "recovered after the repair",
+    NOT_BY_ITSELF: "needed manual recovery",
+}
+
 
 def in_the_long_run(subject: Subject, pattern: str) -> Measured:
     """Measure the long-run availability of the worst Service that matches *pattern*. Raises ValueError if none does."""
     structure, command = subject.once(_structure), subject.command("availability")
     if isinstance(structure, ScenarioError):
-        return not_measured(f"No availability: {structure}.", lacking="what gxsim availability needs", command=command)
+        return not_measured(
+            f"Availability is unknown: {structure}.", lacking="what gxsim availability needs", command=command
+        )
     services = [
         service
         for service in (*structure.subjects.values(), *structure.failing)
@@ -86,7 +94,9 @@ def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
         raise ValueError(f"unknown target {target!r}; {unknown_name(target, list(kinds))}")
     workloads, structure = workloads_of(subject, patterns), subject.once(_structure, kinds[target])
     if isinstance(structure, ScenarioError):
-        return not_measured(f"No recovery: {structure}.", lacking="what gxsim availability needs", command=command)
+        return not_measured(
+            f"Recovery time is unknown: {structure}.", lacking="what gxsim availability needs", command=command
+        )
     if not (rows := [row for row in recovery_rows(structure) if row["workload"] in workloads]):
         why = f"No failure of a {target} stops a pod of {patterns} that a Service or consensus group depends on."
         return not_measured(why, lacking="a scenario in which one fails", command=command)
@@ -94,14 +104,14 @@ def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
     for back in dict.fromkeys(row["back"] for row in rows):
         group = [row for row in rows if row["back"] == back]
         times = shown_range(DURATION, min(row["shortest_s"] for row in group), group[0]["longest_s"])
-        summary = f"{counted(len(group), 'workload')} back {back}"
+        summary = f"{counted(len(group), 'workload')} {_RECOVERS[back]}"
         summaries.append(summary if back == NOT_BY_ITSELF else f"{summary}, in {times}")
     moved_s = max((row["longest_s"] for row in rows if row["back"] == BEFORE_REPAIR), default=0.0)
     unseen = sorted(workloads - {row["workload"] for row in rows})
     others = f"the recovery of {listed(unseen, 2)}" if unseen else ""
     moved = Measured(
         value=moved_s,
-        evidence=f"After the failure of each {target} in turn: {'; '.join(summaries)}.",
+        evidence=f"Over all single {target} failures: {'; '.join(summaries)}.",
         holding_depends_on=" and ".join(filter(None, (open_placement(subject), others))),
         command=command,
     )
@@ -112,7 +122,7 @@ def recovery_time(subject: Subject, target: str, patterns: str) -> Measured:
     if rows[0]["back"] == NOT_BY_ITSELF:
         return replace(moved, value=None, depends_on=f"when an operator restores {rows[0]['workload']}", bounds=bounds)
     value = max(row["shortest_s"] for row in rows), max(row["longest_s"] for row in rows)
-    lacking = f"how long the repair of a {target} takes in operation"
+    lacking = f"how long a {target} repair takes in production"
     return replace(moved, value=value, depends_on=lacking, bounds=bounds)
 
 

@@ -23,8 +23,8 @@ from gxsim.util.units import human_duration, listed
 
 RETENTION = "storage.tsdb.retention.time"
 SECONDS_IN = {"_seconds": 1.0, "_milliseconds": 1e-3}  # by the unit suffix of a metric name
-WITHOUT_RULES = not_measured("The input has no alerting rule.", lacking="the rules of Prometheus")
-WITHOUT_ROUTES = not_measured("The input has no routes of an Alertmanager.", lacking="Alertmanager's configuration")
+WITHOUT_RULES = not_measured("The input has no alerting rule.", lacking="the Prometheus rules")
+WITHOUT_ROUTES = not_measured("The input has no Alertmanager routes.", lacking="Alertmanager's configuration")
 
 
 def setup_of(subject: Subject) -> MonitoringSetup:
@@ -63,11 +63,11 @@ def _metrics_retention(subject: Subject) -> Measured:
         program for program in programs_of(subject.case.cluster, PROMETHEUS_SIGNS) if RETENTION in program.options
     ]
     if not programs:
-        return not_measured(f"No Prometheus of the input has --{RETENTION}.", lacking="the options of Prometheus")
+        return not_measured(f"No Prometheus of the input has --{RETENTION}.", lacking="the flags of Prometheus")
     try:
         kept_s = [duration_ms(program.options[RETENTION]) / 1000 for program in programs]
     except (ValueError, OverflowError) as error:
-        return not_measured(f"--{RETENTION} is {error}, which is no duration.", lacking="the value of this option")
+        return not_measured(f"--{RETENTION} is {error}, which is not a duration.", lacking="the value of this option")
     evidence = f"{programs[0].subject} runs with --{RETENTION}={programs[0].options[RETENTION]}."
     lines = tuple(program.source for program in programs)
     return Measured(value=(min(kept_s), max(kept_s)), of_each=True, evidence=evidence, read_from=lines)
@@ -99,10 +99,10 @@ def _threshold(kind: Kind, subject: Subject, metric: str) -> Measured:
     if kind is DURATION and scale is None:
         raise ValueError(f"expected a metric whose name ends with {' or '.join(SECONDS_IN)}")
     if not (comparisons := list(_comparisons(subject, metric))):
-        return not_measured(f"No rule of Prometheus compares {metric}.", lacking="alerts outside Prometheus")
+        return not_measured(f"No Prometheus rule has a threshold on {metric}.", lacking="alerts outside Prometheus")
     rule, value, operator, bound = comparisons[0]
     if kind is SHARE and not (isinstance(value, Binary) and value.operator == "/"):
-        why = f"{rule.name} compares {metric} with {bound:g}, and not as a share of anything."
+        why = f"{rule.name} compares {metric} with {bound:g} directly, not as a ratio."
         return not_measured(why, lacking="alerts outside Prometheus")
     bounds = [1 - threshold if kind is SHARE and "<" in sign else threshold for _, _, sign, threshold in comparisons]
     scale = scale if scale and kind is DURATION else 1.0
@@ -124,7 +124,7 @@ def _routes(subject: Subject, labels: str) -> list[Route]:
     """Return the routes that an alert with *labels*, written as ``severity=critical team=shop``, ends at."""
     pairs = [label.partition("=") for label in labels.split()]
     if not all(name and sign for name, sign, _ in pairs):
-        raise ValueError("expected labels such as severity=critical, with spaces between")
+        raise ValueError("expected space-separated labels such as severity=critical")
     roots = (routing.route for routing in _routings(subject))
     return [path[-1] for root in roots for path in root.paths({name: value for name, _, value in pairs})]
 
@@ -134,7 +134,7 @@ def _time_of_route(field: str, subject: Subject, labels: str = "") -> Measured:
     if not (routes := _routes(subject, labels)):
         return WITHOUT_ROUTES
     times_s = sorted({getattr(route, f"{field}_s") for route in routes})
-    which = f"route of {labels}" if labels else "default route"
+    which = f"route for {labels}" if labels else "default route"
     evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
     lines = tuple(routing.source for routing in _routings(subject))
     return Measured(value=(times_s[0], times_s[-1]), of_each=True, evidence=evidence, read_from=lines)
@@ -173,25 +173,25 @@ def _has_dashboard(subject: Subject, title: str) -> Measured:
 
 
 MEASURES = {
-    "scrape_interval": Measure(DURATION, ("JOBS",), "how often Prometheus scrapes each job", _scrape_interval),
-    "metrics_retention": Measure(DURATION, (), "the retention in the options of Prometheus", _metrics_retention),
-    "alert_rule": Measure(TEXT, ("ALERT",), "its expression and its wait, such as `up == 0 for 5m`", _alert_rule),
+    "scrape_interval": Measure(DURATION, ("JOBS",), "Scrape interval of each job", _scrape_interval),
+    "metrics_retention": Measure(DURATION, (), "Retention time in the flags of Prometheus", _metrics_retention),
+    "alert_rule": Measure(TEXT, ("ALERT",), "Expression and `for` duration, such as `up == 0 for 5m`", _alert_rule),
     "alert_threshold": Measure(
-        NUMBER, ("METRIC",), "the number with which a rule compares the metric", partial(_threshold, NUMBER)
+        NUMBER, ("METRIC",), "Threshold that a rule applies to the metric", partial(_threshold, NUMBER)
     ),
     "alert_threshold_time": Measure(
-        DURATION, ("METRIC",), "the same of a metric in seconds or milliseconds", partial(_threshold, DURATION)
+        DURATION, ("METRIC",), "Threshold on a metric in seconds or milliseconds", partial(_threshold, DURATION)
     ),
     "alert_threshold_share": Measure(
         SHARE,
         ("METRIC",),
-        "the same of a rule that divides; of one that watches what is left (`< 0.15`), the rest",
+        "Threshold on a ratio; for a lower limit such as `< 0.15`, its complement",
         partial(_threshold, SHARE),
     ),
-    "routed_to": Measure(NAMES, ("[LABELS]",), "the receivers of an alert with labels such as `team=shop`", _routed_to),
+    "routed_to": Measure(NAMES, ("[LABELS]",), "Receivers of an alert with labels such as `team=shop`", _routed_to),
     **{
-        field: Measure(DURATION, ("[LABELS]",), "that of the routes of such an alert", partial(_time_of_route, field))
+        field: Measure(DURATION, ("[LABELS]",), f"The {field} of the alert's routes", partial(_time_of_route, field))
         for field in ("group_wait", "group_interval", "repeat_interval")
     },
-    "has_dashboard": Measure(TRUTH, ("TITLE",), "whether a ConfigMap has this dashboard of Grafana", _has_dashboard),
+    "has_dashboard": Measure(TRUTH, ("TITLE",), "Whether a ConfigMap has this Grafana dashboard", _has_dashboard),
 }

@@ -53,11 +53,11 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
         if of_each or node.ready
     }
     if lacking := [name for name, size in sizes.items() if not size]:
-        why = f"The input has no capacity of {resource.name} for {listed(lacking, 2)}."
+        why = f"The input has no {resource.name} capacity for {listed(lacking, 2)}."
         return not_measured(why, lacking="status.capacity of the nodes")
     smallest, largest = min(sizes.values(), default=0), max(sizes.values(), default=0)
     each = " to ".join(dict.fromkeys(map(resource.kind.show, (smallest, largest))))
-    evidence = f"The capacity of {resource.name} is {each} on each of "
+    evidence = f"The {resource.name} capacity is {each} on each of "
     command = subject.command("place") if resource in (CPU, MEMORY) else ""
     lines = object_lines(subject, "Node", sizes, "status", "capacity", resource.name)
     if of_each:
@@ -67,10 +67,10 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
     idle = [name for name in sizes if name not in used]
     selected = node_names(subject, patterns)
     if others := [node.name for node in subject.placed.state.nodes if node.name not in selected]:
-        evidence += f"{listed([*sizes], 3)}; the statement omits {listed(others, 2)}, which the input has too."
+        evidence += f"{listed([*sizes], 3)}; the statement omits {listed(others, 2)}, which the input also has."
         return Measured(value=sum(sizes.values()), evidence=evidence, read_from=lines)
     evidence += counted(len(sizes), "Ready node")
-    evidence += f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
+    evidence += f"; only DaemonSets run on {listed(idle, 2)}." if idle else "."
     return Measured(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
 
 
@@ -78,7 +78,7 @@ def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
     """Measure the version of *software* on the nodes. *numbers* limits it to that many dot-separated components."""
     check_word(software, SOFTWARE)
     if numbers and not (numbers.isdecimal() and int(numbers)):
-        raise ValueError(f"expected how many numbers of the version count, such as 2, got {numbers!r}")
+        raise ValueError(f"expected the number of version components to compare, such as 2, got {numbers!r}")
     field, pattern = SOFTWARE[software]
     statuses = [document.value.get("status") or {} for document in subject.case.objects if document.kind == "Node"]
     written = sorted({str((status.get("nodeInfo") or {}).get(field) or "") for status in statuses})
@@ -106,7 +106,7 @@ def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
     evidence = f"{resource.kind.show(requested.value)} of {resource.kind.show(total)} {resource.name} is requested"
     if sum(allocatable[:-2]):
         n_minus_1, n_minus_2 = (max(0, 1 - requested.value / sum(allocatable[:-failed])) for failed in (1, 2))
-        evidence += f"; by these sums {n_minus_1:.0%} is free without the largest node, {n_minus_2:.0%} without two"
+        evidence += f"; total headroom is {n_minus_1:.0%} at N-1 and {n_minus_2:.0%} at N-2"
     return replace(
         requested,
         value=1 - requested.value / total,
@@ -143,7 +143,7 @@ MEASURES = {
     "version": Measure(
         TEXT,
         ("SOFTWARE", "[NUMBERS]"),
-        "Version of the nodes' kubelet, runtime, kernel or os; with NUMBERS, only so many of its numbers",
+        "Version of the nodes' kubelet, runtime, kernel or os; NUMBERS limits it to that many components",
         _version,
     ),
 }

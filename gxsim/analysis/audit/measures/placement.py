@@ -44,7 +44,7 @@ def _nodes_of(subject: Subject, patterns: str) -> Measured:
     pods = named_pods(subject, patterns)
     names, source = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
     evidence = f"{patterns} runs on {listed(sorted(names), 3) if names else 'no node'}"
-    evidence += f" by {source}; no scheduling rule requires it." if source else "."
+    evidence += f", as decided by {source}; no scheduling rule requires it." if source else "."
     measured = Measured(value=names, evidence=evidence, depends_on=source, command=subject.command("place", "-v"))
     return unless_input_lacks(subject, pods, measured)
 
@@ -67,7 +67,7 @@ def _by_rule(node_mask: NodesOf, verb: str, subject: Subject, patterns: str) -> 
     if node_mask is allowed_nodes and len(names) == 1:
         evidence += "; without that node they stay Pending."
     elif not names:
-        evidence += " to another that it allows." if node_mask is _preferred_to_others else "."
+        evidence += " over any other allowed node." if node_mask is _preferred_to_others else "."
     else:
         evidence += f"; {sum(pod.node in names for pod in pods)} run there."
     return Measured(value=names, evidence=evidence, command=_explain(subject, pods[0]))
@@ -102,10 +102,10 @@ def _kept_apart(subject: Subject, patterns: str) -> Measured:
     lines = workload_lines(subject, (pod.workload for pod in pods), "spec", "template", "spec", "affinity")
     if pair := next(together, None):
         names = listed(sorted({pod.workload for pod in pair}))
-        evidence = f"No required anti-affinity keeps two pods of {names} off one node."
+        evidence = f"No required anti-affinity keeps the pods of {names} on separate nodes."
         return Measured(value=False, evidence=evidence, read_from=lines)
     return Measured(
-        value=True, evidence=f"Required rules allow no two pods of {patterns} on one node.", read_from=lines
+        value=True, evidence=f"Scheduling rules keep the pods of {patterns} on separate nodes.", read_from=lines
     )
 
 
@@ -117,10 +117,10 @@ def _most_per_node(subject: Subject, patterns: str) -> Measured:
     measured = Measured(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
     measured = unless_input_lacks(subject, pods, measured)
     if subject.once(_kept_apart, patterns).value:
-        return replace(measured, evidence=f"{evidence}; required rules allow no two on one.")
+        return replace(measured, evidence=f"{evidence}; scheduling rules keep them on separate nodes.")
     if not (source := _chosen_by(subject, pods)):
         return replace(measured, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
-    evidence += f" by {source}; no required anti-affinity keeps replacement pods apart."
+    evidence += f", as decided by {source}; no required anti-affinity keeps replacement pods apart."
     allowed = np.any([subject.once(allowed_nodes, pod.template) for pod in pods], axis=0)
     lower = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # even with a perfect spread
     return replace(measured, evidence=evidence, depends_on=source, bounds=(lower, by_node.total()))
@@ -142,5 +142,5 @@ MEASURES = {
         partial(_by_rule, _preferred_to_others, "prefers"),
     ),
     "most_per_node": Measure(NUMBER, _PODS, "Maximum number of these pods on one node", _most_per_node),
-    "kept_apart": Measure(TRUTH, _PODS, "Whether required anti-affinity allows no two of them on a node", _kept_apart),
+    "kept_apart": Measure(TRUTH, _PODS, "Whether required anti-affinity keeps them on separate nodes", _kept_apart),
 }

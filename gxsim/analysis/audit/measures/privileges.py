@@ -158,25 +158,25 @@ MEASURES = {
     "cluster_admins": Measure(
         NUMBER,
         ("ACCOUNTS",),
-        "those that are bound to cluster-admin permissions; `gxsim check` lists escalation paths",
+        "Matching accounts with cluster-admin permissions; `gxsim check` lists escalation paths",
         partial(_accounts_with, lambda grant, _: makes_account_admin(grant), "do everything in the cluster"),
     ),
     "accounts_across_namespaces": Measure(
         NUMBER,
         ("ACCOUNTS",),
-        "those with permissions outside their namespace, beyond the defaults",
+        "Matching accounts with permissions outside their namespace, beyond the defaults",
         partial(_accounts_with, _is_elsewhere, "use the API outside its namespace"),
     ),
-    "runs_as_non_root": Measure(TRUTH, ("WORKLOADS",), "whether each container has runAsNonRoot", _runs_as_non_root),
-    "runs_as_user": Measure(NUMBER, ("WORKLOADS",), "the runAsUser of each container", _runs_as_user),
+    "runs_as_non_root": Measure(TRUTH, ("WORKLOADS",), "Whether every container has runAsNonRoot", _runs_as_non_root),
+    "runs_as_user": Measure(NUMBER, ("WORKLOADS",), "The runAsUser of each container", _runs_as_user),
     "allows_privilege_escalation": Measure(
         TRUTH,
         ("WORKLOADS",),
-        "whether a container lacks `allowPrivilegeEscalation: false`",
+        "Whether any container lacks `allowPrivilegeEscalation: false`",
         _allows_privilege_escalation,
     ),
     "dropped_capabilities": Measure(
-        NAMES, ("WORKLOADS",), "the capabilities that each container drops", _dropped_capabilities
+        NAMES, ("WORKLOADS",), "Capabilities that every container drops", _dropped_capabilities
     ),
-    "seccomp_profile": Measure(TEXT, ("WORKLOADS",), "the types of the containers' seccomp profiles", _seccomp_profile),
+    "seccomp_profile": Measure(TEXT, ("WORKLOADS",), "Seccomp profile types of the containers", _seccomp_profile),
 }

@@ -93,8 +93,8 @@ def _in_rollouts(resource: Resource, subject: Subject, patterns: str, counting: 
     with_one, with_all = steady + max(surges, default=0), steady + sum(surges)
     amounts = [shown(resource.kind, amount) for amount in (steady, with_one, with_all)]
     evidence = (
-        f"The {resource.name} {counting} are {amounts[0]} normally, {amounts[1]} in one rollout "
-        f"and {amounts[2]} with all {len(surges)} at once."
+        f"The {resource.name} {counting} are {amounts[0]} normally, {amounts[1]} during one rollout "
+        f"and {amounts[2]} if all {len(surges)} roll out at once."
     )
     lines = *amount_lines(subject, pods, resource, counting), *workload_lines(subject, per_pod, "spec", "strategy")
     needed = Measured(value=(with_one, with_all), evidence=evidence, read_from=lines)
@@ -108,20 +108,23 @@ MEASURES = {
         f"{resource.name}_quota": Measure(
             resource.kind,
             ("NAMESPACE", "COUNTING"),
-            f"What its ResourceQuotas allow of {resource.name} requests or limits",
+            f"ResourceQuota on {resource.name} requests or limits",
             partial(_of_resource, resource),
         )
         for resource in (CPU, MEMORY)
     },
     "count_quota": Measure(
-        NUMBER, ("NAMESPACE", "OBJECTS"), "How many they allow, such as of pods or persistentvolumeclaims", _of_objects
+        NUMBER,
+        ("NAMESPACE", "OBJECTS"),
+        "ResourceQuota on an object count, such as pods or persistentvolumeclaims",
+        _of_objects,
     ),
     "claim_count": Measure(NUMBER, ("PODS",), "PVCs that these workloads request, admitted or not", _claims),
     **{
         f"rollout_{resource.name}": Measure(
             resource.kind,
             ("PODS", "COUNTING"),
-            f"Their {resource.name} requests or limits with the surge pods of one Deployment, up to those of all",
+            f"Their {resource.name} requests or limits during rollouts, from one Deployment to all at once",
             partial(_in_rollouts, resource),
         )
         for resource in (CPU, MEMORY)

@@ -27,7 +27,7 @@ from gxsim.simulation.storage.drivers import DAY_S, MONTH_DAYS
 from gxsim.util.units import counted, human_duration, listed
 
 TARGETS = ("node", "pod", "disk", "region")
-_RATES = "how often nodes, disks and pods fail: faults with mtbf and mttr"
+_RATES = "how often nodes, disks and pods fail (faults with mtbf and mttr)"
 ENOUGH_OUTAGES = 10  # per run, before its availability is meaningful; chosen
 
 
@@ -70,7 +70,7 @@ def _restarted(subject: Subject, patterns: str) -> Measured:
         return not_measured(f"No pod of {patterns} fails in the run.", lacking="a scenario in which one fails")
     slowest = [max(restarts, key=lambda restart: restart[0]) for restarts in by_run]
     times_s, rows = [time_s for time_s, _ in slowest], [row for _, row in slowest]
-    evidence = f"The containers start again after {_times(times_s)}, and the pod answers after "
+    evidence = f"The containers restart after {_times(times_s)}, and the pod serves again after "
     evidence += f"{_times([row['without_s'] for row in rows])} ({counted(len(by_run), 'run')})."
     return Measured(
         value=(min(times_s), max(times_s)),
@@ -94,12 +94,12 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
     moved_s = [row["without_s"] for row in rows if row["outcome"] == "moved"]
     not_moved = [row for row in by_run[0] if row["outcome"] != "moved"]
     pinned = [row for row in not_moved if row["cause"] == "volume"]
-    parts = [f"{len(by_run[0]) - len(not_moved)} moved, answering after {_times(moved_s)}"] if moved_s else []
+    parts = [f"{len(by_run[0]) - len(not_moved)} rescheduled within {_times(moved_s)}"] if moved_s else []
     if pinned:
         waits = _times([row["without_s"] for row in pinned])
-        parts.append(f"{len(pinned)} waited {waits} for the node that has the volumes")
+        parts.append(f"{len(pinned)} waited {waits} for the node with their volumes")
     if others := len(not_moved) - len(pinned):
-        parts.append(f"{others} had not moved when the node came back or the run ended")
+        parts.append(f"{others} not rescheduled before the node recovered or the run ended")
     least_s = math.inf if pinned else min(max(row["without_s"] for row in run_rows) for run_rows in by_run)
     moves_s = [
         max(row["without_s"] if row["outcome"] == "moved" else math.inf for row in run_rows) for run_rows in by_run
@@ -107,7 +107,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
     is_inconclusive = not pinned and len(moved_s) < len(rows)
     measured = Measured(
         value=(math.inf, math.inf) if pinned else (min(moves_s), max(moves_s)),
-        evidence=f"Of the lost pods {'; '.join(parts)}.",
+        evidence=f"Pods on failed nodes: {'; '.join(parts)}.",
         depends_on="a scenario in which the node is down for longer" if is_inconclusive else "",
         bounds=(least_s, math.inf),
         holding_depends_on=open_placement(subject),
@@ -149,9 +149,8 @@ def _stay_available(subject: Subject, patterns: str) -> Measured:
     if not floors:
         raise ValueError(f"no Deployment or StatefulSet with pods matches {patterns!r}")
     weakest = min(floors, key=lambda floor: min(floor.update, floor.drain))
-    evidence = (
-        f"{weakest.workload} keeps {weakest.update} of {weakest.replicas} in an update, {weakest.drain} in a drain"
-    )
+    evidence = f"{weakest.workload} keeps {weakest.update} of {weakest.replicas} pods in a rollout"
+    evidence += f" and {weakest.drain} in a drain"
     if blocking := [floor.workload for floor in floors if floor.drain == floor.replicas]:
         evidence += f"; no pod of {listed(blocking, 2)} can be evicted"
     measured = Measured(value=min(weakest.update, weakest.drain), evidence=f"{evidence}.", read_from=weakest.read_from)
@@ -167,22 +166,20 @@ def _rate_of(subject: Subject, target: str) -> FailureRate | None:
 
 def _repair_time(subject: Subject, target: str) -> Measured:
     """Measure the MTTR of *target*. It is only an input, so the verdict is "depends"."""
-    rate, lacking = _rate_of(subject, target), f"how long the repair of a {target} takes in operation"
+    rate, lacking = _rate_of(subject, target), f"how long a {target} repair takes in production"
     if rate is None:
-        return not_measured(f"The Model's failureRates have no {target}.", lacking=lacking)
-    evidence = f"The Model has {shown_range(DURATION, *rate.mttr_s)} as an input; the cluster does not determine it."
+        return not_measured(f"The Model's failureRates have no entry for {target}.", lacking=lacking)
+    evidence = f"The Model sets {shown_range(DURATION, *rate.mttr_s)}; the cluster cannot confirm it."
     lines = entry_lines(subject, "failureRates", "mttr", target=target)
     return Measured(value=rate.mttr_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
 
 def _daily_failures(subject: Subject, target: str) -> Measured:
     """Measure the fraction of *target* components that fail per day. It is only an input, so it depends."""
-    rate, lacking = _rate_of(subject, target), f"how often a {target} fails in operation"
+    rate, lacking = _rate_of(subject, target), f"how often a {target} fails in production"
     if rate is None or rate.mtbf_s is None:
-        return not_measured(f"The Model's failureRates have no mtbf of a {target}.", lacking=lacking)
-    evidence = (
-        f"The Model has one failure in {human_duration(rate.mtbf_s)} as an input; the cluster does not determine it."
-    )
+        return not_measured(f"The Model's failureRates have no mtbf for {target}.", lacking=lacking)
+    evidence = f"The Model sets an MTBF of {human_duration(rate.mtbf_s)}; the cluster cannot confirm it."
     lines = entry_lines(subject, "failureRates", "mtbf", target=target)
     return Measured(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
@@ -212,8 +209,8 @@ def _availability(subject: Subject, pattern: str) -> Measured:
     caveat = "inferred dependencies, which may add downtime" if any(row["may_fail_s"] for row in rows) else ""
     return Measured(
         value=(min(shares), max(shares)),
-        evidence=f"At the scenario's rates {rows[0]['object']} fails {fewest} times or more in {horizon} "
-        f"({counted(len(rows), 'run')}); no other failure counts.",
+        evidence=f"At the scenario's rates, {rows[0]['object']} goes down at least {fewest} times in {horizon} "
+        f"({counted(len(rows), 'run')}); other failures are not counted.",
         depends_on=caveat
         if fewest >= ENOUGH_OUTAGES
         else f"random variation, until a run has {ENOUGH_OUTAGES} outages",
@@ -230,29 +227,29 @@ def _cost_of_one_failure(subject: Subject, pattern: str) -> Measured:
     name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2
     if not worst["failing_s"]:
         return not_measured(f"{pattern} has no confirmed outage in this run.", lacking=_RATES)
-    cause = f"The scenario stops {name} for {human_duration(down_s[0])}"
+    cause = f"The scenario takes {name} down for {human_duration(down_s[0])}"
     losses, repair = list(tables["node_losses"].rows()), _rate_of(subject, "node")
     if repair and len(losses) == 1 and (back_s := losses[0]["back_s"]) and down_s[0] >= back_s - losses[0]["lost_s"]:
         down_s = repair.mttr_s
-        cause = f"Losing {losses[0]['node']} stops {name} until the repair, {shown_range(DURATION, *down_s)}"
+        cause = f"If {losses[0]['node']} fails, {name} is down until repair ({shown_range(DURATION, *down_s)})"
     elif worst["object"] in LASTING["unavailable"](tables):
         return not_measured(f"{name} is still down when the run ends.", lacking=_RATES)
     year, month = (
         "–".join(dict.fromkeys(f"{100 * max(1 - time_s / (days * DAY_S), 0):.2f}" for time_s in reversed(down_s)))
         for days in (12 * MONTH_DAYS, MONTH_DAYS)
     )
-    why = f"{cause}: once a year leaves {year}%, once a month {month}%."
+    why = f"{cause}. Availability is {year}% if once a year, {month}% if once a month."
     return not_measured(why, lacking=_RATES, command=subject.command("run"))
 
 
 MEASURES = {
     "restarted": Measure(
-        DURATION, ("PODS",), "Longest time from a pod's failure in the run until its containers start again", _restarted
+        DURATION, ("PODS",), "Longest time from a pod's failure in the run until its containers restart", _restarted
     ),
     "rescheduled": Measure(
         DURATION,
         ("PODS",),
-        "Longest time until a pod of a node that the run loses answers on another; never if it does not move",
+        "Longest time until a pod from a failed node serves on another node; never if it is not rescheduled",
         _rescheduled,
     ),
     "stay_available": Measure(
@@ -264,7 +261,7 @@ MEASURES = {
     "availability": Measure(
         SHARE,
         ("SERVICES",),
-        "Share of the time in which a Service works: at the `mtbf` of the scenario's faults, else at the Model's "
+        "Fraction of time that a Service is up: at the `mtbf` of the scenario's faults, else at the Model's "
         "`failureRates`; it depends where these are absent or assumed",
         _availability,
         is_promised=True,
@@ -272,10 +269,10 @@ MEASURES = {
     "recovery_time": Measure(
         DURATION,
         ("TARGET", "PODS"),
-        "Longest time until a replica answers again after any one `node`, `pod` or other target of `failureRates` "
+        "Longest time until a replica serves again after any one `node`, `pod` or other target of `failureRates` "
         "fails, as `gxsim availability` simulates them; it depends where a replica waits for the repair",
         recovery_time,
     ),
     "repair_time": Measure(DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _repair_time),
-    "daily_failures": Measure(SHARE, ("TARGET",), "Share of these that fail in a day", _daily_failures),
+    "daily_failures": Measure(SHARE, ("TARGET",), "Fraction of TARGET that fails per day", _daily_failures),
 }

@@ -24,7 +24,7 @@ def _node_region(subject: Subject, name: str) -> Measured:
     label = network.region_label if network else str(REGION)
     region = named(name, {node.name: node for node in subject.case.cluster.nodes}, "node").labels.get(label)
     if region is None:
-        return not_measured(f"{name} has no label {label}.", lacking="where the node is")
+        return not_measured(f"{name} has no label {label}.", lacking="the node's region")
     lines = object_lines(subject, "Node", [name], "metadata", "labels", label)
     return Measured(value=region, evidence=f"{name} has the label {label}={region}.", read_from=lines)
 
@@ -33,19 +33,19 @@ def _entry_node(subject: Subject, name: str) -> Measured:
     """Measure the node that DNS gives the population *name*, or ``any`` behind a load balancer."""
     model = subject.case.model
     if not model.populations:
-        return not_measured("No Model says where users are.", lacking="the answers of DNS (populations of a Model)")
+        return not_measured("No Model says where users are.", lacking="the DNS answers (populations in a Model)")
     node = named(name, {population.name: population for population in model.populations}, "population").edge
     lines = entry_lines(subject, "populations", "edge", name=name)
     if not node:
         return Measured(
-            value="any", evidence=f"In the Model a load balancer spreads {name} over all nodes.", read_from=lines
+            value="any", evidence=f"In the Model, a load balancer spreads {name} over all nodes.", read_from=lines
         )
     fails_over = (model.dns is not None and changes(model.dns)) or any(
         edge.health_check and node in edge.nodes for edge in model.edges
     )
-    on_failure = "they go to another node when it fails" if fails_over else "they have no other node while it is down"
+    on_failure = "they fail over to another node" if fails_over else "there is no failover"
     return Measured(
-        value=node, evidence=f"In the Model DNS answers the users {name} with {node}; {on_failure}.", read_from=lines
+        value=node, evidence=f"In the Model, DNS sends the users {name} to {node}; {on_failure}.", read_from=lines
     )
 
 
@@ -56,10 +56,10 @@ def _edge_rate_limit(subject: Subject, name: str) -> Measured:
     edge = named(name, {edge.name: edge for edge in subject.case.model.edges}, "edge")
     lines = entry_lines(subject, "edges", "rateLimit", name=name)
     if edge.rate_limit is None:
-        return Measured(value=math.inf, evidence=f"The edge {name} of the Model has no rate limit.", read_from=lines)
+        return Measured(value=math.inf, evidence=f"The Model's edge {name} has no rate limit.", read_from=lines)
     burst = f"no burst: a request within {in_ms(1 / edge.rate_limit)} of the last is rejected"
     burst = f"a burst of {edge.burst}" if edge.burst else burst
-    evidence = f"The edge {name} of the Model lets {edge.rate_limit:g}/s pass from each address, with {burst}."
+    evidence = f"The Model's edge {name} allows {edge.rate_limit:g}/s per address, with {burst}."
     return Measured(value=edge.rate_limit, evidence=evidence, read_from=lines)
 
 
@@ -82,7 +82,7 @@ def _route_port(subject: Subject, name: str) -> Measured:
             value=0, evidence=f"The path {name} leads to {service.key}, which has no NodePort.", read_from=lines
         )
     if len(ports) != 1:
-        return not_measured(f"{service.key} states {len(ports)} NodePorts.", lacking="which port the proxy calls")
+        return not_measured(f"{service.key} specifies {len(ports)} NodePorts.", lacking="which port the proxy calls")
     leads = f"The path {name} leads to {service.name}, whose NodePort is {ports[0]}"
     if service_endpoints(subject.once(calm_run).timeline, service).count[0] or service.outside_endpoints:
         return Measured(value=ports[0], evidence=f"{leads}.", read_from=lines)
@@ -103,16 +103,18 @@ def _balancing(subject: Subject, name: str) -> Measured:
         *(entry_lines(subject, "stations", "balancing", step=station.step) if station else ()),
     )
     if station and station.upstream:
-        evidence = f"In the Model the callers of {name} choose a pod themselves, as an nginx upstream does."
+        evidence = f"In the Model, the callers of {name} choose a pod themselves, as an nginx upstream does."
         depends_on = "the assumed upstream" if is_chosen(station.upstream.source) else ""
         return Measured(value=station.upstream.policy, evidence=evidence, depends_on=depends_on, read_from=lines)
     if service.headless:
-        return not_measured(f"{name} is headless: kube-proxy has no part in its calls.", lacking="what its callers do")
+        return not_measured(
+            f"{name} is headless, so kube-proxy does not balance it.", lacking="how its callers choose a pod"
+        )
     if service.session_affinity == "ClientIP":
         return Measured(value="by client address", evidence=f"{name} has sessionAffinity: ClientIP.", read_from=lines)
     return Measured(
         value=BALANCING[station.balancing if station else "random"],
-        evidence="kube-proxy's iptables rules pick the pod of each connection at random; only IPVS takes turns.",
+        evidence="kube-proxy's iptables rules pick a random pod per connection; only IPVS uses round robin.",
         depends_on="" if station else "the mode of kube-proxy (balancing of a station in a Model)",
         read_from=lines,
     )
@@ -121,12 +123,12 @@ def _balancing(subject: Subject, name: str) -> Measured:
 MEASURES = {
     "node_region": Measure(TEXT, ("NODE",), "The region label of a node", _node_region),
     "entry_node": Measure(TEXT, ("USERS",), "The node whose address DNS gives a population, or `any`", _entry_node),
-    "edge_rate_limit": Measure(RATE, ("EDGE",), "Requests that an edge lets pass from one address", _edge_rate_limit),
+    "edge_rate_limit": Measure(RATE, ("EDGE",), "Request rate that an edge allows per address", _edge_rate_limit),
     "route_port": Measure(NUMBER, ("PATH",), "NodePort of the first Service of a request path; 0: none", _route_port),
     "balancing": Measure(
         TEXT,
         ("SERVICE",),
-        "How a connection finds its pod: `random, iptables`, `round robin, IPVS`, `by client address`, or the policy "
+        "Load balancing of a Service: `random, iptables`, `round robin, IPVS`, `by client address`, or the policy "
         "of an upstream",
         _balancing,
     ),

@@ -99,7 +99,7 @@ def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
     evidence, placed = _evidence(name, argument, results), open_placement(subject)
     if isinstance(verdicts[0].observed, str):
         words = " or ".join(sorted({str(verdict.observed) for verdict in verdicts}))
-        variation = "chance" if len({str(run.observed) for run in verdicts}) > 1 else ""
+        variation = "random variation" if len({str(run.observed) for run in verdicts}) > 1 else ""
         return Measured(
             value=words, evidence=evidence, command=command, depends_on=variation, holding_depends_on=placed
         )
@@ -112,7 +112,7 @@ def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
             if caveat := _doubt(evaluate(result, comparison, verdict.observed)):
                 return replace(measured, depends_on=caveat, bounds=bounds)
     if name in _ADDING_UP and values[0] and evaluate(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
-        return replace(measured, depends_on="the horizon, with which it grows", bounds=(low, math.inf))
+        return replace(measured, depends_on="the horizon, because the value keeps growing", bounds=(low, math.inf))
     return with_start_ups(subject, _lost(name, argument, results), measured) if name in _UNTIL_BACK else measured
 
 
@@ -131,7 +131,7 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
         worst = max(failed, key=lambda row: row["without_s"])
         end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
         downtime = f"{human_duration(worst['without_s'])} ({end})"
-        return f"{where} a pod of {worst['workload']} is down for up to {downtime}, its start-up included."
+        return f"{where}, a pod of {worst['workload']} is down for up to {downtime}, including startup."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):

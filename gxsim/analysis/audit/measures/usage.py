@@ -105,8 +105,8 @@ def _of_nodes(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
     ]
     capacity, show = _capacity(resource, subject, patterns), resource.kind.show
     evidence = (
-        f"{sum(map(bool, pods))} of {counted(len(pods), 'pod')} have a usage, {show(_sum(resource, pods))} in all, "
-        f"and {show(_sum(resource, hosts))} is used outside pods, of {show(capacity)} {resource.name}."
+        f"Usage is known for {sum(map(bool, pods))} of {counted(len(pods), 'pod')}: {show(_sum(resource, pods))}, "
+        f"plus {show(_sum(resource, hosts))} outside pods, of {show(capacity)} {resource.name}."
     )
     used = _used(resource, [*pods, *hosts], capacity, evidence)
     command = subject.command("headroom", "-v") if any(pods) else ""
@@ -116,7 +116,7 @@ def _of_nodes(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
 def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when: str = "") -> Measured:
     """Measure the usage of *resource* as a fraction of node capacity. It is unknown for a time of day *when*."""
     if not (capacity := _capacity(resource, subject, patterns)):
-        return not_measured(f"{patterns} has no capacity of {resource.name}.", lacking="status.capacity of the nodes")
+        return not_measured(f"{patterns} has no {resource.name} capacity.", lacking="status.capacity of the nodes")
     share = _as_share(_of_nodes(resource, subject, patterns), capacity)
     if not when:
         return share
@@ -138,7 +138,7 @@ def _measures(resource: Resource) -> dict[str, Measure]:
     return {
         f"{name}_usage": Measure(kind, ("PODS",), f"The {name} that these pods use", partial(_of_pods, resource)),
         f"{name}_usage_of_requests": Measure(
-            SHARE, ("PODS",), f"The same as a share of their {name} requests", partial(_of_requests, resource)
+            SHARE, ("PODS",), f"Their {name} usage as a fraction of requests", partial(_of_requests, resource)
         ),
         f"node_{name}_usage": Measure(
             kind, ("[NODES]",), f"The {name} in use on these nodes, also outside pods", partial(_of_nodes, resource)
@@ -146,7 +146,7 @@ def _measures(resource: Resource) -> dict[str, Measure]:
         f"{name}_utilisation": Measure(
             SHARE,
             ("[NODES]", "[WHEN]"),
-            f"The same as a share of their {name}; WHEN is peak or off-peak",
+            f"Node {name} usage as a fraction of capacity; WHEN is peak or off-peak",
             partial(_utilisation, resource),
         ),
     }

@@ -92,7 +92,7 @@ def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
     if disks is None:
         return not_measured(f"The sum of the disks is unknown: {NO_DISK_SIZE}.", lacking="the sizes of the disks")
     total = sum(pvc.size_bytes for pvc in pvcs.values())
-    sums = f"{len(pvcs)} PVCs request {_sum(total)} of {decimal(disks)} of disks"
+    sums = f"{len(pvcs)} PVCs request {_sum(total)} of {decimal(disks)} of disk space"
     return _without_size(pvcs) or Measured(
         value=max(disks - total, 0) if left else total / disks,
         evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
@@ -110,7 +110,7 @@ def _unseen(pvcs: list[Claim], patterns: str) -> Measured | None:
     """Return an unknown result if there are no *pvcs* or any is only assumed to exist, otherwise None."""
     if pvcs and not any(pvc.assumed for pvc in pvcs):
         return None
-    return not_measured(f"The input does not show the PVCs of {patterns}.", lacking="the claims")
+    return not_measured(f"The input does not show the PVCs of {patterns}.", lacking="the PVCs")
 
 
 def _access_modes(subject: Subject, patterns: str) -> Measured:
@@ -173,7 +173,7 @@ MEASURES = {
         SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_of_disks, left=False)
     ),
     "unclaimed": Measure(
-        BYTES, ("PODS",), "What their PVCs leave of the disks of all nodes", partial(_of_disks, left=True)
+        BYTES, ("PODS",), "Disk space on all nodes that their PVCs do not request", partial(_of_disks, left=True)
     ),
     "access_modes": Measure(NAMES, ("PODS",), "Access modes of their PVCs", _access_modes),
     "provisioner": Measure(

@@ -46,8 +46,8 @@ def _ending(pods: Sequence[AskedPod], nodes: str) -> str:
     """Build the end of a sentence: the counts of missing and Pending *pods*, and the period."""
     counts = Counter("missing" if pod.row == NOT_CREATED else "Pending" for pod in pods if not pod.node)
     parts = (f"{word}: {counted(count, 'pod')}" for word, count in counts.items())
-    prefix = "not counted, as " if nodes else ""
-    return "".join(f"; {prefix}{part}" for part in parts) + "."
+    remark = " (not counted)" if nodes else ""
+    return "".join(f"; {part}{remark}" for part in parts) + "."
 
 
 def _total(subject: Subject, pods: list[AskedPod], amounts: list[float], nodes: str, evidence: str) -> Measured:
@@ -69,12 +69,12 @@ def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
     pods = matching_pods(subject, patterns)
     if selected := _on(subject, pods, nodes):
         where = f" on {nodes}" if nodes else ""
-        evidence = f"{counted(len(selected), 'pod')}{where}, of {_names(selected)}"
+        evidence = f"{counted(len(selected), 'pod')}{where} ({_names(selected)})"
     else:
         evidence = f"No pod of {patterns} is {f'on {nodes}' if nodes else 'in the input'}"
         anywhere = " ".join(f"*/{pattern.rpartition('/')[2]}" for pattern in patterns.split())
         others = {pod.workload for pod in matching_pods(subject, anywhere)}
-        evidence += f"; there is {others.pop()}" if len(others) == 1 and not nodes else ""
+        evidence += f"; the closest match is {others.pop()}" if len(others) == 1 and not nodes else ""
     total = _total(subject, pods, [1] * len(pods), nodes, evidence)
     total = replace(total, command=subject.command("place", "-v"), unmatched=unmatched(subject, patterns))
     return as_far_as_shown(subject, patterns, total)
@@ -84,7 +84,7 @@ def _ready(subject: Subject, patterns: str) -> Measured:
     """Measure the number of Ready pods of the matching workloads."""
     pods = matching_pods(subject, patterns)
     ready = sum(is_available(subject.placed.state, pod.row) for pod in pods if pod.node)
-    evidence = f"{ready} of the {len(pods)} pods of {patterns} have a node and are ready{_ending(pods, '')}"
+    evidence = f"{ready} of the {len(pods)} pods of {patterns} are scheduled and Ready{_ending(pods, '')}"
     command = subject.command("place", "-v")
     measured = Measured(value=ready, evidence=evidence, command=command, unmatched=unmatched(subject, patterns))
     return unless_input_lacks(subject, pods, as_far_as_shown(subject, patterns, measured))
@@ -133,10 +133,10 @@ MEASURES = {
     "pods": Measure(
         NUMBER,
         ("PODS", "[NODES]"),
-        "Pods that the workloads matching patterns such as `shop/*` request, admitted or not; with NODES, those there",
+        "Pods that the workloads matching patterns such as `shop/*` request, admitted or not; with NODES, only there",
         _count,
     ),
-    "ready_pods": Measure(NUMBER, ("PODS",), "Those that are ready; of manifests, those that get a node", _ready),
+    "ready_pods": Measure(NUMBER, ("PODS",), "Ready pods; for manifests, pods that are scheduled", _ready),
     "workload_kind": Measure(TEXT, ("PODS",), "Kind of these workloads, such as DaemonSet", _kind),
     **{
         f"pod_{resource.name}": Measure(
