@@ -240,9 +240,11 @@ def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Mea
     )
     steps = (step for model_path in model.paths if model_path.share for step in model_path.steps)
     stations = [station for step in steps if (station := model.station_of(step))]
+    request_sources = [population.source for population in model.populations]
+    request_sources += [model_path.source for model_path in model.paths]
     open_inputs = {
         "the service times": any(station.assumed or is_chosen(station.source) for station in stations),
-        "the requests": is_chosen(*(entry.source for entry in (*model.populations, *model.paths))),
+        "the requests": is_chosen(*request_sources),
         open_delays(network): bool(open_delays(network)),
     }
     return Measured(
