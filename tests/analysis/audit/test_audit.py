@@ -1,4 +1,4 @@
-"""``gxsim audit``: the format of a list, the verdicts, the pairs, and what the command shows."""
+"""``gxsim audit``: the Claims format, the verdicts, the contradictions and the output."""
 
 import json
 import shlex
@@ -220,10 +220,10 @@ def test_the_page_keeps_text_as_text():
 
 
 def test_the_list_of_the_manual_is_judged():
-    text = (EXAMPLE.parent / "audit.md").read_text().partition("```yaml\n")[2].partition("```")[0]
+    text = (EXAMPLE.parent / "guides" / "audit.md").read_text().partition("```yaml\n")[2].partition("```")[0]
     Path("claims.yaml").write_text(text)
     verdicts = gxsim.audit(EXAMPLE, claims="claims.yaml").claims.columns["verdict"]
-    assert verdicts == ["holds", "contradicted", "holds", "depends"]
+    assert verdicts == ["holds", "contradicted", "holds"]
 
 
 def write_web_and_loss(**spec_of_loss):

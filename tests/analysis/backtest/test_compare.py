@@ -1,7 +1,7 @@
-"""Does gxsim predict what happened? Two snapshots of one cluster, before and after a loss or a drain of a node.
+"""Compare two snapshots of one cluster, taken before and after a node failure or a drain.
 
-The losses are recorded from a real control plane (tests/truth/snapshot). Each false copy of the second snapshot has one
-pod or more that no such cluster would have, and exactly these have to be found.
+The failures are recorded from a real control plane (tests/truth/snapshot). Each falsified copy of the second snapshot
+has at least one impossible pod, and exactly these pods must be reported.
 """
 
 import copy

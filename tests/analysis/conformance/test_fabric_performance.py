@@ -1,6 +1,6 @@
-"""Published measurements of Fabric: how a row becomes a channel, how well gxsim agrees, and where its costs come from.
+"""Published Fabric measurements: converting a row to a channel, agreement with gxsim, and the fitted costs.
 
-The table is not part of this project, and is used where it is beside it.
+The table is not part of this project. It is used in place if it is present.
 """
 
 import csv
@@ -18,8 +18,7 @@ from gxsim.analysis.conformance.components.fabric_performance_relations import R
 from gxsim.analysis.conformance.components.fabric_performance_rows import SETUP, Row, Trial, trial_of, why_left_out
 from gxsim.analysis.conformance.components.fabric_performance_trials import capacity_of, outcome_of
 from gxsim.fabric import ranges
-from gxsim.fabric.fitted import FITTED
-from gxsim.fabric.work import ENVELOPE_BYTES, work_of
+from gxsim.fabric.fitted import ENVELOPE_BYTES, FITTED, work_of
 from gxsim.model.spec.ledger import CACHED, COUCHDB, LedgerCosts
 from tests.support.paths import ROOT
 
@@ -184,7 +183,7 @@ def test_the_published_rows_agree_as_the_documentation_says() -> None:
     rows, relations = validate(TABLE)
     assert rows.good
     assert (relations.checks, relations.agreed) == (8, 8)
-    assert f"| all | {rows.checks} | {rows.agreed} |" in (ROOT / "docs/ledger-costs.md").read_text()
+    assert f"| All | {rows.checks} | {rows.agreed} |" in (ROOT / "docs/concepts/accuracy.md").read_text()
 
 
 @pytest.mark.slow

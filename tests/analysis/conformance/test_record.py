@@ -1,4 +1,4 @@
-"""Recordings that are broken: a check that fails and says why, beside the others."""
+"""A malformed recording becomes one failed check with a reason, and does not affect the others."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""What a recorder may do and no stored recording does: the replay follows it, and matches the right pods."""
+"""The replay follows actions that no stored recording has, and matches the right pods."""
 
 from typing import Any
 

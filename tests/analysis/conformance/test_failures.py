@@ -19,7 +19,7 @@ from tests.support.sampling import slow_except
 
 NAMES = sorted(PATHS)
 QUICK = {name for name in NAMES if PATHS[name].parent.name == "failures" or zlib.crc32(name.encode()) % 3}
-EXPLANATIONS = ROOT / "docs" / "failure_disagreements.md"
+EXPLANATIONS = ROOT / "docs" / "development" / "validation.md"
 
 
 @cache

@@ -1,4 +1,4 @@
-"""How long two failures at once take a subject down, judged by full simulations at a range of offsets."""
+"""Downtime from two overlapping failures, checked against full simulations at a range of offsets."""
 
 from pathlib import Path
 

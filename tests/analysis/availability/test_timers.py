@@ -1,4 +1,4 @@
-"""Timers, probes, data and room in the structure function, judged by full simulations; and what it doubts."""
+"""Timers, probes, data and capacity in the fault tree, checked against full simulations, and the caveats."""
 
 from collections import Counter
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Ways of users that are closed without any failure, and what availability and the score make of them."""
+"""Entry points that are blocked without any failure, and their effect on availability and the score."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The long run of a cluster is that of its state at rest, whatever was under way when it was saved."""
+"""Availability is computed for the steady state, whatever was in progress when the cluster was saved."""
 
 import shlex
 

@@ -1,6 +1,6 @@
-"""The structure function of a cluster, judged by full simulations.
+"""The fault tree of a cluster, checked against full simulations.
 
-GXSIM_JUDGED_CLUSTERS=50 judges so many random clusters, and tries every set of up to three of all their parts.
+GXSIM_JUDGED_CLUSTERS=50 checks 50 random clusters, with every set of up to three of their parts.
 """
 
 import math
