@@ -1,4 +1,4 @@
-"""Which nodes of a cluster cannot be drained, each alone."""
+"""Find the nodes whose drain is blocked, by draining each node separately."""
 
 from collections import Counter
 from functools import partial
@@ -17,42 +17,55 @@ from gxsim.simulation.upgrade import TIMEOUT_S
 
 
 class BlockedDrains(NamedTuple):
-    """The *blockers* of each node whose drain does not end, by its name; *unplayed* further nodes may be blocked."""
+    """Nodes that cannot be drained.
+
+    ``blockers`` maps each node name to what blocks its drain. ``not_simulated`` counts further nodes that may be
+    blocked.
+    """
 
     blockers: dict[str, list[Obstacle]]
     unplayed: int
 
 
-def blocked_drains(start: Start, most: int) -> BlockedDrains:
-    """Play the drains of up to *most* nodes; of a large cluster only those that something can hold up.
+def blocked_drains(start: Start, max_nodes: int) -> BlockedDrains:
+    """Simulate the drain of up to *max_nodes* nodes, one at a time, and return those that are blocked.
 
-    One of the others is played, too: what blocks it, such as a control plane that is down, may block them all.
+    In a large cluster, only nodes with a possible blocker are simulated, plus one other node. If that node is blocked
+    too, as when the control plane is down, all nodes become candidates.
     """
     state = start.state
     nodes = list(range(len(state.nodes)))
     if len(nodes) > MOST_LOSSES:
-        held = held_up(state)
-        others = [node for node in nodes if node not in held]
-        nodes = [*held, *(others if others and blockers_alone(start, others[:1]) is not None else ())]
-    played = sorted(nodes[:most])
-    answers = for_each_loss(partial(blockers_alone, start), [(node,) for node in played])
-    blockers = {state.nodes[node].name: own for node, own in zip(played, answers, strict=True) if own is not None}
-    return BlockedDrains(blockers, len(nodes) - len(played))
+        suspects = held_up(state)
+        others = [node for node in nodes if node not in suspects]
+        nodes = list(suspects)
+        if others and blockers_alone(start, others[:1]) is not None:
+            nodes += others
+    simulated = sorted(nodes[:max_nodes])
+    results = for_each_loss(partial(blockers_alone, start), [(node,) for node in simulated])
+    blockers = {
+        state.nodes[node].name: obstacles
+        for node, obstacles in zip(simulated, results, strict=True)
+        if obstacles is not None
+    }
+    return BlockedDrains(blockers, len(nodes) - len(simulated))
 
 
 def held_up(state: ClusterState) -> dict[int, None]:
-    """The nodes whose pods are not all evicted at once and gone within the time-out, the likeliest to block first.
+    """Return the indices of the nodes whose drain may be blocked, as an ordered set.
 
-    Last come those with more pods of a budget than it allows at a time: as a rule these only have to wait.
+    First come the nodes that are not Ready, or have a pod with a long grace period, several PDBs or a PDB that allows
+    no disruption. Last come those with more pods of one PDB than it allows at a time, which usually only have to wait.
     """
-    allowed = {budget.key: budget.disruptions_allowed or 0 for budget in live_budgets(state)}
-    stuck, asked = [row for row, node in enumerate(state.nodes) if not node.ready], Counter[tuple[int, str]]()
+    allowed = {pdb.key: pdb.disruptions_allowed or 0 for pdb in live_budgets(state)}
+    stuck, eviction_counts = [row for row, node in enumerate(state.nodes) if not node.ready], Counter[tuple[int, str]]()
     for pod in np.flatnonzero(state.pod_exists & ~state.pod_static & (state.pod_node != PENDING)).tolist():
         if kind_of(state, pod) == "DaemonSet":
             continue
-        node, budgets = int(state.pod_node[pod]), [pdb.key for pdb in covering(state, pod)]
+        node, pdb_keys = int(state.pod_node[pod]), [pdb.key for pdb in covering(state, pod)]
         is_slow = state.templates[state.pod_template[pod]].termination_grace_period_s >= TIMEOUT_S / 2
-        if is_slow or len(budgets) > 1 or any(not allowed[budget] for budget in budgets):
+        if is_slow or len(pdb_keys) > 1 or any(not allowed[pdb_key] for pdb_key in pdb_keys):
             stuck.append(node)
-        asked.update((node, budget) for budget in budgets)
-    return dict.fromkeys((*stuck, *(node for (node, budget), pods in asked.items() if pods > allowed[budget])))
+        eviction_counts.update((node, pdb_key) for pdb_key in pdb_keys)
+    delayed = (node for (node, pdb_key), count in eviction_counts.items() if count > allowed[pdb_key])
+    return dict.fromkeys((*stuck, *delayed))

@@ -1,4 +1,4 @@
-"""What blocks a drain or stays away with its node, and what helps."""
+"""Find the pods that block a drain or are harmed by it, each with its cause and fix."""
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,8 +23,7 @@ from gxsim.analysis.remediation.drain_remedies import Remedy, budget_remedy, spr
 from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, data_directories, empty_dirs
-from gxsim.kube.kubelet.host_paths import host_paths, required_paths
+from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
 from gxsim.kube.scheduler import Profile
 from gxsim.kube.state import NO_OWNER, ClusterState, kind_of, root_of, roots, workload_of
 from gxsim.kube.state.selection import selected
@@ -38,13 +37,14 @@ from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.reasons.causes import REMEDIES as CAUSES
+from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import key_of_pod
-from gxsim.simulation.results.warning_events import memory_events
 from gxsim.util.kernels.intervals import at
 from gxsim.util.kernels.quorum import majority
 
-BEGIN_S = 1.0  # on the clock of the run, whose change-points at 0 are its start; the plan's own times count from here
+# Simulation time at which a drain starts. Time 0 holds the initial state; a plan's times count from here.
+BEGIN_S = 1.0
 LOCAL_DATA = "emptyDir"
 NO_ROOM = "nothing fits"
 LOST_VOTER = "lost voter"
@@ -67,14 +67,14 @@ OBSTACLES = TableSchema(
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
-UNTIL_NODE_IS_BACK = (NO_ROOM, "volume", "volume zone")  # causes that an uncordoned node settles
+UNTIL_NODE_IS_BACK = (NO_ROOM, "volume", "volume zone")  # causes that end when the node is uncordoned
 NOT_BY_UNCORDON = "resolve the cause first; uncordoning {node} does not help"
 SELECTED = "widen the node selector, or add a matching node"
 SATISFY_POD_RULES = "add a node that the pod affinity rules allow; larger nodes do not help"
 SPREAD_MEMBERS = "spread at least three members across nodes"
 PINNED_BY_OPERATOR = "none: its operator pins it to this node"
 WAITS_FOR_PDB = "none: it is evicted as soon as the PDB allows it"
-REMEDIES = {  # for a node that will come back
+REMEDIES = {  # for a node that returns after maintenance
     "volume": "move the data first, or keep the maintenance short",
     NEW_NODE: "none: it starts on a new node",
     "volume zone": "add a node in {area}",
@@ -95,7 +95,7 @@ NO_ACTION = (PINNED_BY_OPERATOR, WAITS_FOR_PDB, REMEDIES[NEW_NODE])
 
 
 class Obstacle(NamedTuple):
-    """A pod that *blocks* the drain of its node, or stays away with it."""
+    """A pod that blocks the drain of its node (``blocks`` is True) or is harmed by it."""
 
     node: str
     pod: str
@@ -112,70 +112,92 @@ class Obstacle(NamedTuple):
 
 
 def as_played(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Obstacle]:
-    """*obstacles* less those of *pods* that found a node after all, as others had moved by then, or never find one."""
-    settled = {row["pod"] for row in pods.rows() if row["successor_node"]}
-    longer = {row["pod"] for row in pods.rows() if row["until"] == LONGER}
+    """Filter predicted *obstacles* by what the simulation showed in the eviction table *pods*.
+
+    Drop pods that found a node after all, because others had moved by then. Also drop pods that stay down after
+    uncordon; ``find_unrecovered_pods`` reports those.
+    """
+    rescheduled = {row["pod"] for row in pods.rows() if row["successor_node"]}
+    unrecovered = {row["pod"] for row in pods.rows() if row["until"] == LONGER}
     return (
-        row
-        for row in obstacles
-        if not (row.cause == NO_ROOM and row.pod in settled)
-        and not (row.cause in UNTIL_NODE_IS_BACK and row.pod in longer)
+        obstacle
+        for obstacle in obstacles
+        if not (obstacle.cause == NO_ROOM and obstacle.pod in rescheduled)
+        and not (obstacle.cause in UNTIL_NODE_IS_BACK and obstacle.pod in unrecovered)
     )
 
 
 def not_by_uncordon(pods: Table, uncordoned: Future, profile: Profile) -> Iterator[Obstacle]:
-    """Those of *pods* that stay away once their node is *uncordoned*, as it would refuse them, too."""
-    fates = fates_since(uncordoned, BEGIN_S)
+    """Yield an obstacle for each pod in the eviction table *pods* that stays down after uncordon.
+
+    *uncordoned* is the run that continues past ``kubectl uncordon``.
+    """
+    outcomes = fates_since(uncordoned, BEGIN_S)
     for row in pods.rows():
         if row["until"] == LONGER:
-            fate = fates[row["pod"], row["evicted_s"]]
-            why, remedy = _why_away(uncordoned, profile, fate), NOT_BY_UNCORDON.format(node=shlex.quote(row["node"]))
-            yield Obstacle(row["node"], row["pod"], fate["cause"], why, remedy)
+            outcome = outcomes[row["pod"], row["evicted_s"]]
+            why, remedy = _why_away(uncordoned, profile, outcome), NOT_BY_UNCORDON.format(node=shlex.quote(row["node"]))
+            yield Obstacle(row["node"], row["pod"], outcome["cause"], why, remedy)
 
 
-def _why_away(future: Future, profile: Profile, fate: Mapping[str, Any]) -> Reason | str:
-    """What keeps the successor of a pod from running, by its *fate* in *future*."""
-    state = future.state
-    if fate["cause"] in ADMISSION_CAUSES:
+def _why_away(run: Future, profile: Profile, outcome: Mapping[str, Any]) -> Reason | str:
+    """Explain why the replacement of an evicted pod does not run.
+
+    *outcome* is the pod's row in the ``pods`` table of *run*.
+    """
+    state = run.state
+    if outcome["cause"] in ADMISSION_CAUSES:
         names = [workload_of(state, pod) for pod in range(len(state.pod_names))]
-        denial = PodReasons(future.timeline).denial(int(roots(state)[names.index(fate["workload"])]))
-        return who_refuses(denial) if denial else str(fate["why"])
-    if fate["cause"] != NO_ROOM:
-        return str(fate["why"])
-    key = key_of_pod(fate, "successor")
+        denial = PodReasons(run.timeline).denial(int(roots(state)[names.index(outcome["workload"])]))
+        return who_refuses(denial) if denial else str(outcome["why"])
+    if outcome["cause"] != NO_ROOM:
+        return str(outcome["why"])
+    key = key_of_pod(outcome, "successor")
     pod = next(pod for pod in np.flatnonzero(state.pod_active).tolist() if state.pod_key(pod) == key)
     return why_no_node_fits(state, profile, pod, ()).also(new_node(state, pod))
 
 
-def not_gone(state: ClusterState, given_up_s: Mapping[int, float], future: Future) -> Iterator[Obstacle]:
-    """Pods that are evicted and still there when the drain of their node is given up; *given_up_s* is by node.
+def not_gone(state: ClusterState, timed_out_s: Mapping[int, float], run: Future) -> Iterator[Obstacle]:
+    """Yield an obstacle for each evicted pod that still exists when its drain times out.
 
-    ``kubectl drain`` waits for each of them to be gone (``waitForDelete`` in pkg/drain/drain.go), also for one that was
-    being deleted before. On a node that does not answer, no kubelet says that they ended.
+    *timed_out_s* maps node indices to the time of the timeout. ``kubectl drain`` waits for every pod to be deleted
+    (``waitForDelete`` in pkg/drain/drain.go), including pods that were already Terminating. On an unreachable node, no
+    kubelet confirms the deletion.
     """
-    then = future.state
-    for pod in sorted(evicted_pods(future)) if given_up_s else ():
-        if (node := int(then.pod_node[pod])) not in given_up_s:
+    if not timed_out_s:
+        return
+    final_state = run.state
+    for pod in sorted(evicted_pods(run)):
+        node = int(final_state.pod_node[pod])
+        if node not in timed_out_s:
             continue
         if not state.nodes[node].ready:
             name, why = state.nodes[node].name, Reason(ReasonCode.DRAIN_NODE_DOWN)
             yield Obstacle(
-                name, then.pod_key(pod), NODE_DOWN, why, REMEDIES[NODE_DOWN].format(node=shlex.quote(name)), blocks=True
+                name,
+                final_state.pod_key(pod),
+                NODE_DOWN,
+                why,
+                REMEDIES[NODE_DOWN].format(node=shlex.quote(name)),
+                blocks=True,
             )
-        elif at(*future.timeline.changes("pod_exists").of(pod), np.nextafter(given_up_s[node], 0.0)):
-            yield still_stopping(then, pod)
+        elif at(*run.timeline.changes("pod_exists").of(pod), np.nextafter(timed_out_s[node], 0.0)):
+            yield still_stopping(final_state, pod)
 
 
-def without_api_server(given_up_s: Mapping[int, float], health: Health) -> Iterator[Obstacle]:
-    """One obstacle without a pod for each node whose drain is given up while the control plane is down."""
-    for node, time_s in given_up_s.items():
+def without_api_server(timed_out_s: Mapping[int, float], health: Health) -> Iterator[Obstacle]:
+    """Yield an obstacle, without a pod, for each drain that times out while the control plane is down.
+
+    *timed_out_s* maps node indices to the time of the timeout.
+    """
+    for node, time_s in timed_out_s.items():
         if health.own(CONTROL_PLANE).at(np.nextafter(time_s, 0.0)) == FAILS:
             why, name = Reason(ReasonCode.DRAIN_CONTROL_PLANE_DOWN), health.timeline.state.nodes[node].name
             yield Obstacle(name, "", NO_API_SERVER, why, "restore the control plane first", blocks=True)
 
 
 def still_stopping(state: ClusterState, pod: int) -> Obstacle:
-    """An evicted *pod* that is not gone when its drain is given up."""
+    """Build the obstacle for an evicted *pod* that is still Terminating when its drain times out."""
     grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
     why = Reason(ReasonCode.STILL_TERMINATING, details={"grace_s": grace_s})
     remedy = "raise --timeout"
@@ -184,29 +206,41 @@ def still_stopping(state: ClusterState, pod: int) -> Obstacle:
     )
 
 
-def without_majority(state: ClusterState, order: Sequence[int], future: Future, health: Health) -> Iterator[Obstacle]:
-    """Evicted members of a store that is left without a majority, such as Ceph's monitors when one was away before."""
-    lost = {row["workload"]: row for row in lost_majorities(health, BEGIN_S).rows()}
-    evicted, root = evicted_pods(future), roots(state)
-    for store in stores(state) if lost else ():
+def without_majority(state: ClusterState, order: Sequence[int], run: Future, health: Health) -> Iterator[Obstacle]:
+    """Yield an obstacle for each evicted member of a datastore that loses quorum during the drain of the nodes in
+    *order*.
+
+    An example is a Ceph monitor that is evicted while another is already down.
+    """
+    without_quorum = {row["workload"]: row for row in lost_majorities(health, BEGIN_S).rows()}
+    evicted, root = evicted_pods(run), roots(state)
+    if not without_quorum:
+        return
+    for store in stores(state):
+        if store.name not in without_quorum:
+            continue
         members = np.isin(root, store.voters) & state.pod_active & np.isin(state.pod_node, order)
-        for pod in np.flatnonzero(members).tolist() if store.name in lost else ():
+        for pod in np.flatnonzero(members).tolist():
             if pod in evicted:
-                why = Reason(ReasonCode.EVICTION_BREAKS_QUORUM, store.name, lost[store.name])
+                why = Reason(ReasonCode.EVICTION_BREAKS_QUORUM, store.name, without_quorum[store.name])
                 node, total = state.pod_node[pod], member_count(state, store)
                 elsewhere = total - np.count_nonzero(members & (state.pod_node == node))
                 remedy = SPREAD_MEMBERS if elsewhere < majority(total) else REMEDIES[LOST_MAJORITY]
                 yield Obstacle(state.nodes[node].name, state.pod_key(pod), LOST_MAJORITY, why, remedy)
 
 
-def lost_webhooks(state: ClusterState, order: Sequence[int], future: Future) -> Iterator[Obstacle]:
-    """Pods on the drained nodes whose eviction leaves a webhook without an endpoint.
+def lost_webhooks(state: ClusterState, order: Sequence[int], run: Future) -> Iterator[Obstacle]:
+    """Yield an obstacle for each pod whose eviction leaves an admission webhook without an endpoint.
 
-    The first successors are created while the endpoint is withdrawn. The clock lets them pass; a cluster may not.
+    *order* holds the indices of the drained nodes. The first replacement pods are created while the endpoint is being
+    withdrawn. The simulation admits them, but a real cluster may reject them.
     """
-    lost = {row["service"] for row in future.tables["services"].rows() if row["none_s"]}
-    services, leaving = {s.key: s for s in state.cluster.services}, state.pod_ready & np.isin(state.pod_node, order)
-    for webhook in state.cluster.webhooks_of(lost):
+    down_services = {row["service"] for row in run.tables["services"].rows() if row["none_s"]}
+    services, leaving = (
+        {service.key: service for service in state.cluster.services},
+        state.pod_ready & np.isin(state.pod_node, order),
+    )
+    for webhook in state.cluster.webhooks_of(down_services):
         for pod in np.flatnonzero(leaving & selected(state, services[webhook.service])).tolist():
             why = Reason(ReasonCode.WEBHOOK_LOSES_ENDPOINTS, webhook.name)
             template = state.templates[state.pod_template[pod]]
@@ -217,64 +251,78 @@ def lost_webhooks(state: ClusterState, order: Sequence[int], future: Future) -> 
             )
 
 
-def lost_voters(future: Future, first: str) -> Iterator[Obstacle]:
-    """Members of consensus groups that start anew without their log; *first* is drained first."""
-    evicted = {key_of_pod(row, "successor"): row["node"] for row in future.tables["pods"].rows()}
-    for event in future.timeline.events:
+def lost_voters(run: Future, first_node: str) -> Iterator[Obstacle]:
+    """Yield an obstacle for each consensus group member that restarts without its Raft log.
+
+    A member that was not evicted is attributed to *first_node*, the name of the first drained node.
+    """
+    evicted = {key_of_pod(row, "successor"): row["node"] for row in run.tables["pods"].rows()}
+    for event in run.timeline.events:
         if event.reason == VOTER_LOST:
             why = Reason(ReasonCode.VOTER_LOST, event.related, {"message": event.message})
-            yield Obstacle(evicted.get(event.name, first), event.name, LOST_VOTER, why, REMEDIES[LOST_VOTER])
+            yield Obstacle(evicted.get(event.name, first_node), event.name, LOST_VOTER, why, REMEDIES[LOST_VOTER])
 
 
-def preempted(first: str, future: Future) -> Iterator[Obstacle]:
-    """Pods of other nodes that make room for evicted ones and find none themselves; *first* is drained first."""
-    fates = [row for row in future.tables["pods"].rows() if row["evicted_s"] is not None]
-    evicted = {key_of_pod(row, "successor"): row for row in fates}
-    preemptors = {event.name: event.related for event in future.timeline.events if event.reason == "Preempted"}
-    for row in fates:
+def preempted(first_node: str, run: Future) -> Iterator[Obstacle]:
+    """Yield an obstacle for each pod that is preempted during the drain and is not replaced.
+
+    It is attributed to the node that its preemptor was evicted from, or else to *first_node*.
+    """
+    outcomes = [row for row in run.tables["pods"].rows() if row["evicted_s"] is not None]
+    evicted = {key_of_pod(row, "successor"): row for row in outcomes}
+    preemptors = {event.name: event.related for event in run.timeline.events if event.reason == "Preempted"}
+    for row in outcomes:
         preemptor = preemptors.get(key_of_pod(row))
         if preemptor and row["serving_s"] is None and row["outcome"] != "no longer wanted":
-            origin = evicted.get(preemptor, {"node": first, "workload": preemptor})
+            origin = evicted.get(preemptor, {"node": first_node, "workload": preemptor})
             node = origin["node"]
             why = Reason(ReasonCode.PREEMPTED_AND_PENDING, origin["workload"], {"node": row["node"]})
             yield Obstacle(node, key_of_pod(row), PREEMPTED, why, REMEDIES[NO_ROOM].format(node=shlex.quote(node)))
 
 
-def out_of_memory(start: Start, first: str, future: Future) -> Iterator[Obstacle]:
-    """Pods that run out of memory once the evicted ones have moved, and not without that; *first* is drained first."""
-    events = memory_events(future.timeline, BEGIN_S)
-    anyway = memory_events(next(play(start, [], [future.loss], ("pods",))).timeline, BEGIN_S) if events else {}
-    for (node, workload), own in events.items():
-        if (node, workload) not in anyway:
+def out_of_memory(start: Start, first_node: str, run: Future) -> Iterator[Obstacle]:
+    """Yield an obstacle for each workload that runs out of memory during the drain but not in the baseline.
+
+    All are attributed to *first_node*, the name of the first drained node.
+    """
+    events = memory_events(run.timeline, BEGIN_S)
+    baseline = memory_events(next(play(start, [], [run.loss], ("pods",))).timeline, BEGIN_S) if events else {}
+    for (node, workload), workload_events in events.items():
+        if (node, workload) not in baseline:
             why = Reason(ReasonCode.NODE_OUT_OF_MEMORY, node, {"workload": workload})
-            yield Obstacle(first, own[0].name, OUT_OF_MEMORY, why, REMEDIES[OUT_OF_MEMORY])
+            yield Obstacle(first_node, workload_events[0].name, OUT_OF_MEMORY, why, REMEDIES[OUT_OF_MEMORY])
 
 
 def failed_jobs(pods: Table) -> list[Obstacle]:
-    """Evicted *pods* whose Job counts that as a failure, and one too many."""
+    """Return an obstacle for each pod in the eviction table *pods* whose eviction fails its Job."""
     why = Reason(ReasonCode.EVICTION_FAILS_JOB)
     failed = (row for row in pods.rows() if row["cause"] == Cause.FAILED_JOB)
     return [Obstacle(row["node"], row["pod"], Cause.FAILED_JOB, why, REMEDIES[Cause.FAILED_JOB]) for row in failed]
 
 
-def obstacles_on(start: Start, node: int, leaving: tuple[int, ...]) -> list[Obstacle]:
-    """What a drain of all *leaving* nodes meets on *node*, before it begins."""
+def obstacles_on(start: Start, node: int, drained_nodes: tuple[int, ...]) -> list[Obstacle]:
+    """Predict the obstacles on *node* when all *drained_nodes* are drained, using the scheduler alone."""
     state = start.state
-    loss = simulate_rescheduling(state, leaving, start.case.profile, disruption=Disruption.DRAIN)
-    errors = {loss.state.pod_key(decision.pod): decision.fit_error for decision in loss.pending}
+    rescheduled = simulate_rescheduling(state, drained_nodes, start.case.profile, disruption=Disruption.DRAIN)
+    errors = {rescheduled.state.pod_key(decision.pod): decision.fit_error for decision in rescheduled.pending}
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
-    return [row for pod in pods if (row := obstacle_of(state, pod, leaving, errors.get(state.pod_key(pod)), start))]
+    return [
+        obstacle
+        for pod in pods
+        if (obstacle := obstacle_of(state, pod, drained_nodes, errors.get(state.pod_key(pod)), start))
+    ]
 
 
 def obstacle_of(
-    state: ClusterState, pod: int, leaving: Sequence[int], error: FitError | None, start: Start | None = None
+    state: ClusterState, pod: int, drained_nodes: Sequence[int], error: FitError | None, start: Start | None = None
 ) -> Obstacle | None:
-    """What a drain of the *leaving* nodes means for *pod*; *error* is the scheduler's where no other node fits.
+    """Return the obstacle that *pod* poses to a drain of *drained_nodes*, or None if it moves without harm.
 
-    Remedies that need a trial are tried on *start*.
+    *error* is the scheduler's error if the pod fits on no other node. With *start*, a fix for a topology spread
+    constraint is tested before it is suggested.
     """
-    kind, key, area = kind_of(state, pod), state.pod_key(pod), ""
-    blocker = rescheduling_blocker(state, pod, leaving, Disruption.DRAIN)
+    kind, key, zone = kind_of(state, pod), state.pod_key(pod), ""
+    blocker = rescheduling_blocker(state, pod, drained_nodes, Disruption.DRAIN)
     if belongs_to_node(state, pod):  # daemonSetFilter, mirrorPodFilter in pkg/drain/filters.go
         return None
     if kind == "Pod" and returns(state, pod):
@@ -287,10 +335,10 @@ def obstacle_of(
     elif blocker and blocker.code is ReasonCode.NODE_NAME:
         cause, why = "node name", Reason(ReasonCode.DRAIN_NODE_NAME)
     elif blocker:
-        area = blocker.details.get("zone", "")
+        zone = blocker.details.get("zone", "")
         cause, why = "volume", Reason(ReasonCode.DRAIN_LOCAL_VOLUME)
-        if area:
-            cause, why = "volume zone", Reason(ReasonCode.DRAIN_ZONAL_VOLUME, area).also(new_node(state, pod))
+        if zone:
+            cause, why = "volume zone", Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(new_node(state, pod))
     elif error and gets_own_node(state, pod):
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
@@ -305,50 +353,52 @@ def obstacle_of(
             why = Reason(ReasonCode.CONTAINER_DATA_DELETED)
     else:
         return None
-    template, row = state.templates[state.pod_template[pod]], root_of(state, pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    template, owner = state.templates[state.pod_template[pod]], root_of(state, pod)
+    workload = None if owner == NO_OWNER else state.owners[owner].workload
     is_operated, remedy = workload and check_edit(workload), Remedy(REMEDIES[cause])
-    if cause == NO_ROOM and state.nodes[len(leaving) :] and allowed_nodes(template, state.nodes) <= set(leaving):
+    if (
+        cause == NO_ROOM
+        and state.nodes[len(drained_nodes) :]
+        and allowed_nodes(template, state.nodes) <= set(drained_nodes)
+    ):
         why = Reason(ReasonCode.SELECTOR_MATCHES_NO_NODE, details={"noun": "other node"}).also(new_node(state, pod))
         remedy = Remedy(PINNED_BY_OPERATOR if is_operated else SELECTED)
     elif cause == "node name" and is_operated:
         remedy = Remedy(PINNED_BY_OPERATOR)
     elif cause == NO_ROOM and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:
-        remedy = spread_remedy(start.state, workload, leaving, start.case.profile)
+        remedy = spread_remedy(start.state, workload, drained_nodes, start.case.profile)
     elif cause == NO_ROOM and error and error.is_blocked_by_pod_rules:
         remedy = Remedy(SATISFY_POD_RULES)
     name = state.nodes[state.pod_node[pod]].name
     return Obstacle(
-        name, key, cause, why, remedy.text.format(node=shlex.quote(name), area=area), patches=remedy.patches
+        name, key, cause, why, remedy.text.format(node=shlex.quote(name), area=zone), patches=remedy.patches
     )
 
 
 @dataclass(frozen=True, slots=True)
 class RefusedEviction:
-    """A pod that a budget held back, for good or for a while."""
+    """A pod whose eviction a PDB blocked, temporarily or permanently, with the fix."""
 
     row: Obstacle
     remedy: Remedy
 
 
 def refused_evictions(
-    state: ClusterState, order: Sequence[int], future: Future, profile: Profile
+    state: ClusterState, order: Sequence[int], run: Future, profile: Profile
 ) -> list[RefusedEviction]:
-    """The pods on the nodes of *order* whose eviction a budget refused, and what helps."""
-    refused = {e.name: e.message for e in future.timeline.events if e.reason == "EvictionRefused"}
-    evicted, refusals = evicted_pods(future), []
+    """Return the pods on the nodes in *order* whose eviction a PDB blocked during *run*."""
+    messages = {event.name: event.message for event in run.timeline.events if event.reason == "EvictionRefused"}
+    evicted, blocked = evicted_pods(run), []
     for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():
         key, node = state.pod_key(pod), state.nodes[state.pod_node[pod]].name
-        if pod in evicted and key in refused:
-            refusals.append(
-                RefusedEviction(Obstacle(node, key, "budget", refused[key], WAITS_FOR_PDB), Remedy(WAITS_FOR_PDB))
-            )
-        elif key in refused:
-            remedy = budget_remedy(future.state, pod, order, profile)
-            why = Reason(ReasonCode.NEVER_EVICTED, details={"message": refused[key]})
-            refusals.append(
-                RefusedEviction(
-                    Obstacle(node, key, "budget", why, remedy.text, blocks=True, patches=remedy.patches), remedy
-                )
-            )
-    return refusals
+        if key not in messages:
+            continue
+        if pod in evicted:
+            remedy = Remedy(WAITS_FOR_PDB)
+            obstacle = Obstacle(node, key, "budget", messages[key], WAITS_FOR_PDB)
+        else:
+            remedy = budget_remedy(run.state, pod, order, profile)
+            why = Reason(ReasonCode.NEVER_EVICTED, details={"message": messages[key]})
+            obstacle = Obstacle(node, key, "budget", why, remedy.text, blocks=True, patches=remedy.patches)
+        blocked.append(RefusedEviction(obstacle, remedy))
+    return blocked

@@ -1,4 +1,4 @@
-"""An orderly drain of nodes: in which order, what blocks it, and how long it takes."""
+"""Simulate ``kubectl drain``: the order of the nodes, what blocks each drain, and how long it takes."""
 
 import shlex
 from collections import ChainMap
@@ -19,7 +19,6 @@ from gxsim.analysis.core.result import Answer
 from gxsim.analysis.core.runner import Future, Loss, Start, play
 from gxsim.analysis.core.seeds import check_runs, further_runs
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.drain.affected_pods import AffectedPods, find_affected_pods
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
@@ -50,7 +49,9 @@ from gxsim.analysis.drain.jobs import DRAIN_JOBS, lost_jobs, with_longer_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
     SERVICES_AWAY,
+    AffectedPods,
     drain_verdict,
+    find_affected_pods,
     find_drain_outages,
     quorums,
     services_away,
@@ -84,8 +85,8 @@ from gxsim.simulation.results.health import FAILING, lasting_by_policies, outage
 from gxsim.simulation.results.ranges import Figure
 from gxsim.simulation.upgrade import TIMEOUT_S
 
-PAUSE_S = 1.0  # between the end of one drain and the next
-SCALING_S = 300.0  # for the further pods of a remedy to be Ready
+PAUSE_S = 1.0  # between the end of one drain and the start of the next
+SCALING_S = 300.0  # time allowed for the extra replicas of a fix to become Ready
 DRAINS = TableSchema(
     "drains",
     "Nodes in drain order, with their evictions and times",
@@ -129,31 +130,58 @@ INTERRUPTED = TableSchema(
 
 @dataclass(frozen=True, slots=True)
 class Drains:
-    """Drains as they were played: when each began and ended (None: not within its time-out), and the last run."""
+    """A simulated sequence of drains: the start and end time of each, and the run that contains them all.
+
+    An end time is None if that drain times out.
+    """
 
     starts: tuple[float, ...]
     ends: tuple[float | None, ...]
     future: Future
 
     def given_up_s(self, order: Sequence[int], timeout_s: float) -> dict[int, float]:
-        """When the drains that do not end are given up, by their nodes in *order*."""
+        """Return the time at which each blocked drain times out, by node index. *order* lists the drained nodes."""
         times = zip(order, self.starts, self.ends, strict=True)
         return {node: starts_s + timeout_s for node, starts_s, ends_s in times if ends_s is None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrainPlan(Answer):
-    """``nodes``: one row per node in the order of the plan; ``pods``: what becomes of each pod, in order of eviction.
+    """The result of ``drain``.
 
-    ``obstacles``: pods that block the drain or do not come back before the nodes do; ``services`` are interrupted,
-    and ``failing`` has these with all that fails or may fail with them. ``still_refused`` are those of them that a
-    network policy keeps failing after uncordon, which moves no pod back.
-    ``helped_s`` is how long a blocked plan takes once its blockers' remedies were applied; None where that is not it.
-    ``away`` has the Services among these with their ranges, ``quorums`` the consensus groups; ``jobs`` fail for good.
-    ``assumed`` says which times of pods are not given: ``stop``, ``start``, ``stop and start``, or none; ``is_drawn``
-    that some are stated as ranges. Of several ``runs`` this is the first, with the ``ranges`` of all; ``done_runs`` of
-    them end. What is named ``fastest_…`` and ``slowest_…`` takes in all runs, each also with the ends of those times.
-    ``model`` has the request paths that ``failing`` names.
+    With several runs, the tables describe the first. Fields and columns named ``fastest_…`` and ``slowest_…`` cover all
+    runs, each also simulated with the fastest and slowest pod timings.
+
+    Attributes
+    ----------
+    nodes : Table
+        One row per node, in drain order.
+    obstacles : Table
+        Pods that block the drain or are harmed by it.
+    pods : Table
+        Evicted pods and their replacements, in order of eviction.
+    services : Table
+        Services that have no ready endpoint at some time.
+    failing : Table
+        These Services, and everything that is down or at risk because of them.
+    still_refused : frozenset of Vertex
+        Objects of ``failing`` that a NetworkPolicy keeps down after uncordon, because uncordon moves no pod back.
+    helped_s : float or None
+        Duration of a blocked plan once its blockers are fixed. None if it is not blocked or the fixes are not enough.
+    assumed : str
+        The pod timings that are not configured: ``stop``, ``start``, ``stop and start``, or empty.
+    away, quorums : Table
+        Downtime of Services and of consensus groups, with ranges.
+    jobs : Table
+        Jobs that fail permanently.
+    is_drawn : bool
+        Whether some pod timings are configured as ranges and sampled.
+    runs, done_runs : int
+        Number of runs, and of runs in which every drain completes.
+    ranges : Table or None
+        Distribution of each metric over the runs. None for a single run.
+    model : Model or None
+        The Model with the request paths that ``failing`` names.
     """
 
     nodes: Table
@@ -185,24 +213,24 @@ class DrainPlan(Answer):
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
+        """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         return ChainMap(self.advice, super(DrainPlan, self).tables)  # type: ignore[arg-type]  # only read
 
     @property
     def done(self) -> bool:
-        """Whether every node is empty within the time-out."""
+        """Whether every drain completes within the timeout."""
         return all(end is not None for end in self.nodes.columns["ends_s"])
 
     @property
     def commands(self) -> list[str]:
-        """Return the kubectl commands that carry out the plan."""
+        """The kubectl commands that carry out the plan."""
         names = self.nodes.columns["node"]
         cordon = [shlex.join(["kubectl", "cordon", *names])] if len(names) > 1 else []
         return [*cordon, *self.nodes.columns["command"]]
 
     @property
     def duration_s(self) -> float | None:
-        """From the first eviction to the end of the last drain; None when one never ends."""
+        """Time from the first eviction to the end of the last drain, or None if a drain is blocked."""
         ends = self.nodes.columns["ends_s"]
         return float(max(ends)) if self.done and len(ends) else None
 
@@ -221,29 +249,66 @@ def drain(
     advise: bool | None = None,
     namespace: str = "",
 ) -> DrainPlan:
-    """Plan to drain *nodes* one after the other, each for at most *timeout_s*, by playing it through on the clock.
+    """Simulate draining nodes one after another.
 
-    All of them are cordoned first, as ``kubectl drain A B`` does. Nodes without obstacles come first, the emptiest of
-    them first, and last those that a budget blocks, as the drain of others may free it. *with_range* it is played again
-    with the ends of the times of pods that are not given, or stated as ranges. Further *runs* have the seeds after
-    *seed*, and widen the ranges; *progress* gets the share of them that is done. *changes*, *advise* and *namespace*
-    are those of ``run``. *selector* adds the nodes that match a kubectl label selector, such as ``pool=web``.
-    Raises ScenarioError for a name that is no node.
+    All nodes are cordoned first, as with ``kubectl drain A B``. Nodes are drained in order of fewest obstacles, then
+    fewest pods. Blocked nodes go last, because draining the others may unblock them.
+
+    Parameters
+    ----------
+    case : path, list of paths or Case
+        Manifests, a snapshot or a loaded Case.
+    nodes : str or sequence of str
+        Names of the nodes to drain.
+    selector : str, optional
+        Also drain the nodes that match this label selector, such as ``"pool=web"``.
+    timeout_s : float or str, optional
+        Timeout of each drain, in seconds or as a duration such as ``"10m"``.
+    with_range : bool, default True
+        Also simulate the fastest and slowest pod timings, where they are not configured or are configured as ranges.
+    seed : int, optional
+        Seed of the first run. Defaults to the Scenario's seed.
+    runs : int, default 1
+        Number of runs, with consecutive seeds. More runs widen the ranges.
+    progress : callable, optional
+        Called with the completed fraction of the runs.
+    changes, advise, namespace : optional
+        See ``run``.
+
+    Returns
+    -------
+    DrainPlan
+        The drain order, evictions, obstacles and outages. ``done`` is False if a drain is blocked.
+
+    Raises
+    ------
+    ScenarioError
+        If no node is given or a node does not exist.
+
+    Examples
+    --------
+    >>> plan = gxsim.drain("shop.yaml", "worker-3")
+    >>> plan.done
+    True
+    >>> plan.commands
+    ['kubectl drain worker-3 --ignore-daemonsets']
     """
-    most_s = seconds("timeout_s", timeout_s)
+    max_drain_s = seconds("timeout_s", timeout_s)
     check_runs(runs)
     case = case_of(case).with_seed(seed)
     if selector:
         nodes = [*items_of(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:
         raise ScenarioError("drain", "name at least one node")
-    made = parse_fixes(changes, case.cluster, namespace)
-    once = partial(_run, apply_fixes(case, made), nodes=nodes, most_s=most_s, with_range=with_range)
-    with further_runs(once, case.scenario.seed, runs) as others:
-        plan = once(None, advice_of=partial(AdviceTables, case=case, made=made, advise=advise, namespace=namespace))
+    fixes = parse_fixes(changes, case.cluster, namespace)
+    simulate_run = partial(_run, apply_fixes(case, fixes), nodes=nodes, most_s=max_drain_s, with_range=with_range)
+    with further_runs(simulate_run, case.scenario.seed, runs) as others:
+        plan = simulate_run(
+            None, advice_of=partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace)
+        )
         by_seed = {plan.seed: _figures(plan)}
-        for own_seed, other in others:
-            by_seed[own_seed] = _figures(other)
+        for other_seed, other in others:
+            by_seed[other_seed] = _figures(other)
             plan = _wider(plan, other, is_run=True)
             if progress:
                 progress(len(by_seed) / runs)
@@ -254,15 +319,15 @@ def drain(
 
 
 def blockers_alone(start: Start, nodes: Sequence[int]) -> list[Obstacle] | None:
-    """What blocks the drain of *nodes*, as in the plan of ``drain``; None where it ends."""
+    """Simulate the drain of *nodes* and return what blocks it, or None if it completes."""
     drains = _play_drains(start, nodes, TIMEOUT_S)
-    if not (given_up_s := drains.given_up_s(nodes, TIMEOUT_S)):
+    if not (timed_out_s := drains.given_up_s(nodes, TIMEOUT_S)):
         return None
-    refusals = refused_evictions(start.state, nodes, drains.future, start.case.profile)
+    blocked_evictions = refused_evictions(start.state, nodes, drains.future, start.case.profile)
     return [
-        *(refusal.row for refusal in refusals if refusal.row.blocks),
-        *without_api_server(given_up_s, Health(drains.future.timeline, start.case.model)),
-        *not_gone(start.state, given_up_s, drains.future),
+        *(eviction.row for eviction in blocked_evictions if eviction.row.blocks),
+        *without_api_server(timed_out_s, Health(drains.future.timeline, start.case.model)),
+        *not_gone(start.state, timed_out_s, drains.future),
     ]
 
 
@@ -281,34 +346,37 @@ def _run(
     with_range: bool,
     advice_of: Callable[..., AdviceTables] | None = None,
 ) -> DrainPlan:
-    """The plan with one *seed*; *with_range* also with the ends of the times of pods; *advice_of* makes its advice."""
+    """Simulate the drains with one *seed* (None for that of *case*) and build the plan.
+
+    *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables, if they are wanted.
+    """
     case = case.with_seed(seed)
     start = Start(case)
     state = start.state
-    rows = list(dict.fromkeys(find_node(state, name) for name in items_of(nodes)))
-    known = {node: obstacles_on(start, node, tuple(rows)) for node in rows}
-    order = sorted(rows, key=lambda node: (len(known[node]), int((state.pod_node == node).sum()), node))
+    drained_nodes = list(dict.fromkeys(find_node(state, name) for name in items_of(nodes)))
+    predicted = {node: obstacles_on(start, node, tuple(drained_nodes)) for node in drained_nodes}
+    order = sorted(drained_nodes, key=lambda node: (len(predicted[node]), int((state.pod_node == node).sum()), node))
     drains = _play_drains(start, order, most_s)
     blocked = [node for node, ends_s in zip(order, drains.ends, strict=True) if ends_s is None]
     if blocked and blocked != order[-len(blocked) :]:
         order = [node for node in order if node not in blocked] + blocked
         drains = _play_drains(start, order, most_s)
-    pods, staying = evictions(drains.future, BEGIN_S), list[Obstacle]()
+    pods, unrecovered = evictions(drains.future, BEGIN_S), list[Obstacle]()
     health, uncordoned = Health(drains.future.timeline, case.model), None
     outages = find_drain_outages(start, health)
     failing = FAILING.table(_failing(health, outages))
-    refused = lasting_by_policies(health, failing)
-    if LONGER in pods.columns["until"] or has_waiting_voter(health) or refused:
+    denied = lasting_by_policies(health, failing)
+    if LONGER in pods.columns["until"] or has_waiting_voter(health) or denied:
         uncordoned = _play_uncordon(start, order, drains, most_s)
     if uncordoned and LONGER in pods.columns["until"]:
         pods = evictions(drains.future, BEGIN_S, uncordoned)
-        staying = list(not_by_uncordon(pods, uncordoned, case.profile))
-    refusals = refused_evictions(state, order, drains.future, case.profile)
-    known_obstacles = [row for node in order for row in known[node]]
+        unrecovered = list(not_by_uncordon(pods, uncordoned, case.profile))
+    blocked_evictions = refused_evictions(state, order, drains.future, case.profile)
+    predicted_obstacles = [obstacle for node in order for obstacle in predicted[node]]
     obstacles = [
-        *as_played(known_obstacles, pods),
-        *staying,
-        *(refusal.row for refusal in refusals),
+        *as_played(predicted_obstacles, pods),
+        *unrecovered,
+        *(eviction.row for eviction in blocked_evictions),
         *without_api_server(drains.given_up_s(order, most_s), health),
         *not_gone(state, drains.given_up_s(order, most_s), drains.future),
         *without_majority(state, order, drains.future, health),
@@ -317,36 +385,39 @@ def _run(
         *preempted(state.nodes[order[0]].name, drains.future),
     ]
     obstacles += [*failed_jobs(pods), *out_of_memory(start, state.nodes[order[0]].name, drains.future)]
-    blocking = [refusal.remedy for refusal in refusals if refusal.row.blocks]
+    blocking = [eviction.remedy for eviction in blocked_evictions if eviction.row.blocks]
     moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
-    started = beginning(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
-    started = with_missing_kinds(started, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
+    initial = beginning(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
+    initial = with_missing_kinds(initial, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
     evicted = evicted_pods(drains.future)
-    if uncordoned and refused:
+    if uncordoned and denied:
         after = Health(uncordoned.timeline, case.model).states
-        refused = {vertex: cause for vertex, cause in refused.items() if after.of(vertex).states[-1] >= MAY_FAIL}
-        causes = {(vertex.kind, vertex.key): cause for vertex, cause in refused.items()}
+        denied = {vertex: cause for vertex, cause in denied.items() if after.of(vertex).states[-1] >= MAY_FAIL}
+        causes = {(vertex.kind, vertex.key): cause for vertex, cause in denied.items()}
         failing = FAILING.table(row | causes.get((row["kind"], row["object"]), {}) for row in failing.typed_rows())
     plan = _plan(state, order, drains, pods, obstacles, _helped_s(start, order, most_s, blocking))
     plan = _with_outages(plan, start, drains.future, health, outages, obstacles)
-    plan = replace(plan, failing=failing, still_refused=frozenset(refused), model=case.model)
+    plan = replace(plan, failing=failing, still_refused=frozenset(denied), model=case.model)
     if advice_of:
         replay = partial(_replayed, order, most_s)
         plan = replace(plan, advice=advice_of(loss=drains.future.loss, health=health, from_s=BEGIN_S, replay=replay))
     if with_range:
-        ends = extremes(start, drains.future.state, evicted, in_turn=len(order) > 1)
-        plan, started = replace(plan, assumed=ends.assumed, is_drawn=bool(ends.drawn)), started.with_notes(ends.notes())
-        for end in ends.starts:
-            plan = _wider(plan, _with_other_times(end, order, most_s, blocking), is_run=False)
+        timings = extremes(start, drains.future.state, evicted, in_turn=len(order) > 1)
+        plan, initial = (
+            replace(plan, assumed=timings.assumed, is_drawn=bool(timings.drawn)),
+            initial.with_notes(timings.notes()),
+        )
+        for extreme_start in timings.starts:
+            plan = _wider(plan, _with_other_times(extreme_start, order, most_s, blocking), is_run=False)
         plan = replace(
-            plan, jobs=with_longer_jobs(plan.jobs, start, lambda own: _play_drains(own, order, most_s).future)
+            plan, jobs=with_longer_jobs(plan.jobs, start, lambda variant: _play_drains(variant, order, most_s).future)
         )
     return replace(
         plan,
         affected_pods=find_affected_pods(state, drains.future.state, plan.away.columns["service"], obstacles),
-        beginning=started.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
+        beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )
 
 
@@ -355,25 +426,28 @@ def _replayed(order: Sequence[int], timeout_s: float, start: Start) -> Future:
 
 
 def _helped_s(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy]) -> float | None:
-    """How long the drains take after the *remedies* of their blockers; None where these are not enough."""
+    """Return the total drain time after applying *remedies* to the blockers.
+
+    Return None if a fix cannot be simulated or a drain is still blocked.
+    """
     if not remedies or not all(remedy.workload or remedy.switch for remedy in remedies):
         return None
     switches = [remedy.switch for remedy in remedies if remedy.switch]
-    helped_start = Start(switched(start.case, switches)) if switches else start
-    helped = _play_drains(helped_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
-    ends = [ends_s for ends_s in helped.ends if ends_s is not None]
-    return ends[-1] - helped.starts[0] if len(ends) == len(order) else None
+    fixed_start = Start(switched(start.case, switches)) if switches else start
+    fixed = _play_drains(fixed_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
+    ends = [ends_s for ends_s in fixed.ends if ends_s is not None]
+    return ends[-1] - fixed.starts[0] if len(ends) == len(order) else None
 
 
 def _with_outages(
     plan: DrainPlan,
     start: Start,
-    future: Future,
+    run: Future,
     health: Health,
     outages: Sequence[Outage],
     obstacles: Sequence[Obstacle],
 ) -> DrainPlan:
-    """*plan* with what fails in its *future*, and with ranges that have nothing but its own times."""
+    """Add the outages, failed Jobs and verdict of *run* to *plan*. Its ranges cover this run only."""
     down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
     return replace(
         plan,
@@ -381,7 +455,7 @@ def _with_outages(
         services=plan.services.where(lambda row: row["service"] in down),
         away=SERVICES_AWAY.table(services_away(health, outages, ())),
         quorums=QUORUMS.table(quorums(health, ())),
-        jobs=lost_jobs(start, future),
+        jobs=lost_jobs(start, run),
         seed=start.seed,
         done_runs=int(plan.done),
         **as_range(duration_s=plan.duration_s, helped_s=plan.helped_s),
@@ -389,7 +463,7 @@ def _with_outages(
 
 
 def _with_other_times(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy]) -> DrainPlan:
-    """The times of the same drains from another *start*, without obstacles."""
+    """Simulate the same drains from a *start* with different pod timings. The returned plan has no obstacles."""
     drains, helped_s = _play_drains(start, order, timeout_s), _helped_s(start, order, timeout_s, remedies)
     plan = _plan(start.state, order, drains, evictions(drains.future, BEGIN_S), (), helped_s)
     health = Health(drains.future.timeline, start.case.model)
@@ -397,7 +471,10 @@ def _with_other_times(start: Start, order: Sequence[int], timeout_s: float, reme
 
 
 def _failing(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, Any]]:
-    """The rows of the table ``failing``; what lasts has no duration, as that would be the time-out."""
+    """Yield the rows of the ``failing`` table.
+
+    A permanent outage has no duration, which would only reflect the timeout.
+    """
     vertices = {(vertex.kind, vertex.key): vertex for vertex in called_or_dependent(health)}
     listed = [outage for outage in outages if (outage.vertex.kind, outage.name) in vertices]
     for row in outage_table(health, listed, BEGIN_S).typed_rows():
@@ -409,26 +486,29 @@ def _failing(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, An
 
 
 def _wider(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
-    """*plan* with the ranges of *other*, which is a further run or has other times of pods."""
+    """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
     others = {row["pod"]: row for row in other.pods.rows()}
     pods = (row | wider(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
-    spared = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
-    services = paired(plan.services, other.services, ("service",), lambda row: row | spared)
-    helped = other if other.helped_s is not None or not is_run else plan  # another seed may block nothing
+    no_outage = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
+    services = paired(plan.services, other.services, ("service",), lambda row: row | no_outage)
+    fixed = other if other.helped_s is not None or not is_run else plan  # another seed may have no blocker
     return replace(
         plan,
         nodes=DRAINS.table(_wider_nodes(plan.nodes, other.nodes)),
         pods=EVICTIONS.table(pods),
         still_refused=plan.still_refused | other.still_refused,
-        services=INTERRUPTED.table(row | wider(row, own, "none_s") for row, own in services),
+        services=INTERRUPTED.table(row | wider(row, other_row, "none_s") for row, other_row in services),
         **wider_fields(plan, other, services="away", is_run=is_run),
-        fastest_helped_s=lower_s(plan.fastest_helped_s, helped.fastest_helped_s),
-        slowest_helped_s=upper_s(plan.slowest_helped_s, helped.slowest_helped_s),
+        fastest_helped_s=lower_s(plan.fastest_helped_s, fixed.fastest_helped_s),
+        slowest_helped_s=upper_s(plan.slowest_helped_s, fixed.slowest_helped_s),
     )
 
 
 def _wider_nodes(nodes: Table, others: Table) -> Iterator[dict[str, Any]]:
-    """After a drain that only *others* have blocked, their times would say what the time-out is."""
+    """Yield the rows of the ``drains`` table *nodes*, widened to include *others*.
+
+    After a drain that is blocked only in *others*, the slowest times are unknown: they would only reflect the timeout.
+    """
     is_comparable = True
     for row, other in paired(nodes, others, ("node",), dict):
         unknown = {} if is_comparable else dict.fromkeys(("slowest_starts_s", "slowest_ends_s"))
@@ -436,19 +516,22 @@ def _wider_nodes(nodes: Table, others: Table) -> Iterator[dict[str, Any]]:
         is_comparable &= other["slowest_ends_s"] is not None or row["ends_s"] is None
 
 
-def _play_drains(start: Start, order: Sequence[int], timeout_s: float, before: Sequence[Remedy] = ()) -> Drains:
-    """The drains of nodes in their order, once the workloads of *before* were scaled and their new pods are Ready."""
+def _play_drains(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy] = ()) -> Drains:
+    """Cordon the nodes in *order*, then simulate their drains one after another.
+
+    The workloads of *remedies* are scaled up first, and get ``SCALING_S`` to become Ready.
+    """
     names = [start.state.nodes[node].name for node in order]
-    starts, ends, start_s = list[float](), list[float | None](), BEGIN_S + (SCALING_S if before else 0.0)
-    actions = [*_scalings(before), _on_nodes("node-cordon", names, start_s)]
+    starts, ends, start_s = list[float](), list[float | None](), BEGIN_S + (SCALING_S if remedies else 0.0)
+    actions = [*_scalings(remedies), _on_nodes("node-cordon", names, start_s)]
     for name in names:
         starts.append(start_s)
         actions.append(_on_nodes("node-drain", [name], start_s))
         loss = Loss(faults=(), horizon_s=start_s + timeout_s)
-        future = next(play(start, actions, [loss], ("pods", "services")))
-        ends.append(_end_s(future, name))
+        run = next(play(start, actions, [loss], ("pods", "services")))
+        ends.append(_end_s(run, name))
         start_s = start_s + timeout_s if ends[-1] is None else ends[-1] + PAUSE_S
-    return Drains(tuple(starts), tuple(ends), future)
+    return Drains(tuple(starts), tuple(ends), run)
 
 
 def _scalings(remedies: Sequence[Remedy]) -> list[Fault]:
@@ -466,7 +549,7 @@ def _scalings(remedies: Sequence[Remedy]) -> list[Fault]:
 
 
 def _play_uncordon(start: Start, order: Sequence[int], drains: Drains, timeout_s: float) -> Future:
-    """The same drains, and *timeout_s* more after all nodes were uncordoned."""
+    """Repeat *drains*, then uncordon all nodes and simulate for another *timeout_s*."""
     names, until_s = [start.state.nodes[node].name for node in order], drains.future.loss.horizon_s
     actions = [_on_nodes("node-cordon", names, BEGIN_S, until_s)]
     actions += [
@@ -486,10 +569,10 @@ def _on_nodes(action: str, names: Sequence[str], at_s: float, until_s: float | N
     )
 
 
-def _end_s(future: Future, node: str) -> float | None:
-    """When the drain of *node* was over; None if it was not within the run."""
-    events = future.timeline.events
-    return next((e.time_s for e in events if e.reason == "NodeDrained" and e.name == node), None)
+def _end_s(run: Future, node: str) -> float | None:
+    """Return the time at which the drain of *node* completed, or None if it did not complete in *run*."""
+    events = run.timeline.events
+    return next((event.time_s for event in events if event.reason == "NodeDrained" and event.name == node), None)
 
 
 def _since_begin_s(time_s: float | None) -> float | None:
@@ -497,19 +580,22 @@ def _since_begin_s(time_s: float | None) -> float | None:
 
 
 def _with_local_data(state: ClusterState, node: int) -> int:
-    """Pods on *node* that lose an emptyDir; kubectl drain asks for --delete-emptydir-data."""
-    here = np.flatnonzero(state.pod_active & ~state.pod_static & (state.pod_node == node)).tolist()
-    return sum(kind_of(state, pod) != "DaemonSet" and bool(empty_dirs(state, pod)) for pod in here)
+    """Count the pods on *node* that lose an emptyDir, for which kubectl requires ``--delete-emptydir-data``."""
+    pods = np.flatnonzero(state.pod_active & ~state.pod_static & (state.pod_node == node)).tolist()
+    return sum(kind_of(state, pod) != "DaemonSet" and bool(empty_dirs(state, pod)) for pod in pods)
 
 
-def _command(node: str, local: int, *, bare: bool) -> str:
-    """What an operator types."""
-    flags = ["--ignore-daemonsets", *(["--delete-emptydir-data"] if local else []), *(["--force"] if bare else [])]
-    return shlex.join(["kubectl", "drain", node, *flags])
+def _command(node: str, empty_dir_pods: int, *, has_bare_pods: bool) -> str:
+    command = ["kubectl", "drain", node, "--ignore-daemonsets"]
+    if empty_dir_pods:
+        command.append("--delete-emptydir-data")
+    if has_bare_pods:
+        command.append("--force")
+    return shlex.join(command)
 
 
 def _on_new_nodes(state: ClusterState, pods: Table) -> dict[str, str]:
-    """Services of evicted *pods* that get nodes of their own, with what brings them back."""
+    """Return a note, by Service, for the Services whose evicted *pods* get a dedicated new node, as on Fargate."""
     waiting = {row["pod"] for row in pods.rows() if row["cause"] == NEW_NODE}
     rows = [pod for pod in range(len(state.pod_names)) if state.pod_key(pod) in waiting] if waiting else []
     return {
@@ -527,10 +613,14 @@ def _plan(
     obstacles: Sequence[Obstacle],
     helped_s: float | None,
 ) -> DrainPlan:
+    """Build the plan's node, obstacle and Service tables from the simulated *drains*."""
     names, tables = [state.nodes[node].name for node in order], drains.future.tables
     rows = []
     for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):
-        causes, local = [row.cause for row in obstacles if row.node == name], _with_local_data(state, node)
+        causes, empty_dir_pods = (
+            [obstacle.cause for obstacle in obstacles if obstacle.node == name],
+            _with_local_data(state, node),
+        )
         rows.append(
             {
                 "node": name,
@@ -538,39 +628,39 @@ def _plan(
                 "starts_s": _since_begin_s(starts_s),
                 "ends_s": _since_begin_s(ends_s),
                 "obstacles": len(causes),
-                "with_local_data": local,
-                "command": _command(name, local, bare="bare pod" in causes),
+                "with_local_data": empty_dir_pods,
+                "command": _command(name, empty_dir_pods, has_bare_pods="bare pod" in causes),
                 **as_range(starts_s=_since_begin_s(starts_s), ends_s=_since_begin_s(ends_s)),
                 **as_range(drain_s=None if ends_s is None else ends_s - starts_s),
             }
         )
     services = tables["services"].rows()
-    silent = [row for row in services if row["none_s"]]
+    down = [row for row in services if row["none_s"]]
     elsewhere = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, order)
-    earlier = _on_new_nodes(state, pods) | back_earlier(state, {row["service"] for row in silent}, elsewhere)
+    earlier = _on_new_nodes(state, pods) | back_earlier(state, {row["service"] for row in down}, elsewhere)
     until = services_until(state, pods)
-    series = service_series(drains.future.timeline) if silent else []
-    degraded = {one.name for one in series if 0 < one.answering[-1] < one.expected[-1]}
+    series = service_series(drains.future.timeline) if down else []
+    degraded = {counts.name for counts in series if 0 < counts.answering[-1] < counts.expected[-1]}
     interrupted = []
-    for row in silent:
-        name, lasts = row["service"], row["none_to_s"] is None
-        ends = until.get(name, UNCORDON) if lasts else ""
+    for row in down:
+        name, is_permanent = row["service"], row["none_to_s"] is None
+        recovery = until.get(name, UNCORDON) if is_permanent else ""
         interrupted.append(
             {
                 "service": name,
-                "none_s": None if lasts else row["none_s"],
+                "none_s": None if is_permanent else row["none_s"],
                 "degraded_s": None if name in degraded else row["degraded_s"],
-                "lasts": lasts,
+                "lasts": is_permanent,
                 "earlier": earlier.get(name, ""),
-                "until": ends,
-                **as_range(none_s=None if lasts else row["none_s"]),
+                "until": recovery,
+                **as_range(none_s=None if is_permanent else row["none_s"]),
             }
         )
     return DrainPlan(
         nodes=DRAINS.table(rows),
         pods=pods,
-        obstacles=OBSTACLES.table(row.cells for row in obstacles),
-        remedy_patches=tuple(patch for row in obstacles for patch in row.patches),
+        obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
+        remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
         services=INTERRUPTED.table(interrupted),
         helped_s=helped_s,
     )

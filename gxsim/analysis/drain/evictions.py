@@ -1,4 +1,4 @@
-"""Pods that the eviction API deleted in a drain, what took their places, and what brings the others back."""
+"""Build the table of evicted pods: their replacements, and when each recovers."""
 
 from operator import itemgetter
 from typing import Any
@@ -40,85 +40,99 @@ EVICTIONS = TableSchema(
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
-NOT_READY = "not Ready before"  # outcome of pods that no client misses
-NEW_NODE = "new node"  # outcome and cause of pods whose successors get nodes that start with them
-UNCORDON, LONGER, NEVER = "uncordon", "longer", "never"  # until when a pod is away that found no other node
-FOR_GOOD = ("bare pod", Cause.FAILED_JOB)  # causes of pods that nothing makes anew
+NOT_READY = "not Ready before"  # outcome of a pod that served no client before its eviction
+NEW_NODE = "new node"  # outcome and cause of a pod whose replacement gets a dedicated new node
+UNCORDON, LONGER, NEVER = "uncordon", "longer", "never"  # when a pod without a running replacement recovers
+FOR_GOOD = ("bare pod", Cause.FAILED_JOB)  # causes for which the pod is never recreated
 
 
-def evictions(future: Future, begin_s: float, uncordoned: Future | None = None) -> Table:
-    """One row per evicted pod of *future*, which has the table ``pods``, in their order; times count from *begin_s*.
+def evictions(run: Future, begin_s: float, uncordoned: Future | None = None) -> Table:
+    """Build the ``evictions`` table of *run*, in order of eviction, with times relative to *begin_s*.
 
-    No client misses a pod that was not Ready, as in a crash loop: it has no ``serving_s`` and ``without_s``.
-    *uncordoned* goes on with ``kubectl uncordon`` and shows what that brings back; without it, that is nothing.
+    *run* must have the ``pods`` table. A pod that was not Ready, as in a crash loop, served no client and has neither
+    ``serving_s`` nor ``without_s``. *uncordoned* is the same run continued past ``kubectl uncordon``. Without it,
+    uncordon is assumed to recover nothing.
     """
-    state, fates = future.state, fates_since(future, begin_s)
-    later = fates_since(uncordoned, begin_s) if uncordoned else {}
-    back = {key for key, fate in later.items() if fate["serving_s"] is not None}
-    successors, taken = Successors(state), {key_of_pod(row, "successor") for row in fates.values()}
-    successors.taken[:] = [state.pod_key(pod) in taken for pod in range(len(state.pod_names))]
+    state, outcomes = run.state, fates_since(run, begin_s)
+    after_uncordon = fates_since(uncordoned, begin_s) if uncordoned else {}
+    recovered = {key for key, outcome in after_uncordon.items() if outcome["serving_s"] is not None}
+    replacements, taken = Successors(state), {key_of_pod(row, "successor") for row in outcomes.values()}
+    replacements.taken[:] = [state.pod_key(pod) in taken for pod in range(len(state.pod_names))]
     rows = []
-    for pod, evicted_s in evicted_pods(future).items():
+    for pod, evicted_s in evicted_pods(run).items():
         key = state.pod_key(pod), evicted_s - begin_s
         row = {"node": state.nodes[state.pod_node[pod]].name, "pod": key[0], "evicted_s": key[1], "until": ""}
-        fate = fates.get(key)
-        if fate is None:
-            successor = successors.take(pod, evicted_s)
-            node = int(state.pod_node[successor]) if successor != PENDING else PENDING
-            place = state.nodes[node].name if node != PENDING else ""
-            row |= {"successor_node": place, "serving_s": None, "without_s": None, "outcome": NOT_READY, "cause": ""}
-            if successor == PENDING and _fails_its_job(future, pod, evicted_s):
+        outcome = outcomes.get(key)
+        if outcome is None:
+            replacement = replacements.take(pod, evicted_s)
+            node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
+            node_name = state.nodes[node].name if node != PENDING else ""
+            row |= {
+                "successor_node": node_name,
+                "serving_s": None,
+                "without_s": None,
+                "outcome": NOT_READY,
+                "cause": "",
+            }
+            if replacement == PENDING and _fails_its_job(run, pod, evicted_s):
                 row |= {"outcome": "stuck", "cause": Cause.FAILED_JOB, "until": NEVER}
         else:
-            row |= {name: fate[name] for name in ("successor_node", "without_s", "outcome", "cause")}
-            row["serving_s"] = None if fate["serving_s"] is None else fate["serving_s"] - begin_s
-            if fate["cause"] == "nothing fits" and gets_own_node(state, pod):
+            row |= {name: outcome[name] for name in ("successor_node", "without_s", "outcome", "cause")}
+            row["serving_s"] = None if outcome["serving_s"] is None else outcome["serving_s"] - begin_s
+            if outcome["cause"] == "nothing fits" and gets_own_node(state, pod):
                 row |= {"outcome": NEW_NODE, "cause": NEW_NODE}
-        if fate is not None and fate["serving_s"] is None and fate["outcome"] != "no longer wanted":
-            comes_back = key in back or row["cause"] == NEW_NODE or returns(state, pod)
-            row["until"] = UNCORDON if comes_back else NEVER if row["cause"] in FOR_GOOD else LONGER
-            row["without_s"] = None  # the run would give its own length
+        if outcome is not None and outcome["serving_s"] is None and outcome["outcome"] != "no longer wanted":
+            if key in recovered or row["cause"] == NEW_NODE or returns(state, pod):
+                row["until"] = UNCORDON
+            elif row["cause"] in FOR_GOOD:
+                row["until"] = NEVER
+            else:
+                row["until"] = LONGER
+            row["without_s"] = None  # it would only reflect the length of the run
         rows.append(row | as_range(without_s=row["without_s"]))
     return EVICTIONS.table(sorted(rows, key=itemgetter("evicted_s", "pod")))
 
 
-def _fails_its_job(future: Future, pod: int, evicted_s: float) -> bool:
-    """Whether the Job of *pod* fails once that is evicted, and its work stays undone."""
-    owner = int(future.state.pod_owner[pod])
-    if owner == NO_OWNER or future.state.owners[owner].kind != "Job":
+def _fails_its_job(run: Future, pod: int, evicted_s: float) -> bool:
+    """Return True if *pod* belongs to a Job that fails at or after the pod's eviction."""
+    owner = int(run.state.pod_owner[pod])
+    if owner == NO_OWNER or run.state.owners[owner].kind != "Job":
         return False
-    end_s, is_done = job_ends(future.timeline).get(owner, (0.0, True))
+    end_s, is_done = job_ends(run.timeline).get(owner, (0.0, True))
     return not is_done and end_s >= evicted_s
 
 
 def services_until(state: ClusterState, pods: Table) -> dict[str, str]:
-    """Until when the Services of evicted *pods* that are away wait for the first of them."""
+    """Return when each Service with missing pods gets the first of them back: uncordon, longer or never.
+
+    *pods* is the eviction table.
+    """
     until = {row["pod"]: row["until"] for row in pods.rows() if row["until"]}
-    away = {pod: until[state.pod_key(pod)] for pod in range(len(state.pod_names)) if state.pod_key(pod) in until}
+    missing = {pod: until[state.pod_key(pod)] for pod in range(len(state.pod_names)) if state.pod_key(pod) in until}
     until_by_service = {}
     for service in state.cluster.services:
         members = selected(state, service)
-        if ends := [end for pod, end in away.items() if members[pod]]:
+        if ends := [end for pod, end in missing.items() if members[pod]]:
             until_by_service[service.key] = min(ends, key=(UNCORDON, LONGER, NEVER).index)
     return until_by_service
 
 
-def fates_since(future: Future, begin_s: float) -> dict[tuple[str, float], dict[str, Any]]:
-    """The rows of the table ``pods`` of deleted pods, by their names and when that was since *begin_s*."""
-    rows = (row for row in future.tables["pods"].rows() if row["evicted_s"] is not None)
+def fates_since(run: Future, begin_s: float) -> dict[tuple[str, float], dict[str, Any]]:
+    """Index the deleted pods in the ``pods`` table of *run* by pod key and deletion time since *begin_s*."""
+    rows = (row for row in run.tables["pods"].rows() if row["evicted_s"] is not None)
     return {(key_of_pod(row), row["evicted_s"] - begin_s): row for row in rows}
 
 
-def evicted_pods(future: Future) -> dict[int, float]:
-    """When each pod was evicted, by its row; pods that were over before are left out."""
-    state, timeline, evicted_s = future.state, future.timeline, dict[int, float]()
+def evicted_pods(run: Future) -> dict[int, float]:
+    """Return the eviction time of each evicted pod, by pod index. Pods that had already finished are excluded."""
+    state, timeline, evicted_s = run.state, run.timeline, dict[int, float]()
     rows: dict[str, list[int]] = {}
     for pod in np.flatnonzero(state.pod_node != PENDING).tolist():
         rows.setdefault(state.pod_key(pod), []).append(pod)
     for event in timeline.events:
         if event.reason == "EvictionByEvictionAPI":
             pod = max(pod for pod in rows[event.name] if state.pod_created_s[pod] <= event.time_s)
-            before_s = np.nextafter(event.time_s, 0.0)  # one that has not started yet ends with its eviction
+            before_s = np.nextafter(event.time_s, 0.0)  # a pod that has not started ends at the moment of eviction
             if at(*timeline.changes("pod_phase").of(pod), before_s) <= PHASE_RUNNING:
                 evicted_s[pod] = event.time_s
     return evicted_s

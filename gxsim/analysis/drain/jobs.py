@@ -1,4 +1,4 @@
-"""Jobs that fail for good because of a drain or an upgrade."""
+"""Find the Jobs that fail permanently because of a drain or an upgrade."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -28,52 +28,58 @@ DRAIN_JOBS = TableSchema(
 NONE_FAILS = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_failed"), 0)
 
 
-def lost_jobs(start: Start, future: Future) -> Table:
-    """The table ``drain_jobs`` of a *future* of *start*."""
-    failed = _failed(start, future)
-    anyway = _failed(start, next(play(start, [], [future.loss]))) if failed else {}
-    jobs_of = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
+def lost_jobs(start: Start, run: Future) -> Table:
+    """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in a baseline run from *start*."""
+    failed = _failed(start, run)
+    baseline = _failed(start, next(play(start, [], [run.loss]))) if failed else {}
+    jobs_by_owner = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
     for name, job in failed.items():
-        if name not in anyway:
-            jobs_of[("CronJob", job["cron_job"]) if job["cron_job"] else ("Job", name)].append(job)
+        if name not in baseline:
+            jobs_by_owner[("CronJob", job["cron_job"]) if job["cron_job"] else ("Job", name)].append(job)
     return DRAIN_JOBS.table(
         {"object": name, "kind": kind, "runs_failed": 1, "assumed_run_s": jobs[0]["assumed_run_s"]}
         | dict.fromkeys(("failed", "fewest_failed", "most_failed"), len(jobs))
-        for (kind, name), jobs in jobs_of.items()
+        for (kind, name), jobs in jobs_by_owner.items()
     )
 
 
-def with_longer_jobs(jobs: Table, start: Start, played: Callable[[Start], Future]) -> Table:
-    """*jobs* with those without a CronJob that fail only if they run for longer than is assumed."""
+def with_longer_jobs(jobs: Table, start: Start, simulate: Callable[[Start], Future]) -> Table:
+    """Extend the table *jobs* with standalone Jobs that fail only if they run longer than assumed.
+
+    *simulate* repeats the drain or upgrade from a start in which Jobs never finish.
+    """
     state, known = start.state, {(row["kind"], row["object"]) for row in jobs.rows()}
     run_s = {
         owner.key: assumed_run_s(state, row, start.case.model)
         for row, owner in enumerate(state.owners)
         if owner.kind == "Job" and owner.parent == NO_OWNER and not owner.workload.finished
     }
-    unsure = {name for name in run_s if run_s[name] is not None and ("Job", name) not in known}
-    if not unsure:
+    assumed = {name for name in run_s if run_s[name] is not None and ("Job", name) not in known}
+    if not assumed:
         return jobs
     endless = start.with_endless_jobs()
-    rows = (row for row in lost_jobs(endless, played(endless)).rows() if row["kind"] == "Job")
-    more: Iterable[dict[str, Any]] = (row | NONE_FAILS | {"most_failed": 1} for row in rows if row["object"] in unsure)
-    return DRAIN_JOBS.table([*jobs.rows(), *(row | {"assumed_run_s": run_s[row["object"]]} for row in more)])
+    rows = (row for row in lost_jobs(endless, simulate(endless)).rows() if row["kind"] == "Job")
+    at_risk: Iterable[dict[str, Any]] = (
+        row | NONE_FAILS | {"most_failed": 1} for row in rows if row["object"] in assumed
+    )
+    return DRAIN_JOBS.table([*jobs.rows(), *(row | {"assumed_run_s": run_s[row["object"]]} for row in at_risk)])
 
 
-def _failed(start: Start, future: Future) -> dict[str, dict[str, Any]]:
-    if not any(owner.kind == "Job" for owner in future.state.owners):
+def _failed(start: Start, run: Future) -> dict[str, dict[str, Any]]:
+    """Return the failed Jobs of *run* as rows of its ``jobs`` table, by name."""
+    if not any(owner.kind == "Job" for owner in run.state.owners):
         return {}
-    return {job["job"]: job for job in RunTables(start.case, future.timeline)["jobs"].rows() if has_failed(job)}
+    return {job["job"]: job for job in RunTables(start.case, run.timeline)["jobs"].rows() if has_failed(job)}
 
 
 def wider_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:
-    """*jobs* with the ranges of *others*, which are of a further run or of other times of pods."""
+    """Widen the ranges in the table *jobs* to include *others*: another seed if *is_run*, otherwise other timings."""
     return DRAIN_JOBS.table(
         row
         | {
             "fewest_failed": min(row["fewest_failed"], other["fewest_failed"]),
             "most_failed": max(row["most_failed"], other["most_failed"]),
-            "runs_failed": row["runs_failed"] + is_run * other["runs_failed"],
+            "runs_failed": row["runs_failed"] + (other["runs_failed"] if is_run else 0),
         }
         for row, other in paired(jobs, others, ("kind", "object"), lambda row: row | NONE_FAILS)
     )

@@ -1,4 +1,4 @@
-"""The data and the work that end with nodes which go for good, as ``drain`` finds them."""
+"""Find the data and work that are lost when nodes are removed permanently."""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
@@ -15,27 +15,27 @@ from gxsim.analysis.drain.outages import is_unreplicated_database, obstacle_verd
 from gxsim.analysis.outage.lost_data import claims_of
 from gxsim.analysis.placement.place import TO_AN_END
 from gxsim.analysis.placement.scale_down import keeps_node
-from gxsim.kube.kubelet.host_paths import required_paths
+from gxsim.kube.kubelet.empty_dirs import required_paths
 from gxsim.kube.state import ClusterState, kind_of, workload_of
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker
 from gxsim.util.units import listed
 
-MOST_DRAINS = 10  # nodes that go in one change and whose drains are played
-DESTROYING = ("hostPath", LOCAL_DATA, "one-off pod")  # causes of obstacles that no room elsewhere settles
+MOST_DRAINS = 10  # per change
+DESTROYING = ("hostPath", LOCAL_DATA, "one-off pod")  # causes that spare capacity does not fix
 
 
 @dataclass
 class NodeRemoval:
-    """The removal of the nodes *names* from the cluster at *start*."""
+    """The permanent removal of the nodes ``names`` from the cluster in ``start``."""
 
     start: Start
     names: Sequence[str]
 
     @cached_property
     def obstacles(self) -> dict[Obstacle, Verdict]:
-        """What blocks the drain or is lost with the nodes, and how bad each is, worst first."""
+        """Everything that blocks the drain or is lost with the nodes, with its verdict, worst first."""
         state = self.start.state
         lost = [*_lost_data(state, self.names), *_failed_jobs(self.start, self.names)]
         verdicts = {obstacle: max(obstacle_verdict(state, obstacle), Verdict.WARNING) for obstacle in lost}
@@ -44,30 +44,33 @@ class NodeRemoval:
                 obstacle = Obstacle(**row)
                 verdicts[obstacle] = obstacle_verdict(state, obstacle)
         verdicts |= dict.fromkeys(_lost_databases(state, self.names), Verdict.DATA_LOSS)
-        ranked = sorted(verdicts.items(), key=lambda item: -item[1])
+        ranked = sorted(verdicts.items(), key=lambda entry: -entry[1])
         return {obstacle: verdict for obstacle, verdict in ranked if verdict > Verdict.OK}
 
 
 def lost_at_once(state: ClusterState, names: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Nodes of *names* with what is lost with them, as far as it takes no clock to see."""
-    return ((row.node, on_its_node(row.node, row.pod, row.why)) for row in _lost_data(state, names))
+    """Yield a node name and a description for each loss of data or work on the nodes *names*, without simulating."""
+    return (
+        (obstacle.node, on_its_node(obstacle.node, obstacle.pod, obstacle.why)) for obstacle in _lost_data(state, names)
+    )
 
 
 def on_its_node(node: str, pod: str, why: Reason | str) -> str:
-    """An obstacle that does not block the drain of *node*, in a sentence."""
+    """Describe in one sentence an obstacle that does not block the drain of *node*."""
     return f"{pod} is on {node}: {why}" if pod else str(why)
 
 
 def _lost_data(state: ClusterState, names: Collection[str]) -> Iterator[Obstacle]:
+    """Yield the hostPath data, emptyDir data, one-off pods and unused local PVs on the nodes *names*."""
     for pod in _moving(state, names):
-        if (row := obstacle_of(state, pod, (), None)) and row.cause in DESTROYING:
-            yield row
-    used = {claim for pod in np.flatnonzero(state.pod_active).tolist() for claim in claims_of(state, pod)}
-    for claim in state.storage.claims.values():  # the pods of the others are Pending, which tells more
-        if claim.key not in used and (volume := state.storage.volumes.get(claim.volume)):
+        if (obstacle := obstacle_of(state, pod, (), None)) and obstacle.cause in DESTROYING:
+            yield obstacle
+    used = {pvc for pod in np.flatnonzero(state.pod_active).tolist() for pvc in claims_of(state, pod)}
+    for pvc in state.storage.claims.values():  # a PVC that is in use is reported through its Pending pod
+        if pvc.key not in used and (volume := state.storage.volumes.get(pvc.volume)):
             nodes = [state.nodes[node].name for node in disk_nodes(state, volume)]
             if nodes and all(name in names for name in nodes):
-                why = Reason(ReasonCode.UNUSED_VOLUME_ON_NODE, claim.key, {"nodes": nodes})
+                why = Reason(ReasonCode.UNUSED_VOLUME_ON_NODE, pvc.key, {"nodes": nodes})
                 yield Obstacle(nodes[0], "", "volume", why, "move the data first")
 
 
@@ -82,6 +85,7 @@ def _lost_databases(state: ClusterState, names: Collection[str]) -> Iterator[Obs
 
 
 def _failed_jobs(start: Start, names: Collection[str]) -> Iterator[Obstacle]:
+    """Yield the Jobs that fail when the nodes *names* are drained, assuming that no Job finishes first."""
     if nodes := sorted(running_jobs(start.state, names))[:MOST_DRAINS]:
         for row in drain(start.with_endless_jobs().case, nodes, with_range=False).obstacles.typed_rows():
             if row["cause"] == Cause.FAILED_JOB:
@@ -89,7 +93,7 @@ def _failed_jobs(start: Start, names: Collection[str]) -> Iterator[Obstacle]:
 
 
 def running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[str]]:
-    """The Jobs and CronJobs with a pod on each of the nodes *names* that has one."""
+    """Return the Jobs and CronJobs that have a pod on one of the nodes *names*, by node name."""
     jobs = dict[str, set[str]]()
     for pod in _moving(state, names):
         if kind_of(state, pod) in TO_AN_END:
@@ -98,17 +102,20 @@ def running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[s
 
 
 def lesser_costs(state: ClusterState, names: Collection[str]) -> Iterator[str]:
-    """What else it costs or takes that the nodes *names* go."""
-    if jobs := sorted({job for own in running_jobs(state, names).values() for job in own}):
+    """Yield caveats on removing the nodes *names*: interrupted Jobs, required hostPaths and scale-down blockers."""
+    if jobs := sorted({job for node_jobs in running_jobs(state, names).values() for job in node_jobs}):
         yield f"running pods of {listed(jobs, 2)} lose their work unless they finish first"
-    needs = {workload_of(state, pod): paths for pod in _moving(state, names) if (paths := required_paths(state, pod))}
-    if needs:
-        paths = sorted({path for own in needs.values() for path in own})
-        yield f"only if the other nodes have {listed(paths, 2)} for {listed(sorted(needs), 2)}"
+    paths_by_workload = {
+        workload_of(state, pod): paths for pod in _moving(state, names) if (paths := required_paths(state, pod))
+    }
+    if paths_by_workload:
+        paths = sorted({path for workload_paths in paths_by_workload.values() for path in workload_paths})
+        yield f"only if the other nodes have {listed(paths, 2)} for {listed(sorted(paths_by_workload), 2)}"
     if kept := [f"{name} ({why})" for name in sorted(names) if (why := keeps_node(state, state.node_index[name]))]:
         yield f"a node autoscaler would keep {listed(kept, 2)}"
 
 
 def _moving(state: ClusterState, names: Collection[str]) -> list[int]:
-    here = state.pod_active & np.isin(state.pod_node, [state.node_index[name] for name in names])
-    return [pod for pod in np.flatnonzero(here).tolist() if not belongs_to_node(state, pod)]
+    """Return the indices of the pods on the nodes *names*, except DaemonSet and static pods."""
+    is_on_nodes = state.pod_active & np.isin(state.pod_node, [state.node_index[name] for name in names])
+    return [pod for pod in np.flatnonzero(is_on_nodes).tolist() if not belongs_to_node(state, pod)]

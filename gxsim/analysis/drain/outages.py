@@ -1,6 +1,7 @@
-"""The outages of a drain or an upgrade, as result tables and as a verdict."""
+"""Report the outages and affected pods of a drain or an upgrade, as result tables and as a verdict."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
@@ -22,7 +23,8 @@ from gxsim.analysis.drain.evictions import LONGER, NEW_NODE, UNCORDON
 from gxsim.analysis.drain.ranges import Row, as_range, paired, upper_s, wider
 from gxsim.kube.controllers.disruption.pdb import covering
 from gxsim.kube.datastores.catalog import keeps_data
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of
+from gxsim.kube.state import NO_OWNER, ClusterState, root_of, workload_of
+from gxsim.kube.state.selection import selected
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
@@ -37,7 +39,7 @@ from gxsim.util.rng import Streams
 
 GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 API_SERVER = "API server"
-BUDGET, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both a drain waits for the members of a group
+BUDGET, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both, a drain waits for a group's members
 OUTAGES = (
     Column("away_s", float, "Total downtime, without permanent outages and waits for blocked drains", "Downtime"),
     Column("fastest_away_s", float, "Minimum away_s over all pod timings and seeds; empty: it never recovers"),
@@ -129,6 +131,7 @@ def obstacle_verdict(state: ClusterState, obstacle: Obstacle) -> Verdict:
 
 
 def _is_only_copy(state: ClusterState, obstacle: Obstacle) -> bool:
+    """Return True if the pod of *obstacle* is an unreplicated database without a persistent PVC."""
     for pod in pods_on(state, [state.node_index[obstacle.node]]):
         if state.pod_key(pod) == obstacle.pod:
             return is_unreplicated_database(state, pod) and not state.templates[state.pod_template[pod]].lasting_claims
@@ -171,27 +174,30 @@ def _worst_first(row: Row) -> tuple[bool, bool, float, str]:
 
 
 def is_ever_away(outages: Mapping[str, Any]) -> bool:
-    """Whether a row has an outage with any of the times and seeds that are played."""
+    """Return True if the table row *outages* shows an outage for any simulated pod timing or seed."""
     return bool(outages["runs_away"] or outages["slowest_away_s"] != 0)
 
 
 def wider_services(services: Table, others: Table, *, is_run: bool) -> Table:
-    """*services* with the ranges of *others*, which are of a further run or of other times of pods.
+    """Widen the ranges in the table *services* to include *others*: another seed if *is_run*, otherwise other timings.
 
-    Where a Service fails in one of them, the time in which it only may fail in the other is ``may_fail_s``.
+    If a Service is down in one table and only at risk in the other, its time at risk goes to ``may_fail_s``.
     """
     rows = []
     for row, other in paired(services, others, ("service",), lambda row: _spared(row) | {"may_fail_s": 0.0}):
         if row["state"] != other["state"]:
-            row, other = (
-                (row, _uncertain(row, other)) if row["state"] == STATES[FAILS] else (_uncertain(other, row), other)
-            )
+            if row["state"] == STATES[FAILS]:
+                other = _uncertain(row, other)
+            else:
+                row = _uncertain(other, row)
         rows.append(_wider(row, other, is_run=is_run) | {"may_fail_s": upper_s(row["may_fail_s"], other["may_fail_s"])})
     return SERVICES_AWAY.table(sorted(rows, key=_worst_first))
 
 
 def wider_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
-    """The same for the table ``upgrade_quorums``."""
+    """Widen the ranges in the quorum table *groups* to include *others*: another seed if *is_run*, otherwise other
+    timings.
+    """
     return QUORUMS.table(
         _wider(row, other, is_run=is_run) | {"lowest_up": row["members"] and min(row["lowest_up"], other["lowest_up"])}
         for row, other in paired(groups, others, ("group",), _spared)
@@ -199,24 +205,27 @@ def wider_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
 
 
 def _spared(row: Row) -> Row:
-    """*row* without any outage."""
-    none = {"outages": 0, "runs_away": 0, "nodes": (), "all_nodes": (), "blocked_nodes": (), "lasts": False}
-    return row | none | {"away_s": 0.0} | as_range(away_s=0.0)
+    """Return a copy of *row* with its outage columns set to no outage."""
+    no_outage = {"outages": 0, "runs_away": 0, "nodes": (), "all_nodes": (), "blocked_nodes": (), "lasts": False}
+    return row | no_outage | {"away_s": 0.0} | as_range(away_s=0.0)
 
 
-def _uncertain(failing: Row, may_fail: Row) -> Row:
-    """The row *may_fail* of a Service in the terms of its row *failing*."""
-    return _spared(failing) | {"may_fail_s": may_fail["slowest_away_s"]}
+def _uncertain(failing: Row, at_risk: Row) -> Row:
+    """Convert a Service's *at_risk* row so that it can be merged with its *failing* row from another run.
+
+    The result has no downtime, and has the time at risk in ``may_fail_s``.
+    """
+    return _spared(failing) | {"may_fail_s": at_risk["slowest_away_s"]}
 
 
 def _wider(row: Row, other: Row, *, is_run: bool) -> Row:
     nodes = tuple(dict.fromkeys((*row["all_nodes"], *other["all_nodes"])))
-    runs = row["runs_away"] + is_run * other["runs_away"]
+    runs = row["runs_away"] + (other["runs_away"] if is_run else 0)
     return row | wider(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs}
 
 
 def quorums(health: Health, turns: Sequence[Turn]) -> Iterator[dict[str, Any]]:
-    """The rows of ``QUORUMS``."""
+    """Yield a ``QUORUMS`` row for each consensus group, and one for the API server if it has downtime."""
     timeline = health.timeline
     for name, votes in judged_groups(health):
         (members, times_s, up), needed = votes, votes.needed
@@ -241,40 +250,75 @@ def _downtime(health: Health, vertex: Vertex) -> Sequence[Interval]:
 
 
 def unguarded(health: Health) -> dict[str, tuple[str, ...]]:
-    """Which of ``BUDGET`` and ``PROBE`` some member pod of each consensus group lacks; static pods need neither."""
-    state, lacking = health.timeline.state, dict[str, tuple[str, ...]]()
+    """Return, for each consensus group, the safeguards (PDB, readiness probe) that at least one member pod lacks.
+
+    Static pods need neither.
+    """
+    state, missing = health.timeline.state, dict[str, tuple[str, ...]]()
     for name, _ in judged_groups(health):
         pods = [pod for pod in health.own.pods(group_vertex(name)) if not state.pod_static[pod]]
         templates = (state.templates[state.pod_template[pod]] for pod in pods)
-        has = {
+        is_present = {
             BUDGET: all(covering(state, pod) for pod in pods),
-            PROBE: all(any(container.readiness_probe for container in one.containers) for one in templates),
+            PROBE: all(any(container.readiness_probe for container in template.containers) for template in templates),
         }
-        lacking[name] = tuple(guard for guard in has if not has[guard])
-    return lacking
+        missing[name] = tuple(safeguard for safeguard in is_present if not is_present[safeguard])
+    return missing
 
 
 def _outages(timeline: Timeline, intervals: Iterable[Interval], turns: Sequence[Turn]) -> dict[str, Any]:
-    """The columns ``OUTAGES``. The wait for a blocked drain is left out: it would say only what the time-out is."""
-    away_s, count, lasts = 0.0, 0, False
+    """Summarise the outage *intervals* as the ``OUTAGE_COLUMNS`` of one row. *turns* are the node upgrades, if any.
+
+    Time spent waiting for a blocked drain is excluded, because it would only reflect the timeout.
+    """
+    downtime_s, count, is_permanent = 0.0, 0, False
     nodes, blocked = dict[int, None](), dict[int, None]()
     for from_s, to_s, _ in intervals:
-        begun = [turn for turn in turns if turn.cordoned_s is not None and turn.cordoned_s <= from_s]
-        nodes.update((turn.node, None) for turn in begun if turn.cordoned_s == begun[-1].cordoned_s)
+        cordoned = [turn for turn in turns if turn.cordoned_s is not None and turn.cordoned_s <= from_s]
+        nodes.update((turn.node, None) for turn in cordoned if turn.cordoned_s == cordoned[-1].cordoned_s)
         count += 1
         if to_s >= timeline.horizon_s:
-            lasts = True
+            is_permanent = True
         else:
             blocked.update((turn.node, None) for turn in turns if from_s < (turn.given_up_s or 0.0) < to_s)
-            away_s += to_s - from_s - blocked_s(turns, from_s, to_s)
+            downtime_s += to_s - from_s - blocked_s(turns, from_s, to_s)
     names = tuple(timeline.node_names[node] for node in nodes)
     return {
-        "away_s": away_s,
-        **as_range(away_s=None if lasts else away_s),
+        "away_s": downtime_s,
+        **as_range(away_s=None if is_permanent else downtime_s),
         "runs_away": int(count > 0),
         "outages": count,
         "nodes": names,
         "all_nodes": names,
         "blocked_nodes": tuple(timeline.node_names[node] for node in blocked),
-        "lasts": lasts,
+        "lasts": is_permanent,
     }
+
+
+@dataclass(frozen=True, slots=True)
+class AffectedPods:
+    """Links from a plan's pods to their workloads and Services. All names are ``namespace/name``."""
+
+    workloads: Mapping[str, str] = field(default_factory=dict)  # by pod
+    endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # by Service: its ready pods at the start
+    with_data_loss: frozenset[str] = frozenset()
+
+
+def find_affected_pods(
+    start: ClusterState, end: ClusterState, services: Iterable[str], obstacles: Sequence[Obstacle]
+) -> AffectedPods:
+    """Describe the pods of *obstacles* and *services*, given the states at the *start* and *end* of a drain."""
+    pods, names = {obstacle.pod for obstacle in obstacles}, set(services)
+    keys = map(end.pod_key, range(len(end.pod_names)) if pods else ())
+    is_ready = start.pod_active & start.pod_ready
+    return AffectedPods(
+        workloads={key: workload_of(end, pod) for pod, key in enumerate(keys) if key in pods},
+        endpoints={
+            service.key: tuple(map(start.pod_key, np.flatnonzero(selected(start, service) & is_ready).tolist()))
+            for service in start.cluster.services
+            if service.key in names
+        },
+        with_data_loss=frozenset(
+            obstacle.pod for obstacle in obstacles if obstacle_verdict(start, obstacle) is Verdict.DATA_LOSS
+        ),
+    )

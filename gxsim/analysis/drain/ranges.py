@@ -1,4 +1,4 @@
-"""Ranges of a drain or an upgrade: the rows of its first run, widened by other times of pods and by further seeds."""
+"""Widen the times of a drain or an upgrade into ranges over pod timings and seeds."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import itemgetter
@@ -25,52 +25,64 @@ from gxsim.simulation.results.ranges import (
 Row = dict[str, Any]
 
 
-def lower_s(one_s: float | None, other_s: float | None) -> float | None:
-    """The lower end of a range; None where neither time has an end."""
-    return min((time_s for time_s in (one_s, other_s) if time_s is not None), default=None)
+def lower_s(first_s: float | None, second_s: float | None) -> float | None:
+    """Return the shorter of two durations, where None means infinite."""
+    return min((time_s for time_s in (first_s, second_s) if time_s is not None), default=None)
 
 
-def upper_s(one_s: float | None, other_s: float | None) -> float | None:
-    """The upper end of a range; None where either time has no end."""
-    return None if one_s is None or other_s is None else max(one_s, other_s)
+def upper_s(first_s: float | None, second_s: float | None) -> float | None:
+    """Return the longer of two durations, where None means infinite."""
+    return None if first_s is None or second_s is None else max(first_s, second_s)
 
 
 def as_range(**times_s: float | None) -> Row:
-    """The columns ``fastest_…`` and ``slowest_…`` of *times_s* that were played once."""
+    """Return ``fastest_<name>`` and ``slowest_<name>`` columns for each of *times_s*, both with that single value."""
     return {f"{end}_{name}": time_s for name, time_s in times_s.items() for end in ("fastest", "slowest")}
 
 
 def wider(row: Mapping[str, Any], other: Mapping[str, Any], *names: str) -> Row:
-    """The columns ``fastest_…`` and ``slowest_…`` of the times *names* that take in those of both rows."""
-    ends = (("fastest", lower_s), ("slowest", upper_s))
-    return {(column := f"{end}_{name}"): of(row[column], other[column]) for name in names for end, of in ends}
+    """Return ``fastest_<name>`` and ``slowest_<name>`` columns that cover both rows, for each of *names*."""
+    columns: Row = {}
+    for name in names:
+        for column, pick in ((f"fastest_{name}", lower_s), (f"slowest_{name}", upper_s)):
+            columns[column] = pick(row[column], other[column])
+    return columns
 
 
-def paired(table: Table, other: Table, key: Sequence[str], spared: Callable[[Row], Row]) -> Iterable[tuple[Row, Row]]:
-    """The rows of both tables with the same *key*; for one that a table lacks stands what *spared* makes of it."""
-    own, others = ({itemgetter(*key)(row): row for row in one.rows()} for one in (table, other))
-    return ((own.get(name) or spared(row), others.get(name) or spared(row)) for name, row in (own | others).items())
+def paired(table: Table, other: Table, key: Sequence[str], default: Callable[[Row], Row]) -> Iterable[tuple[Row, Row]]:
+    """Pair the rows of two tables by their *key* columns, as in an outer join.
+
+    If one table lacks a row, *default* builds it from the row of the other table.
+    """
+    get_key = itemgetter(*key)
+    left = {get_key(row): row for row in table.rows()}
+    right = {get_key(row): row for row in other.rows()}
+    return ((left.get(name) or default(row), right.get(name) or default(row)) for name, row in (left | right).items())
 
 
 def figures_of(
     duration_s: float | None, *, services: Table, quorums: Table, jobs: Table, obstacles: Table
 ) -> dict[Figure, float | None]:
-    """What a run gives to the table ``ranges``; None is a time without an end."""
+    """Collect one run's metrics for the ``ranges`` table.
+
+    Durations are in seconds, with None for infinite. Each kind of harm that occurred has the value 1.
+    """
     failing = [(SERVICE, row["service"], row) for row in services.rows() if row["state"] == STATES[FAILS]]
     failing += [(GROUP, row["group"], row) for row in quorums.rows()]
     times_s = {Figure(kind, name, UNAVAILABLE): None if row["lasts"] else row["away_s"] for kind, name, row in failing}
     harms = [harm(kind, name, NOT_BACK) for kind, name, row in failing if row["lasts"]]
     harms += [harm(row["kind"], row["object"], FAILS_FOR_GOOD) for row in jobs.rows() if row["failed"]]
     harms += [harm(DRAIN, text_of_cause(cause), OBSTACLE) for cause in obstacles.columns["cause"]]
-    harms += [harm(DRAIN, "all nodes", BLOCKED)] if duration_s is None else []
+    if duration_s is None:
+        harms.append(harm(DRAIN, "all nodes", BLOCKED))
     return {Figure(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)
 
 
 def ranges_of(by_seed: Mapping[int, Mapping[Figure, float | None]]) -> Table:
-    """The table ``ranges``, without the times that have no end in some run."""
-    endless = {figure for figures in by_seed.values() for figure, time_s in figures.items() if time_s is None}
-    ended: dict[int, Figures] = {
-        seed: {figure: time_s for figure, time_s in figures.items() if time_s is not None and figure not in endless}
-        for seed, figures in by_seed.items()
+    """Build the ``ranges`` table from the metrics of each seed. Durations that are infinite in any run are omitted."""
+    infinite = {metric for metrics in by_seed.values() for metric, time_s in metrics.items() if time_s is None}
+    finite: dict[int, Figures] = {
+        seed: {metric: time_s for metric, time_s in metrics.items() if time_s is not None and metric not in infinite}
+        for seed, metrics in by_seed.items()
     }
-    return range_table(ended)
+    return range_table(finite)

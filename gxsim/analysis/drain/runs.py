@@ -1,4 +1,4 @@
-"""What the plans of a drain and of an upgrade have in common: ranges over times of pods and over seeds."""
+"""Merge the results of several runs, for the fields that drain plans and upgrade plans share."""
 
 from typing import Any, Protocol
 
@@ -11,7 +11,7 @@ from gxsim.model.base.table import Table
 
 
 class Plan(Protocol):
-    """The fields that ``DrainPlan`` and ``UpgradePlan`` have under the same name."""
+    """The fields that ``DrainPlan`` and ``UpgradePlan`` have in common."""
 
     @property
     def verdict(self) -> Verdict: ...
@@ -32,9 +32,10 @@ class Plan(Protocol):
 
 
 def wider_fields(plan: Plan, other: Plan, *, services: str, is_run: bool) -> dict[str, Any]:
-    """These fields of *plan* with the ranges of *other*, which is a further run or has other times of pods.
+    """Return the shared fields of *plan*, widened to include *other*: another seed if *is_run*, otherwise other
+    timings.
 
-    *services* names the field with the table ``services_away``, which is widened too.
+    *services* names the field that holds the ``services_away`` table, which is widened too.
     """
     # Damage that appears only with extreme start-up or shutdown times is possible, not certain.
     verdict = other.verdict if is_run else min(other.verdict, Verdict.UNKNOWN)
@@ -45,7 +46,7 @@ def wider_fields(plan: Plan, other: Plan, *, services: str, is_run: bool) -> dic
         "jobs": wider_jobs(plan.jobs, other.jobs, is_run=is_run),
         "assumed": both_assumed(plan.assumed, other.assumed),
         "is_drawn": plan.is_drawn or other.is_drawn,
-        "done_runs": plan.done_runs + is_run * other.done_runs,
+        "done_runs": plan.done_runs + (other.done_runs if is_run else 0),
         "fastest_duration_s": lower_s(plan.fastest_duration_s, other.fastest_duration_s),
         "slowest_duration_s": upper_s(plan.slowest_duration_s, other.slowest_duration_s),
     }

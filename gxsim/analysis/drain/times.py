@@ -1,4 +1,9 @@
-"""The fastest and slowest stop and start of pods, stated as ranges or not at all: the ends of a drain's range."""
+"""The fastest and slowest pod start-up and shutdown times, which give the range of a drain's duration.
+
+Without configured times, the slowest pod uses its whole grace period and becomes ready just before a probe reaches its
+``failureThreshold``. Manifests do not bound image pulls or init containers, so those count only if ``podTimings`` sets
+them. The range covers what was simulated and is not a proven bound.
+"""
 
 from collections.abc import Iterable, Iterator
 from copy import copy
@@ -16,15 +21,16 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.util.units import human_duration, listed
 
-STOP = "stop_s"  # the one range of a PodTiming that is no part of the start
-MARGIN_S = 1.0  # by which an application answers before the probe that would have it restarted
+STOP = "stop_s"  # the only PodTiming range that is not part of start-up
+MARGIN_S = 1.0  # the application answers this long before a probe would restart it
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Extremes:
-    """``starts`` with the times of all pods at an end of their ranges; none where no time has a range.
+    """Variants of a start in which all pod timings are at one end of their range.
 
-    The times of the workloads ``stopping`` and ``starting`` are assumed, those of the ``drawn`` ones stated as ranges.
+    ``starts`` is empty if no timing varies. ``stopping`` and ``starting`` name the workloads whose shutdown or start-up
+    time is assumed. ``sampled`` names those whose timings are configured as ranges.
     """
 
     starts: tuple[Start, ...]
@@ -34,11 +40,11 @@ class Extremes:
 
     @property
     def assumed(self) -> str:
-        """``stop and start``, ``stop`` or ``start``."""
+        """The timings that are assumed: ``stop``, ``start``, ``stop and start``, or empty."""
         return " and ".join(word for word, names in (("stop", self.stopping), ("start", self.starting)) if names)
 
     def notes(self) -> Iterator[Note]:
-        """What the range rests on, and how to state it."""
+        """Yield a note for each assumption behind the range, with the Model field that replaces it."""
         if self.stopping:
             yield Note(
                 category=ASSUMED,
@@ -58,38 +64,38 @@ class Extremes:
             yield Note(category=ASSUMED, subject=f"times of {listed(self.drawn, 3)}", reason=reason)
 
 
-def both_assumed(one: str, other: str) -> str:
-    """``Extremes.assumed`` of two runs."""
-    return " and ".join(word for word in ("stop", "start") if word in one or word in other)
+def both_assumed(first: str, second: str) -> str:
+    """Return the union of two ``ExtremeTimings.assumed`` values."""
+    return " and ".join(word for word in ("stop", "start") if word in first or word in second)
 
 
 def extremes(
     start: Start, state: ClusterState, evicted: Iterable[int], *, in_turn: bool, restarted: Iterable[int] = ()
 ) -> Extremes:
-    """The ends of the times of the *evicted* and *restarted* pods, which are rows of *state*.
+    """Find the extreme timings to simulate for the *evicted* and *restarted* pods, which are indices into *state*.
 
-    Where nodes go *in_turn*, quick stops with slow starts are an end, too: the next drain begins soonest then, while
-    the successors of the last one are not Ready.
+    If several nodes are drained in sequence (*in_turn*), fast shutdown with slow start-up is an extreme too. The next
+    drain then starts soonest, while the replacement pods of the previous one are not yet Ready.
     """
     model, stopping, starting = start.case.model, set[str](), set[str]()
-    alike = {(int(state.pod_template[pod]), root_of(state, pod)): pod for pod in evicted}
-    for (index, _), pod in alike.items():
+    representatives = {(int(state.pod_template[pod]), root_of(state, pod)): pod for pod in evicted}
+    for (index, _), pod in representatives.items():
         if _slowest_stop_s(model, state.templates[index]) is not None:
             stopping.add(workload_of(state, pod))
-    alike |= {(int(state.pod_template[pod]), root_of(state, pod)): pod for pod in restarted}
-    for (index, root), pod in alike.items():
+    representatives |= {(int(state.pod_template[pod]), root_of(state, pod)): pod for pod in restarted}
+    for (index, root), pod in representatives.items():
         if _slowest_ready_s(model, state, state.templates[index], root) is not None:
             starting.add(workload_of(state, pod))
-    ranges = {pod: _stated(model, state.templates[index]).ranges_s for (index, _), pod in alike.items()}
-    stated = {name for own in ranges.values() for name in own}
-    stop_varies, start_varies = bool(stopping or STOP in stated), bool(starting or stated - {STOP})
-    is_played = {
-        (False, False): bool(stated),  # what is assumed is at its fastest in every run
+    ranges = {pod: _stated(model, state.templates[index]).ranges_s for (index, _), pod in representatives.items()}
+    configured = {name for pod_ranges in ranges.values() for name in pod_ranges}
+    stop_varies, start_varies = bool(stopping or STOP in configured), bool(starting or configured - {STOP})
+    is_needed = {  # by (stops slowly, starts slowly)
+        (False, False): bool(configured),  # assumed timings are already at their fastest in every run
         (True, True): stop_varies or start_varies,
         (False, True): stop_varies and start_varies and in_turn,
     }
     return Extremes(
-        starts=tuple(_at_ends(start, *ends) for ends in is_played if is_played[ends]),
+        starts=tuple(_at_ends(start, *ends) for ends in is_needed if is_needed[ends]),
         stopping=tuple(sorted(stopping)),
         starting=tuple(sorted(starting)),
         drawn=tuple(sorted({workload_of(state, pod) for pod in ranges if ranges[pod]})),
@@ -97,24 +103,27 @@ def extremes(
 
 
 def _at_ends(start: Start, stops_slowly: bool, starts_slowly: bool) -> Start:
-    """*start* in which all pods stop, and start, at their fastest or their slowest."""
+    """Return a copy of *start* in which all pods stop and start at their fastest or slowest."""
 
-    def at_end(timing: PodTiming) -> PodTiming:
+    def pick_extreme(timing: PodTiming) -> PodTiming:
         ends: dict[str, Any] = {
             name: ends_s[stops_slowly if name == STOP else starts_slowly] for name, ends_s in timing.ranges_s.items()
         }
         return replace(timing, **ends)
 
-    model = replace(start.case.model, pod_timings=tuple(map(at_end, start.case.model.pod_timings)))
+    model = replace(start.case.model, pod_timings=tuple(map(pick_extreme, start.case.model.pod_timings)))
     if starts_slowly:
         model = replace(model, pod_timings=_slowest_timings(model, start.state, stops_slowly=stops_slowly))
-    twin = copy(start)
-    twin.case = replace(start.case, model=model)
-    return twin
+    variant = copy(start)
+    variant.case = replace(start.case, model=model)
+    return variant
 
 
 def _slowest_timings(model: Model, state: ClusterState, *, stops_slowly: bool) -> tuple[PodTiming, ...]:
-    """An entry for each workload and bare pod before those of *model*; the first match counts, so most labels first."""
+    """Return the pod timings of *model*, preceded by a slowest-start entry for each workload and bare pod.
+
+    The first matching entry applies, so entries with more labels come first.
+    """
     templates = [(owner.template, top_owner(state, row)) for row, owner in enumerate(state.owners)]
     bare = np.unique(state.pod_template[state.pod_active & (state.pod_owner == NO_OWNER)]).tolist()
     timings = []
@@ -129,31 +138,38 @@ def _slowest_timings(model: Model, state: ClusterState, *, stops_slowly: bool) -
 
 
 def _stated(model: Model, template: PodTemplate) -> PodTiming:
+    """Return the first ``podTimings`` entry of *model* that selects *template*, or an empty one."""
     keys = template.namespace, template.labels, template.annotations
     return next((timing for timing in model.pod_timings if timing.selects(*keys)), PodTiming())
 
 
 def _slowest_stop_s(model: Model, template: PodTemplate) -> float | None:
-    """The grace period, after which the kubelet kills the containers; None where the stop time is given."""
+    """Return the grace period, after which the kubelet kills the containers.
+
+    Return None if the stop time is configured, or the grace period is no longer than the default stop time.
+    """
     is_given = _stated(model, template).stop_s is not None or model.kubelet.stop_s != Kubelet().stop_s
     grace_s = template.termination_grace_period_s
     return None if is_given or grace_s <= Kubelet().stop_s else grace_s
 
 
 def _slowest_ready_s(model: Model, state: ClusterState, template: PodTemplate, root: int) -> float | None:
-    """What the probes allow; None where the time is given, or there is no owner *root* to start a pod anew."""
+    """Return the longest start-up time that the probes of *template* allow.
+
+    Return None if there is no probe, the time is configured or observed, or no owner *root* would recreate the pod.
+    """
     if root == NO_OWNER:
         return None
-    is_shown = state.records.take(StartUps).of_owner.get(root, StartUp()).shown_s is not None
-    if is_shown or Timings(model.kubelet, model.pod_timings).gives_ready(template):
+    is_observed = state.records.take(StartUps).of_owner.get(root, StartUp()).shown_s is not None
+    if is_observed or Timings(model.kubelet, model.pod_timings).gives_ready(template):
         return None
     return _allowed_s(template) or None
 
 
 def _allowed_s(template: PodTemplate) -> float:
-    """The longest start that no startup or liveness probe ends with a restart; 0 without any probe.
+    """Return the longest start-up that does not trigger a restart by a startup or liveness probe, or 0 without probes.
 
-    A readiness probe ends nothing. Where there is no other, its threshold is taken as what its author expects
+    A readiness probe restarts nothing. If it is the only probe, its threshold is assumed to be what its author expects
     (kubernetes.io/docs/tasks/configure-pod-container/configure-liveness-readiness-startup-probes).
     """
     for name in ("startup_probe", "liveness_probe", "readiness_probe"):

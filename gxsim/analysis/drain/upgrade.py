@@ -1,4 +1,10 @@
-"""An upgrade or reboot of every node in turn, on one clock: how long it takes, what blocks it, what is away."""
+"""Simulate a rolling upgrade or reboot of all nodes: its duration, blockers and outages.
+
+The next drain starts as soon as a node is Ready and uncordoned, so only a PDB protects a datastore. Pods that block a
+drain are deleted after the timeout, because skipping the node would hide the effect of its reboot on quorum. A surge
+works as on GKE and EKS: the new node joins first, then the old one is deleted with its local volumes. AKS reimages the
+old node instead, which loses the same data. Node pools and zones are not upgraded separately.
+"""
 
 import math
 from collections import ChainMap, Counter, defaultdict
@@ -19,7 +25,6 @@ from gxsim.analysis.core.runner import Future, Loss, Start, simulation
 from gxsim.analysis.core.seeds import check_runs, further_runs
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.analysis.drain.affected_pods import AffectedPods, find_affected_pods
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
@@ -39,7 +44,9 @@ from gxsim.analysis.drain.jobs import lost_jobs, with_longer_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
     SERVICES_AWAY,
+    AffectedPods,
     drain_verdict,
+    find_affected_pods,
     find_drain_outages,
     is_ever_away,
     quorums,
@@ -49,7 +56,6 @@ from gxsim.analysis.drain.outages import (
 from gxsim.analysis.drain.ranges import as_range, figures_of, ranges_of, wider
 from gxsim.analysis.drain.runs import wider_fields
 from gxsim.analysis.drain.times import extremes
-from gxsim.analysis.drain.upgrade_nodes import Order, order_of
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.drain_remedies import budget_remedy
@@ -60,11 +66,14 @@ from gxsim.kube.scheduler import Profile
 from gxsim.kube.state import ClusterState, Event
 from gxsim.loader.case import Case
 from gxsim.loader.files.size_limits import check_jobs
+from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import FitError
+from gxsim.model.k8s.node import Node
 from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pods import key_of_pod
 from gxsim.simulation.results.ranges import Figure
@@ -72,9 +81,62 @@ from gxsim.simulation.upgrade import REBOOTED, REPLACED, TIMEOUT_S, Turn, Upgrad
 from gxsim.util.rng import Streams
 from gxsim.util.units import human_duration
 
-AWAY_S = 300.0  # an assumption, which the answer names: to install packages and reboot, or to start a machine
-AFTERWARDS_S = 1800.0  # for which the clock goes on after the last node; what is away by then lasts
-SOON_S = 10.0  # for which a pod may be Pending without a word: the longest back-off of the scheduler
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Order:
+    """The order of an upgrade, as node indices.
+
+    ``batches`` are upgraded one after another, and ``skipped`` nodes are not Ready. ``replacements`` maps each replaced
+    worker to its surge node. ``start`` contains these surge nodes, which have not joined yet.
+    """
+
+    start: Start
+    batches: tuple[tuple[int, ...], ...]
+    servers: tuple[int, ...]
+    left_out: tuple[int, ...]
+    replacements: Mapping[int, int]
+
+
+def order_of(start: Start, surge: int) -> Order:
+    """Order the nodes for an upgrade: control-plane nodes one at a time, then workers, each group by name.
+
+    Workers are replaced *surge* at a time, or rebooted one at a time if *surge* is 0. kubeadm
+    (kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade) and K3s (docs.k3s.io/upgrades/automated) also
+    upgrade the control plane first. A surge upgrades as many nodes at a time as it adds, in an undefined order
+    (UpgradeSettings in the GKE API, with maxUnavailable 0).
+    """
+    state = start.state
+    rows = sorted(range(len(state.nodes)), key=lambda node: state.nodes[node].name)
+    ready = [node for node in rows if state.nodes[node].ready]
+    control_plane = [node for node in ready if node in start.roles.nodes]
+    # Nodes that are consensus group members reboot in place: their replacements would count as extra members.
+    members = (
+        {node for group in start.case.model.consensus_groups for node in member_nodes(state, group)} if surge else ()
+    )
+    in_place = [
+        *control_plane,
+        *(node for node in ready if node not in control_plane and (not surge or node in members)),
+    ]
+    replaced = [node for node in ready if node not in in_place]
+    surges = (tuple(replaced[first : first + surge]) for first in range(0, len(replaced), surge or 1))
+    return Order(
+        start=_with_replacements(start, [state.nodes[node] for node in replaced]) if replaced else start,
+        batches=(*((node,) for node in in_place), *surges),
+        servers=tuple(control_plane),
+        left_out=tuple(node for node in rows if not state.nodes[node].ready),
+        replacements={node: len(state.nodes) + number for number, node in enumerate(replaced)},
+    )
+
+
+def _with_replacements(start: Start, nodes: Sequence[Node]) -> Start:
+    """Return *start* with a clone of each of *nodes* appended. The clones have not joined the cluster yet."""
+    larger = with_cloned_nodes(start.case.cluster, nodes)
+    return Start(replace(start.case, cluster=larger), absent=range(len(larger.nodes) - len(nodes), len(larger.nodes)))
+
+
+AWAY_S = 300.0  # assumed time to install packages and reboot, or to start a machine
+AFTERWARDS_S = 1800.0  # simulated after the last node; an outage that remains by then is permanent
+SOON_S = 10.0  # a pod that is Pending for less than this is not reported
 NOT_READY = "not Ready"
 LOST_VOLUME = Reason(ReasonCode.VOLUME_LOST_WITH_NODE)
 KEEP_VOLUME = "move the data first, or reboot in place without --surge"
@@ -104,12 +166,22 @@ UPGRADES = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UpgradePlan(Answer):
-    """``nodes``: one row per node in the order of the upgrade; ``obstacles`` and ``pods`` as in a ``DrainPlan``.
+    """The result of ``upgrade``. See ``DrainPlan`` for the attributes that both have.
 
-    ``services`` fail or may fail at some time; ``quorums`` has every known consensus group. ``assumed`` says which
-    times of pods are not given: ``stop``, ``start``, ``stop and start``, or none; ``is_drawn`` that some are stated as
-    ranges. ``jobs`` fail for good. Of several ``runs`` this is the first, with the ``ranges`` of all; ``done_runs`` of
-    them end. What is named ``fastest_…`` and ``slowest_…`` takes in all runs, each also with the ends of those times.
+    Attributes
+    ----------
+    nodes : Table
+        One row per node, in upgrade order.
+    services : Table
+        Services that are down or at risk at some time.
+    quorums : Table
+        Every known consensus group, with its time without quorum.
+    surge : int
+        Number of workers replaced at a time, or 0 if they reboot in place.
+    away_s : float
+        Time for a node to reboot, or for a surge node to join. ``is_away_assumed`` is True if this is the default.
+    unguarded : mapping of str to tuple of str
+        The safeguards (PDB, readiness probe) that the pods of each consensus group lack.
     """
 
     nodes: Table
@@ -131,31 +203,31 @@ class UpgradePlan(Answer):
     ranges: Table | None = None
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
-    unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # what the pods of each group lack
+    unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     remedy_patches: tuple[Patch, ...] = ()
     advice: Mapping[str, Table] = field(default_factory=dict)
     affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
+        """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         return ChainMap(self.advice, super(UpgradePlan, self).tables)  # type: ignore[arg-type]  # only read
 
     @property
     def done(self) -> bool:
-        """Whether every node that is Ready is upgraded, and there is one."""
+        """Whether every Ready node is upgraded without a blocked drain. False if no node is Ready."""
         columns = self.nodes.columns
         is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._ends("ends_s"))
         return is_upgraded and not any(columns["blocked"])
 
     @property
     def duration_s(self) -> float | None:
-        """From the first step to the end of the last turn; None where the upgrade does not end."""
+        """Time until the last node is upgraded, or None if the upgrade does not complete."""
         return max(self._ends("ends_s")) if self.done else None
 
     @property
     def keeps_quorum(self) -> bool | None:
-        """Whether every known consensus group keeps its majority with all times and seeds; None where none is known."""
+        """Whether every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
         return not any(map(is_ever_away, self.quorums.rows())) if len(self.quorums) else None
 
     def _ends(self, column: str) -> list[float]:
@@ -164,7 +236,7 @@ class UpgradePlan(Answer):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Played:
-    """An upgrade on the clock, with the pods that blocked its drains."""
+    """One simulated upgrade, with the pods that blocked its drains."""
 
     turns: list[Turn]
     future: Future
@@ -185,31 +257,69 @@ def upgrade(
     advise: bool | None = None,
     namespace: str = "",
 ) -> UpgradePlan:
-    """Drain, reboot and uncordon every node in turn, servers first; this is ``gxsim drain --all``.
+    """Simulate a rolling upgrade: drain, reboot and uncordon every node, control-plane nodes first.
 
-    A node is away for *duration_s*, 5 minutes unless given. With a *surge*, so many workers at a time are replaced:
-    new ones like them take *duration_s* to join, then the old ones are drained and deleted with their disks.
-    A drain is given up after *timeout_s*; the pods that block it are deleted then, so that all obstacles show in one
-    run. Nodes that are not Ready are left out. Further *runs* have the seeds after *seed*, and widen the ranges.
-    *progress* gets the share that is done. *changes*, *advise* and *namespace* are those of ``run``.
-    Raises ScenarioError for wrong arguments, and where there is no node.
+    This is ``gxsim drain --all``. Nodes that are not Ready are skipped.
+
+    Parameters
+    ----------
+    case : path, list of paths or Case
+        Manifests, a snapshot or a loaded Case.
+    surge : int, default 0
+        Replace this many workers at a time instead of rebooting them. Identical new nodes join first. The old nodes
+        are then drained and deleted with their disks.
+    duration_s : float or str, optional
+        Time for a node to reboot, or for a new node to join. Defaults to 5 minutes.
+    timeout_s : float or str, optional
+        Timeout of each drain. The blocking pods are then deleted, so that one run finds all obstacles.
+    seed : int, optional
+        Seed of the first run. Defaults to the Scenario's seed.
+    runs : int, default 1
+        Number of runs, with consecutive seeds. More runs widen the ranges.
+    progress : callable, optional
+        Called with the completed fraction of the work.
+    changes, advise, namespace : optional
+        See ``run``.
+
+    Returns
+    -------
+    UpgradePlan
+        The node order, obstacles, outages and loss of quorum. ``done`` is False if the upgrade does not complete.
+
+    Raises
+    ------
+    ScenarioError
+        If an argument is invalid or the input has no node.
+
+    Examples
+    --------
+    >>> plan = gxsim.upgrade("shop.yaml", duration_s="2m")
+    >>> plan.done
+    True
+    >>> list(plan.nodes.columns["outcome"])
+    ['rebooted', 'rebooted', 'rebooted']
     """
-    most_s = _finite_s("timeout_s", timeout_s)
+    max_drain_s = _finite_s("timeout_s", timeout_s)
     away_s = AWAY_S if duration_s is None else _finite_s("duration_s", duration_s)
     if not isinstance(surge, int) or surge < 0:
         raise ScenarioError(Argument("surge"), f"expected a number of nodes, 0 or more, got {surge!r}")
     check_runs(runs)
-    case, advance = case_of(case).with_seed(seed), progress or (lambda share: None)
-    made = parse_fixes(changes, case.cluster, namespace)
-    advice_of = partial(AdviceTables, case=case, made=made, advise=advise, namespace=namespace, is_upgrade=True)
-    once = partial(
-        _run, apply_fixes(case, made), surge=surge, away_s=away_s, is_away_assumed=duration_s is None, timeout_s=most_s
+    case, advance = case_of(case).with_seed(seed), progress or (lambda fraction: None)
+    fixes = parse_fixes(changes, case.cluster, namespace)
+    build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_upgrade=True)
+    simulate_run = partial(
+        _run,
+        apply_fixes(case, fixes),
+        surge=surge,
+        away_s=away_s,
+        is_away_assumed=duration_s is None,
+        timeout_s=max_drain_s,
     )
-    with further_runs(once, case.scenario.seed, runs) as others:
-        plan = once(None, progress=lambda share: advance(share / runs), advice_of=advice_of)
+    with further_runs(simulate_run, case.scenario.seed, runs) as others:
+        plan = simulate_run(None, progress=lambda fraction: advance(fraction / runs), advice_of=build_advice)
         by_seed = {plan.seed: _figures(plan)}
-        for own_seed, other in others:
-            by_seed[own_seed] = _figures(other)
+        for other_seed, other in others:
+            by_seed[other_seed] = _figures(other)
             plan = _wider(plan, other, is_run=True)
             advance(len(by_seed) / runs)
     if runs > 1:
@@ -232,39 +342,39 @@ def _run(
     away_s: float,
     is_away_assumed: bool,
     timeout_s: float,
-    progress: Callable[[float], None] = lambda share: None,
+    progress: Callable[[float], None] = lambda fraction: None,
     advice_of: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
-    """The upgrade with one *seed*, and with the ranges that the ends of the times of pods give."""
+    """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings."""
     start = Start(case.with_seed(seed))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
     order = order_of(start, surge)
     check_jobs(start.case.cluster, len(order.batches) * away_s + AFTERWARDS_S)
-    play = partial(_play, order=order, away_s=away_s, timeout_s=timeout_s)
-    played = play(order.start, progress=lambda share: progress(share / 3), explains=True)
-    evicted, rebooted = evicted_pods(played.future), order.start.state.pod_active.nonzero()[0].tolist()
-    ends = extremes(order.start, played.future.state, evicted, in_turn=len(order.batches) > 1, restarted=rebooted)
-    pods = _evictions(played.future)
-    obstacles = _obstacles(order, played, pods)
+    simulate = partial(_play, order=order, away_s=away_s, timeout_s=timeout_s)
+    simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), explains=True)
+    evicted, rebooted = evicted_pods(simulated.future), order.start.state.pod_active.nonzero()[0].tolist()
+    timings = extremes(order.start, simulated.future.state, evicted, in_turn=len(order.batches) > 1, restarted=rebooted)
+    pods = _evictions(simulated.future)
+    obstacles = _obstacles(order, simulated, pods)
 
-    def plan_of(start: Start, played: _Played) -> UpgradePlan:
-        outages = find_drain_outages(start, played.health)
+    def build_plan(start: Start, simulated: _Played) -> UpgradePlan:
+        outages = find_drain_outages(start, simulated.health)
         plan = UpgradePlan(
-            nodes=UPGRADES.table(_node_rows(order, played.turns, pods, obstacles)),
-            services=SERVICES_AWAY.table(services_away(played.health, outages, played.turns)),
-            quorums=QUORUMS.table(quorums(played.health, played.turns)),
-            obstacles=OBSTACLES.table(row.cells for row in obstacles),
-            remedy_patches=tuple(patch for row in obstacles for patch in row.patches),
+            nodes=UPGRADES.table(_node_rows(order, simulated.turns, pods, obstacles)),
+            services=SERVICES_AWAY.table(services_away(simulated.health, outages, simulated.turns)),
+            quorums=QUORUMS.table(quorums(simulated.health, simulated.turns)),
+            obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
+            remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
             pods=pods,
-            jobs=lost_jobs(start, played.future),
+            jobs=lost_jobs(start, simulated.future),
             surge=surge,
             away_s=away_s,
             is_away_assumed=is_away_assumed,
-            assumed=ends.assumed,
-            is_drawn=bool(ends.drawn),
+            assumed=timings.assumed,
+            is_drawn=bool(timings.drawn),
             seed=start.seed,
-            beginning=started,
+            beginning=initial,
         )
         verdict = max(
             drain_verdict(start.state, outages, obstacles, pods, is_done=plan.done),
@@ -272,44 +382,58 @@ def _run(
         )
         return replace(plan, verdict=verdict, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
-    drained = workloads_on_nodes(start.state, (turn.node for turn in played.turns))
-    started = beginning(start.case, start.state).with_external_controllers(start.state, drained)
-    plan = plan_of(order.start, played)
-    for number, end in enumerate(ends.starts):
-        other = play(end, progress=partial(_share_of_ends, progress, number, len(ends.starts)))
-        plan = _wider(plan, plan_of(end, other), is_run=False)
-    started = started.with_run(played.health, has_outage=len(plan.services) > 0)
-    started = with_missing_kinds(
-        started, played.future.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
+    drained = workloads_on_nodes(start.state, (turn.node for turn in simulated.turns))
+    initial = beginning(start.case, start.state).with_external_controllers(start.state, drained)
+    plan = build_plan(order.start, simulated)
+    for number, extreme_start in enumerate(timings.starts):
+        other = simulate(extreme_start, progress=partial(_share_of_ends, progress, number, len(timings.starts)))
+        plan = _wider(plan, build_plan(extreme_start, other), is_run=False)
+    initial = initial.with_run(simulated.health, has_outage=len(plan.services) > 0)
+    initial = with_missing_kinds(
+        initial, simulated.future.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )
-    notes = [*_notes(order, away_s if is_away_assumed else None), *ends.notes()]
+    notes = [*_notes(order, away_s if is_away_assumed else None), *timings.notes()]
     notes += notes_on_entries(start.case.model, [node.name for node in start.state.nodes if node.ready])
-    jobs = with_longer_jobs(plan.jobs, order.start, lambda own: play(own, progress=lambda share: None).future)
+    jobs = with_longer_jobs(
+        plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).future
+    )
     if advice_of:
         replay = partial(_replayed, surge=surge, away_s=away_s, timeout_s=timeout_s)
-        plan = replace(plan, advice=advice_of(loss=played.future.loss, health=played.health, from_s=0.0, replay=replay))
-    affected = find_affected_pods(order.start.state, played.future.state, plan.services.columns["service"], obstacles)
+        plan = replace(
+            plan, advice=advice_of(loss=simulated.future.loss, health=simulated.health, from_s=0.0, replay=replay)
+        )
+    affected = find_affected_pods(
+        order.start.state, simulated.future.state, plan.services.columns["service"], obstacles
+    )
     return replace(
-        plan, jobs=jobs, unguarded=unguarded(played.health), affected_pods=affected, beginning=started.with_notes(notes)
+        plan,
+        jobs=jobs,
+        unguarded=unguarded(simulated.health),
+        affected_pods=affected,
+        beginning=initial.with_notes(notes),
     )
 
 
 def _replayed(start: Start, *, surge: int, away_s: float, timeout_s: float) -> Future:
     order = order_of(start, surge)
-    return _play(order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda share: None).future
+    return _play(order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda fraction: None).future
 
 
-def _share_of_ends(progress: Callable[[float], None], number: int, count: int, share: float) -> None:
-    progress((1 + 2 * (number + share) / count) / 3)
+def _share_of_ends(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:
+    """Report overall progress while extreme timing *number* of *count* is simulated.
+
+    These simulations take the last two thirds of the progress bar.
+    """
+    progress((1 + 2 * (number + fraction) / count) / 3)
 
 
 def _wider(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
-    """*plan* with the ranges of *other*, which is a further run or has other times of pods."""
+    """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
     nodes = (
         row
-        | wider(row, own, "drain_s", "ends_s")
-        | {"slowest_blocked": row["slowest_blocked"] or own["slowest_blocked"]}
-        for row, own in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
+        | wider(row, other_row, "drain_s", "ends_s")
+        | {"slowest_blocked": row["slowest_blocked"] or other_row["slowest_blocked"]}
+        for row, other_row in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
     )
     return replace(plan, nodes=UPGRADES.table(nodes), **wider_fields(plan, other, services="services", is_run=is_run))
 
@@ -330,11 +454,14 @@ def _play(
     progress: Callable[[float], None],
     explains: bool = False,
 ) -> _Played:
-    """One run of the whole upgrade; if it *explains*, it has the blocking pods, and the tables for other obstacles."""
+    """Simulate the whole upgrade once.
+
+    With *with_details*, also record the blocking pods and build the ``pods`` and ``services`` tables.
+    """
     state, streams, profile, obstacles = start.state.copy(), Streams(start.seed), start.case.profile, list[Obstacle]()
-    run = simulation(start, state, streams, ())
+    engine = simulation(start, state, streams, ())
     operator = Upgrade(
-        run=run, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
+        run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
     if explains:
         operator.on_blocked = lambda drain, batch: obstacles.extend(_blockers(state, drain, batch, profile))
@@ -345,24 +472,27 @@ def _play(
         return operator.over_s is not None and now >= operator.over_s + AFTERWARDS_S
 
     operator.begin(BEGIN_S)
-    timeline = run.run(math.inf, is_over=is_over)
+    timeline = engine.run(math.inf, is_over=is_over)
     tables = RunTables(start.case, timeline)
-    future = Future(
+    run = Future(
         loss=Loss(faults=(), horizon_s=timeline.horizon_s),
         state=state,
         timeline=timeline,
         tables={name: tables[name] for name in ("pods", "services") if explains},
         streams=streams,
     )
-    return _Played(turns=operator.turns, future=future, health=tables.health, obstacles=obstacles)
+    return _Played(turns=operator.turns, future=run, health=tables.health, obstacles=obstacles)
 
 
 def _blockers(state: ClusterState, drain: Drain, batch: Sequence[int], profile: Profile) -> Iterator[Obstacle]:
-    """The pods for which *drain* waits when it is given up."""
-    refusals = sorted((e for e in state.events if e.reason == "EvictionRefused"), key=lambda e: e.last_s or e.time_s)
-    messages, node = {event.name: event.message for event in refusals}, state.nodes[drain.node].name
-    here = (state.pod_active & (state.pod_node == drain.node)).nonzero()[0].tolist()
-    for pod in (pod for pod in here if pod in drain.next_try_s or state.pod_key(pod) in drain.failed):
+    """Yield an obstacle for each pod that *drain* is still waiting for when it times out."""
+    rejections = sorted(
+        (event for event in state.events if event.reason == "EvictionRefused"),
+        key=lambda event: event.last_s or event.time_s,
+    )
+    messages, node = {event.name: event.message for event in rejections}, state.nodes[drain.node].name
+    pods = (state.pod_active & (state.pod_node == drain.node)).nonzero()[0].tolist()
+    for pod in (pod for pod in pods if pod in drain.next_try_s or state.pod_key(pod) in drain.failed):
         key, remedy = state.pod_key(pod), budget_remedy(state, pod, batch, profile)
         yield Obstacle(
             node,
@@ -376,77 +506,92 @@ def _blockers(state: ClusterState, drain: Drain, batch: Sequence[int], profile: 
     yield from (still_stopping(state, pod) for pod in drain.evicted)
 
 
-def _evictions(future: Future) -> Table:
-    """The evicted pods. Where a successor is evicted before it answers, its own row says what becomes of the place."""
-    state, fates = future.state, fates_since(future, BEGIN_S)
-    last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in evicted_pods(future).items()}
-    rows = list(evictions(future, BEGIN_S).rows())
+def _evictions(run: Future) -> Table:
+    """Build the eviction table of an upgrade.
+
+    If a replacement pod is itself evicted before it serves, only its own row reports the recovery.
+    """
+    state, outcomes = run.state, fates_since(run, BEGIN_S)
+    last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in evicted_pods(run).items()}
+    rows = list(evictions(run, BEGIN_S).rows())
     for row in rows:
         row |= as_range(without_s=None)
         if row["until"] == LONGER:
-            successor = key_of_pod(fates[row["pod"], row["evicted_s"]], "successor")
-            if last_s.get(successor, 0.0) > row["evicted_s"]:
+            replacement = key_of_pod(outcomes[row["pod"], row["evicted_s"]], "successor")
+            if last_s.get(replacement, 0.0) > row["evicted_s"]:
                 row |= {"until": "", "cause": ""}
     return EVICTIONS.table(rows)
 
 
-def _obstacles(order: Order, played: _Played, pods: Table) -> list[Obstacle]:
-    """What the drains met, as far as it came true, and what the run shows beside that."""
-    start, future = order.start, played.future
-    nodes = [turn.node for turn in played.turns]
+def _obstacles(order: Order, simulated: _Played, pods: Table) -> list[Obstacle]:
+    """Collect all obstacles of a *simulated* upgrade, without duplicates. *pods* is its eviction table."""
+    start, run = order.start, simulated.future
+    nodes = [turn.node for turn in simulated.turns]
     if not nodes:
         return []
-    first = start.state.nodes[nodes[0]].name
-    met = [*played.obstacles, *_as_played(order, played, pods)]
-    lost = {row.pod for row in met if row.why == LOST_VOLUME}
+    first_node = start.state.nodes[nodes[0]].name
+    drain_obstacles = [*simulated.obstacles, *_as_played(order, simulated, pods)]
+    pods_with_lost_volume = {obstacle.pod for obstacle in drain_obstacles if obstacle.why == LOST_VOLUME}
     obstacles = [
-        *met,
-        *(row for row in not_by_uncordon(pods, future, start.case.profile) if row.pod not in lost),
-        *lost_webhooks(start.state, nodes, future),
-        *lost_voters(future, first),
-        *preempted(first, future),
+        *drain_obstacles,
+        *(
+            obstacle
+            for obstacle in not_by_uncordon(pods, run, start.case.profile)
+            if obstacle.pod not in pods_with_lost_volume
+        ),
+        *lost_webhooks(start.state, nodes, run),
+        *lost_voters(run, first_node),
+        *preempted(first_node, run),
         *failed_jobs(pods),
-        *out_of_memory(start, first, future),
+        *out_of_memory(start, first_node, run),
     ]
     return list(dict.fromkeys(obstacles))
 
 
-def _as_played(order: Order, played: _Played, pods: Table) -> Iterator[Obstacle]:
-    """What each drain means for the pods of its node, but for those that are not back with it."""
-    state, batches = played.future.state, {node: batch for batch in order.batches for node in batch}
-    fates = {(row["node"], key_of_pod(row)): row for row in fates_since(played.future, BEGIN_S).values()}
-    longer = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == LONGER}
-    refusals = defaultdict[str, list[Event]](list)
-    for event in played.future.timeline.events:
+def _as_played(order: Order, simulated: _Played, pods: Table) -> Iterator[Obstacle]:
+    """Yield the obstacle of each pod on each drained node.
+
+    Pods that stay down after their node returns are left to ``find_unrecovered_pods``.
+    """
+    state, batches = simulated.future.state, {node: batch for batch in order.batches for node in batch}
+    outcomes = {(row["node"], key_of_pod(row)): row for row in fates_since(simulated.future, BEGIN_S).values()}
+    unrecovered = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == LONGER}
+    scheduling_failures = defaultdict[str, list[Event]](list)
+    for event in simulated.future.timeline.events:
         if event.reason == "FailedScheduling":
-            refusals[event.name].append(event)
-    for turn in played.turns:
+            scheduling_failures[event.name].append(event)
+    for turn in simulated.turns:
         for pod in turn.pods:
             key = state.nodes[turn.node].name, state.pod_key(pod)
-            error = _refusal(fates[key], refusals) if key in fates else None
-            row = obstacle_of(state, pod, batches[turn.node], error, order.start)
-            if row and row.cause == "volume" and turn.outcome == REPLACED:
-                yield row._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
-            elif row and not (row.cause in UNTIL_NODE_IS_BACK and key in longer):
-                yield row
+            error = _refusal(outcomes[key], scheduling_failures) if key in outcomes else None
+            obstacle = obstacle_of(state, pod, batches[turn.node], error, order.start)
+            if obstacle and obstacle.cause == "volume" and turn.outcome == REPLACED:
+                yield obstacle._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
+            elif obstacle and not (obstacle.cause in UNTIL_NODE_IS_BACK and key in unrecovered):
+                yield obstacle
 
 
-def _refusal(fate: Mapping[str, Any], refusals: Mapping[str, Sequence[Event]]) -> FitError | None:
-    """Why the scheduler found no node for the successor of a pod with this *fate*; None where it found one soon."""
-    bound_s = math.inf if fate["bound_s"] is None else fate["bound_s"]
-    if fate["created_s"] is None or bound_s - fate["created_s"] < SOON_S:
+def _refusal(outcome: Mapping[str, Any], scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
+    """Return the scheduler's error for a pod's replacement, or None if the replacement was scheduled promptly.
+
+    *outcome* is the pod's row in the ``pods`` table. *scheduling_failures* holds the FailedScheduling events by pod
+    key.
+    """
+    bound_s = math.inf if outcome["bound_s"] is None else outcome["bound_s"]
+    if outcome["created_s"] is None or bound_s - outcome["created_s"] < SOON_S:
         return None
-    events = refusals.get(key_of_pod(fate, "successor"), ())
-    return next((event.fit_error for event in events if (event.last_s or event.time_s) >= fate["created_s"]), None)
+    events = scheduling_failures.get(key_of_pod(outcome, "successor"), ())
+    return next((event.fit_error for event in events if (event.last_s or event.time_s) >= outcome["created_s"]), None)
 
 
 def _node_rows(
     order: Order, turns: Sequence[Turn], pods: Table, obstacles: Sequence[Obstacle]
 ) -> Iterator[dict[str, Any]]:
+    """Yield an ``UPGRADES`` row for each upgraded node, then for each skipped node."""
     state = order.start.state
-    evicted, counts = Counter(pods.columns["node"]), Counter(row.node for row in obstacles)
-    left_out = [Turn(node, math.nan, NOT_READY) for node in order.left_out]
-    for turn in (*turns, *left_out):
+    evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
+    skipped = [Turn(node, math.nan, NOT_READY) for node in order.left_out]
+    for turn in (*turns, *skipped):
         node = state.nodes[turn.node]
         yield {
             "node": node.name,
@@ -465,23 +610,29 @@ def _node_rows(
 
 
 def _drain_s(turn: Turn) -> float | None:
+    """Return how long the drain of one node took, or None if it timed out or did not happen."""
     if turn.drained_s is None or turn.cordoned_s is None or turn.given_up_s is not None:
         return None
     return turn.drained_s - turn.cordoned_s
 
 
 def _ends_s(turn: Turn, turns: Sequence[Turn]) -> float | None:
+    """Return the time into the upgrade at which a node is done, or None if it is not upgraded."""
     if turn.ends_s is None or turn.outcome not in (REBOOTED, REPLACED):
         return None
     return _since_begin_s(turn.ends_s, turns)
 
 
 def _since_begin_s(time_s: float, turns: Sequence[Turn]) -> float:
+    """Convert a simulation time to time into the upgrade, excluding waits for blocked drains."""
     return time_s - BEGIN_S - blocked_s(turns, BEGIN_S, time_s)
 
 
 def _notes(order: Order, assumed_s: float | None) -> Iterator[Note]:
-    """What is assumed of the procedure; *assumed_s* is the time of a node where it is not given."""
+    """Yield the assumptions about the upgrade procedure.
+
+    *assumed_s* is the default reboot time, or None if one was given.
+    """
     if assumed_s is not None:
         subject = "time for a new node to join, or for a reboot" if order.replacements else "reboot time"
         yield Note(category=ASSUMED, subject=subject, value=human_duration(assumed_s), reason="set it with --for")

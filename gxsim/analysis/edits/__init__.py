@@ -1,1 +1,5 @@
-"""Apply changes to a cluster and roll them out. Start with ``edits``."""
+"""Apply changes to a cluster and roll them out, for ``whatif``, ``diff`` and the notebook API.
+
+Start with ``revisions``. ``edits`` changes the documents, ``keep_placement`` rolls the change out, and
+``placement_diff`` compares the placements.
+"""

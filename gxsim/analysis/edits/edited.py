@@ -1,4 +1,4 @@
-"""A cluster whose documents were edited, with all that was not edited as it is now."""
+"""Rebuild a cluster from edited documents, keeping the current state of everything that was not edited."""
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import filterfalse
 
 from gxsim.kube.apiserver.admission_context import context_of
-from gxsim.kube.apiserver.identity import Identity
+from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.state.selection import shown_namespaces
 from gxsim.loader.apply.manifests import cluster_of
 from gxsim.loader.apply.missing_claims import with_missing_storage
@@ -40,15 +40,16 @@ def edited_cluster(
     strict: bool = False,
     running: Before | None = None,
 ) -> Cluster:
-    """The cluster of the documents *after* an edit of those *before*.
+    """Build the cluster that results from editing the documents *before* into *after*.
 
-    They say what a snapshot and its manifests hold. What the manifests made of the snapshot until now, such as fewer
-    pods, only *present* has: it holds for all that the edit does not concern. *strict* raises a ScenarioError for what
-    an API server refuses. *running* is the cluster as its pods were made, where *present* is edited already.
+    The documents hold only the snapshot and its manifests. The effects of earlier rollouts, such as deleted pods, exist
+    only in *present*, so objects that the edit does not touch are taken from there. With *strict*, an object that the
+    API server rejects raises ScenarioError. If *present* is already edited, *running* is the cluster in which its pods
+    were created.
     """
     edited = _edited(before, after)
     cluster = _with_usage(present, before, after, strict=strict)
-    cluster = replace(  # what the snapshot showed stays known, also where its last pods go with a node
+    cluster = replace(  # the snapshot's coverage is kept, even if a namespace loses its last pods
         cluster,
         partial_kinds=present.partial_kinds,
         shown_namespaces=shown_namespaces(present),
@@ -61,27 +62,29 @@ def edited_cluster(
     notes += notes_on_zones(cluster.nodes)
     if cluster.runtime_classes is None:
         notes += _notes_on_runtime_classes(before, after)
-    now = {workload.full_key: workload for workload in present.workloads}
+    current = {workload.full_key: workload for workload in present.workloads}
     pods = {(pod.template.namespace, pod.name) for pod in present.pods}
     workloads = {workload.full_key: workload for workload in cluster.workloads}
-    gone = edited - workloads.keys()
-    unchanged = {key: one for key, one in now.items() if key not in edited and _owner_key(one) not in gone}
+    deleted = edited - workloads.keys()
+    unchanged = {
+        key: workload for key, workload in current.items() if key not in edited and _owner_key(workload) not in deleted
+    }
     workloads |= unchanged
     scaled = _scaled_by_hand(before, after)
     notes += [note for note in present.notes if note.code is NoteCode.SCALED_UNDER_HPA and note.first]  # earlier edits
-    for autoscaler in cluster.autoscalers:
-        key, subject = autoscaler.target, f"{autoscaler.target[0]} {'/'.join(autoscaler.target[1:])}"
-        if key not in workloads or {key, (KIND, key[1], autoscaler.name)}.isdisjoint(edited):
+    for hpa in cluster.autoscalers:
+        key, subject = hpa.target, f"{hpa.target[0]} {'/'.join(hpa.target[1:])}"
+        if key not in workloads or {key, (KIND, key[1], hpa.name)}.isdisjoint(edited):
             continue
         if key in scaled:
-            reason = _beside_autoscaler(autoscaler, workloads[key].replicas)
-            bounded = autoscaler.replicas(workloads[key].replicas, 0)
+            reason = _beside_autoscaler(hpa, workloads[key].replicas)
+            bounded = hpa.replicas(workloads[key].replicas, 0)
             is_undone, workloads[key] = bounded != workloads[key].replicas, replace(workloads[key], replicas=bounded)
             notes.append(
                 Note(category=ASSUMED, subject=subject, reason=reason, first=is_undone, code=NoteCode.SCALED_UNDER_HPA)
             )
         else:
-            replicas = autoscaler.replicas(workloads[key].replicas, now[key].replicas if key in now else 0)
+            replicas = hpa.replicas(workloads[key].replicas, current[key].replicas if key in current else 0)
             workloads[key] = replace(workloads[key], replicas=replicas)
     cluster = replace(cluster, workloads=tuple(workloads.values()))
     cluster, required = with_required_objects(cluster, edited, present.workloads)
@@ -100,14 +103,20 @@ def edited_cluster(
 
 
 def _with_usage(present: Cluster, before: Sequence[Document], after: Sequence[Document], *, strict: bool) -> Cluster:
-    """The cluster of *after*. What was measured stays as *present* has it, also of pods and nodes that an edit ends."""
+    """Build the cluster of *after* with the measured usage of *present*, unless the edit changes the metrics.
+
+    This keeps the usage of pods and nodes that the edit deletes.
+    """
     if any(map(is_metrics, {*before} ^ {*after})):
         return cluster_of(after, strict=strict)
     return replace(cluster_of([*filterfalse(is_metrics, after)], strict=strict), measured=present.measured)
 
 
 def as_edit_of(before: Sequence[Document], after: Sequence[Document]) -> list[Document]:
-    """*after*, which was read by itself, with the documents of *before* in place of those that say the same."""
+    """Return *after* with each unchanged document replaced by the equal one from *before*.
+
+    Edits are detected by object identity, so this makes two separately loaded inputs comparable.
+    """
     known = defaultdict[Identity | None, list[Document]](list)
     for document in before:
         known[document.identity].append(document)
@@ -115,7 +124,7 @@ def as_edit_of(before: Sequence[Document], after: Sequence[Document]) -> list[Do
 
 
 def _balancers(edited: Container[Key], workloads: Iterable[Workload]) -> set[Key]:
-    """The DaemonSets of ServiceLB among *workloads* whose Services are *edited*."""
+    """Return the keys of the K3s ServiceLB DaemonSets among *workloads* whose Services are *edited*."""
     served = ((workload, served_by(workload.template.labels)) for workload in workloads)
     return {workload.full_key for workload, service in served if service and ("Service", *service) in edited}
 
@@ -125,15 +134,17 @@ def _owner_key(workload: Workload) -> Key | None:
 
 
 def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
-    """What is assumed of the RuntimeClasses that edited objects of a snapshot name."""
-    old, new = ([d.value for d in documents if d.is_live] for documents in (before, {*after} - {*before}))
-    classes = [d.value for d in after if d.kind == "RuntimeClass"]
+    """Yield the assumptions about RuntimeClasses that edited snapshot objects refer to."""
+    old, new = (
+        [document.value for document in documents if document.is_live] for documents in (before, {*after} - {*before})
+    )
+    classes = [document.value for document in after if document.kind == "RuntimeClass"]
     return assumed_runtime_classes(sorted(new, key=_key), context_of(classes), old)
 
 
-def _beside_autoscaler(autoscaler: Autoscaler, replicas: int) -> str:
-    """What is assumed of a workload that is scaled by hand to *replicas* although it has an *autoscaler*."""
-    name, bounded = f"{KIND} {autoscaler.name}", autoscaler.replicas(replicas, 0)
+def _beside_autoscaler(hpa: Autoscaler, replicas: int) -> str:
+    """Describe what the HPA does after its workload is scaled manually to *replicas*."""
+    name, bounded = f"{KIND} {hpa.name}", hpa.replicas(replicas, 0)
     if bounded == replicas:
         return f"{name} is assumed to leave it at {replicas} replicas"
     bound = f"{'minimum' if bounded > replicas else 'maximum'} of {counted(bounded, 'replica')}"
@@ -141,13 +152,16 @@ def _beside_autoscaler(autoscaler: Autoscaler, replicas: int) -> str:
 
 
 def _edited(before: Sequence[Document], after: Sequence[Document]) -> set[Key]:
-    """What the documents that only one side has are about."""
+    """Return the keys of the objects whose documents were added, removed or changed."""
     changed = (document.value for document in {*before} ^ {*after})
     return {_key(value) for value in changed if isinstance(value, dict)}
 
 
 def _scaled_by_hand(before: Sequence[Document], after: Sequence[Document]) -> set[Key]:
-    """The workloads whose documents got other ``replicas``; a manifest that is applied adds a document instead."""
+    """Return the keys of the workloads whose ``replicas`` were edited in place.
+
+    An applied manifest does not count, because it adds a document.
+    """
     pairs = ((old.value, new.value) for old, new in zip(before, after, strict=False) if old is not new)
     scaled = ((old, new) for old, new in pairs if len(before) == len(after) and _replicas(old) != _replicas(new))
     return {_key(new) for old, new in scaled if _key(old) == _key(new)}

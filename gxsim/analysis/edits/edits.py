@@ -1,7 +1,8 @@
-"""Changes to the documents of an input: nodes come and go, workloads are scaled, fields are set, files applied."""
+"""Edit the input's documents: add or remove nodes, scale or grow workloads, set fields and apply files."""
 
 import copy
 import json
+import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -11,7 +12,6 @@ from pathlib import Path
 from typing import Any, TypedDict
 
 from gxsim.analysis.core.edit import Documents, Edit
-from gxsim.analysis.edits.replica_growth import grow_replicas
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.manifests import check_change
 from gxsim.loader.files.documents import Document, read
@@ -25,21 +25,66 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import listed
 
-Steps = Sequence[tuple[str | None, str | None]]  # to a field: each a key of a mapping, or an item of a list
-WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # what a name without a kind may mean
+RESOURCES = ("cpu", "memory")
+
+
+def grow_replicas(replicas: Sequence[int], requests: Sequence[Mapping[str, int]], factor: Fraction) -> list[int]:
+    """Multiply each workload's replicas by *factor*, rounding some up and the others down.
+
+    *requests* are those of one pod of each workload. A pod weighs its share of the total CPU plus its share of the
+    total memory. Pods without requests are apportioned separately, by number. No workload shrinks to zero.
+    """
+    weights = [Fraction(0)] * len(replicas)
+    for resource in RESOURCES:
+        amounts = [pod.get(resource, 0) for pod in requests]
+        if total := sum(count * amount for count, amount in zip(replicas, amounts, strict=True)):
+            weights = [weight + Fraction(amount, total) for weight, amount in zip(weights, amounts, strict=True)]
+
+    exact = {index: factor * count for index, count in enumerate(replicas) if count}
+    with_requests = {index: weights[index] for index in exact if weights[index]}
+    best_effort = {index: Fraction(1) for index in exact if not weights[index]}
+    grown = _apportion(exact, with_requests) | _apportion(exact, best_effort)
+    return [grown.get(index, 0) for index in range(len(replicas))]
+
+
+def _apportion(exact: Mapping[int, Fraction], weights: Mapping[int, Fraction]) -> dict[int, int]:
+    """Apply the largest remainder method with weights. With equal weights the total is rounded up."""
+    counts = {index: max(1, math.floor(exact[index])) for index in weights}
+    deficit = sum((exact[index] - counts[index]) * weight for index, weight in weights.items())
+    lightest = min(weights.values(), default=0)
+    too_heavy = []
+    for index in sorted(weights, key=lambda index: counts[index] - exact[index]):
+        if counts[index] >= exact[index]:
+            break
+        if weights[index] < deficit + lightest:
+            counts[index] += 1
+            deficit -= weights[index]
+        else:
+            too_heavy.append(index)
+    closest = min(too_heavy, key=weights.__getitem__, default=None)
+    if closest is not None and weights[closest] - deficit < deficit:
+        counts[closest] += 1
+    return counts
+
+
+Steps = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
+WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # kinds that a bare name can refer to
 REPLICATED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 SYSTEM = "kube-system"
-REMOVED = object()  # in place of the value of a field
+REMOVED = object()  # pass as a value to delete the field
 _GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
 _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
 
 
 class Changes(TypedDict, total=False):
-    """The changes that ``gxsim whatif`` takes, as its options of the same names: one text, or several."""
+    """The changes that ``whatif`` accepts.
+
+    Each takes the text of the CLI option of the same name, or a list of them.
+    """
 
     apply: str | Path | Sequence[str | Path]
     set: str | Sequence[str]
-    sets: str | Sequence[str]  # another name of ``set``
+    sets: str | Sequence[str]  # alias of ``set``
     scale: str | Sequence[str]
     grow: str | Sequence[str]
     add_node: str | Sequence[str]
@@ -47,9 +92,9 @@ class Changes(TypedDict, total=False):
 
 
 def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> list[Edit]:
-    """All *changes* in the order they are made: files, fields, replicas, growth, new nodes, nodes that go.
+    """Turn *changes* into edits, in the order they are applied: apply, set, scale, grow, add node, remove node.
 
-    *variables* replace ``${NAME}`` in the files. Raises TypeError for a name that is not among ``Changes``.
+    *variables* replace ``${NAME}`` in applied files. Raises TypeError for a key that is not in ``Changes``.
     """
     unknown = next((name for name in changes if name not in Changes.__annotations__), None)
     if unknown is not None:
@@ -76,13 +121,13 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
     ]
 
 
-def next_edit(waiting: Sequence[Edit], documents: Documents) -> tuple[Edit, list[Edit]]:
-    """The first of the *waiting* edits of *documents*, and the others. Raises ScenarioError.
+def next_edit(pending: Sequence[Edit], documents: Documents) -> tuple[Edit, list[Edit]]:
+    """Return the next of the *pending* edits to apply to *documents*, and the remaining ones.
 
-    Fields of one object are set together, as by one ``kubectl patch``. From a field that is set again on, they are a
-    later change.
+    Assignments to the same object are merged, as in one ``kubectl patch``: a request and its limit may only be valid
+    together. Setting a field a second time starts a new edit. Raises ScenarioError for an invalid assignment.
     """
-    first, *others = waiting
+    first, *others = pending
     if not first.assignment:
         return first, others
     index, steps, _ = _assignment(first.assignment, documents)
@@ -102,7 +147,10 @@ def next_edit(waiting: Sequence[Edit], documents: Documents) -> tuple[Edit, list
 
 
 def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents) -> Documents:
-    """With the objects in the file at *path*. Workloads may be those of another cluster, Nodes may not."""
+    """Return *documents* plus those in the file at *path*.
+
+    Workloads may come from another cluster, but Nodes may not.
+    """
     added = read([path], variables=variables)
     if any(document.is_live and document.value["kind"] == "Node" for document in added):
         files_of_one_cluster([*documents, *added], [])
@@ -110,15 +158,18 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
 
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:
-    """New nodes by their shape or machine type."""
+    """Return *documents* plus the Nodes that *shape*, a node shape or machine type, describes."""
     where = Argument("add_node", shape)
-    for plain in plain_shapes(where, documents):
-        documents = _with_nodes(plain, documents, where)
+    for expanded_shape in plain_shapes(where, documents):
+        documents = _with_nodes(expanded_shape, documents, where)
     return documents
 
 
 def _with_nodes(shape: str, documents: Documents, where: Argument) -> Documents:
-    """New nodes by their amounts, or ``like=NAME[,count=2]`` as twins of a node that is there, with its CSINode."""
+    """Return *documents* plus the Nodes of one *shape*.
+
+    The shape gives allocatable resources, or is ``like=NAME[,count=2]`` to clone a node and its CSINode.
+    """
     if asks_for_twins(shape):
         name, count = name_and_count(Argument(where.name, shape))
         return [*documents, *twins(documents, documents[index_of(documents, name, where, kind="Node")], count)]
@@ -129,7 +180,7 @@ def _with_nodes(shape: str, documents: Documents, where: Argument) -> Documents:
 
 
 def nodes_as_documents(nodes: Iterable[Node]) -> Documents:
-    """Those of *nodes* that a shorthand describes, as manifests."""
+    """Return a Node manifest for each of *nodes* that was created from a node shape."""
     return [Document(_manifest(node), node.source) for node in nodes if node.source == SOURCE]
 
 
@@ -145,17 +196,23 @@ def _manifest(node: Node) -> dict[str, Any]:
 
 
 def _remove_node(name: str, documents: Documents) -> Documents:
-    """Without the Node; pods that were bound to it are left to their controllers, bare ones are gone."""
+    """Return *documents* without the Node *name* and the pods bound to it. Controllers recreate theirs later."""
     last = index_of(documents, name, Argument("remove_node", name), kind="Node")
     node = documents[last].value["metadata"]["name"]
-    gone = next(indexes for indexes in _indexes(documents, "Node").values() if last in indexes)  # of several snapshots
-    return [d for i, d in enumerate(documents) if i not in gone and _spec(d).get("nodeName") != node]
+    # several snapshots may contain the node
+    node_indexes = next(indexes for indexes in _indexes(documents, "Node").values() if last in indexes)
+    return [
+        document
+        for index, document in enumerate(documents)
+        if index not in node_indexes and _spec(document).get("nodeName") != node
+    ]
 
 
 # ---- workloads ------------------------------------------------------------------------------------------------------
 
 
 def _scale(text: str, documents: Documents) -> Documents:
+    """Return *documents* with the replica count set as in *text*, such as ``deploy/web=5``."""
     name, equals, count = (part.strip() for part in text.rpartition("="))
     if not equals or not count.isdecimal():
         raise ScenarioError(Argument("scale", text), "expected a workload and a number, for example deploy/web=5")
@@ -168,9 +225,9 @@ def _scale(text: str, documents: Documents) -> Documents:
 
 
 def _grow(text: str, documents: Documents, cluster: Cluster) -> Documents:
-    """Add replicas so that demand grows by about ``20%`` or ``1.5x``.
+    """Return *documents* with replicas added, so that total requests grow by about ``20%`` or ``1.5x``.
 
-    They are those of the Deployments outside kube-system; with ``NAME=20%`` those of a namespace, or of one workload.
+    By default, all Deployments outside kube-system grow. ``NAME=20%`` selects one namespace or workload.
     """
     where, (name, _, amount) = Argument("grow", text), (part.strip() for part in text.rpartition("="))
     if not (match := _GROWTH.fullmatch(amount)):
@@ -179,45 +236,55 @@ def _grow(text: str, documents: Documents, cluster: Cluster) -> Documents:
     if factor <= 0:
         raise ScenarioError(where, "this leaves no replicas; expected more than -100%")
     known = _indexes(documents, "Deployment")
-    chosen = [one for one in known if (one.namespace == name if name else one.namespace != SYSTEM)]
-    if name and not chosen:
+    targets = [
+        candidate for candidate in known if (candidate.namespace == name if name else candidate.namespace != SYSTEM)
+    ]
+    if name and not targets:
         index = index_of(documents, name, where)
         known = _indexes(documents, documents[index].kind)
-        chosen = [one for one, indexes in known.items() if index in indexes]
-    if not chosen:
+        targets = [candidate for candidate, indexes in known.items() if index in indexes]
+    if not targets:
         raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
     workloads = {workload.full_key: workload for workload in cluster.workloads}
     autoscaled = {hpa.target for hpa in cluster.autoscalers}
-    chosen.sort(key=lambda target: (target.namespace, target.name))
+    targets.sort(key=lambda target: (target.namespace, target.name))
     replicas, requests = [], []
-    for target in chosen:
+    for target in targets:
         workload = workloads.get((target.kind, target.namespace, target.name))
         written = (_spec(documents[index]).get("replicas") for index in reversed(known[target]))
         count = next((count for count in written if isinstance(count, int)), 1)
         replicas.append(workload.replicas if workload and workload.full_key in autoscaled else count)
         requests.append(workload.template.requests if workload else {})
     grown = dict[int, Document]()
-    for target, count in zip(chosen, grow_replicas(replicas, requests, factor), strict=True):
+    for target, count in zip(targets, grow_replicas(replicas, requests, factor), strict=True):
         index = known[target][-1]
         grown[index] = with_field(documents[index], [("spec", None), ("replicas", None)], count)
     largest = max(grown, key=lambda index: _spec(grown[index])["replicas"])
-    check_change(documents[largest], grown[largest])  # all are of one kind, and differ in nothing else
+    check_change(documents[largest], grown[largest])  # all have the same kind, so checking the largest is enough
     return [grown.get(index, document) for index, document in enumerate(documents)]
 
 
 def notes_on_growth(texts: Sequence[str], cluster: Cluster) -> list[Note]:
-    """The replicated workloads of *cluster* that the growths *texts* leave as they are, unless they were meant to."""
+    """Return a note on the replicated workloads that the growth options *texts* unexpectedly leave unchanged."""
     amounts = {name.strip(): amount.strip() for name, _, amount in (text.rpartition("=") for text in texts)}
-    replicated = (one for one in cluster.workloads if one.kind in REPLICATED and one.replicas and one.owner is None)
-    targets = [Target(kind=one.kind, name=one.name, namespace=one.namespace) for one in replicated]
-    namespaces = {one.namespace for one in targets if one.kind == "Deployment"} & amounts.keys()
+    replicated = (
+        workload
+        for workload in cluster.workloads
+        if workload.kind in REPLICATED and workload.replicas and workload.owner is None
+    )
+    targets = [Target(kind=workload.kind, name=workload.name, namespace=workload.namespace) for workload in replicated]
+    namespaces = {target.namespace for target in targets if target.kind == "Deployment"} & amounts.keys()
     named = {choose(name, targets, Argument("grow", name)) for name in amounts.keys() - namespaces - {""}}
-    meant = (one for one in targets if one not in named and ("" in amounts or one.namespace in namespaces))
-    staying = [one for one in meant if one.kind != "Deployment" or one.namespace in {SYSTEM} - namespaces]
-    if not staying:
+    in_scope = (
+        target for target in targets if target not in named and ("" in amounts or target.namespace in namespaces)
+    )
+    unchanged = [
+        target for target in in_scope if target.kind != "Deployment" or target.namespace in {SYSTEM} - namespaces
+    ]
+    if not unchanged:
         return []
-    staying.sort(key=lambda one: (one.namespace == SYSTEM, one.namespace, one.name))
-    first, names = staying[0], [f"{one.kind} {one.key}" for one in staying]
+    unchanged.sort(key=lambda target: (target.namespace == SYSTEM, target.namespace, target.name))
+    first, names = unchanged[0], [f"{target.kind} {target.key}" for target in unchanged]
     example = f"{first.key}={amounts.get(first.namespace) or amounts['']}"
     reason = f"only Deployments outside {SYSTEM} grow; name another workload, as in {example}"
     return [Note(category=NO_EFFECT, subject=f"growth on {listed(names, 3)}", reason=reason, first=True)]
@@ -228,7 +295,7 @@ def _set(text: str, documents: Documents) -> Documents:
 
 
 def _set_together(texts: Sequence[str], documents: Documents) -> Documents:
-    """*documents* with fields of one object set; only the object with all of them has to be valid."""
+    """Apply the assignments *texts*, which all target one object. Only the final object has to be valid."""
     assignments = [_assignment(text, documents) for text in texts]
     index = assignments[0][0]
     changed = documents[index]
@@ -241,7 +308,7 @@ def _set_together(texts: Sequence[str], documents: Documents) -> Documents:
 
 @contextmanager
 def _about(text: str) -> Iterator[None]:
-    """Errors within name the assignment *text*."""
+    """Attribute any ScenarioError raised in the block to the assignment *text*."""
     try:
         yield
     except ScenarioError as error:
@@ -249,7 +316,7 @@ def _about(text: str) -> Iterator[None]:
 
 
 def _assignment(text: str, documents: Documents) -> tuple[int, Steps, Any]:
-    """Which of *documents*, which field of it and which value ``WORKLOAD:PATH=VALUE`` means."""
+    """Parse ``WORKLOAD:PATH=VALUE`` into the index of the document, the field path and the value."""
     target, equals, value = text.partition("=")
     name, colon, path = target.partition(":")
     steps = steps_of(path)
@@ -260,12 +327,12 @@ def _assignment(text: str, documents: Documents) -> tuple[int, Steps, Any]:
 
 
 def steps_of(path: str) -> Steps:
-    """The steps of ``spec.containers[web].image``; a key with dots stands in brackets, too."""
-    return [(field or None, item or None) for field, item in _STEP.findall(path)]
+    """Parse a field path such as ``spec.containers[web].image``. A key that contains dots also goes in brackets."""
+    return [(field or None, subscript or None) for field, subscript in _STEP.findall(path)]
 
 
 def _value(text: str) -> Any:
-    """A number, true, false, a list or a mapping where it is JSON, else the text itself."""
+    """Parse *text* as JSON, or return it unchanged if it is not valid JSON."""
     try:
         return json.loads(text)
     except json.JSONDecodeError:
@@ -273,81 +340,92 @@ def _value(text: str) -> Any:
 
 
 def with_field(document: Document, steps: Steps, value: Any) -> Document:
-    """*document* with one field set, or ``REMOVED``; mappings on the way are made where they lack.
+    """Return a copy of *document* with the field at *steps* set to *value*, or deleted if *value* is ``REMOVED``.
 
-    Only the parts on the way are copied: equal parts, as the resources of two containers, may be one value.
+    Missing parent mappings are created. Every container along the path is copied, because equal parts, such as the
+    resources of two containers, may be the same object.
     """
     changed = document.with_value(copy.copy(document.value))
-    holder, path = changed.value, list[Any]()
-    for field, item in steps[:-1]:
-        key = _key(changed, holder, field, item, path)
+    parent, path = changed.value, list[Any]()
+    for field, subscript in steps[:-1]:
+        key = _key(changed, parent, field, subscript, path)
         path.append(key)
-        holder[key] = copy.copy(holder[key] if isinstance(holder, list) else holder.get(key, {}))
-        holder = holder[key]
-    key = _key(changed, holder, *steps[-1], path)
-    holder[key] = value
+        parent[key] = copy.copy(parent[key] if isinstance(parent, list) else parent.get(key, {}))
+        parent = parent[key]
+    key = _key(changed, parent, *steps[-1], path)
+    parent[key] = value
     if value is REMOVED:
-        del holder[key]
+        del parent[key]
     return changed
 
 
 def _with_change(documents: Documents, index: int, changed: Document) -> Documents:
-    """*documents* with *changed* at *index*; raises ScenarioError for what an API server refuses of the change."""
+    """Return *documents* with *changed* at *index*. Raises ScenarioError if the API server would reject the update."""
     check_change(documents[index], changed)
     return [*documents[:index], changed, *documents[index + 1 :]]
 
 
-def _key(document: Document, holder: Any, field: str | None, item: str | None, path: list[Any]) -> Any:
-    """A mapping's key, or the place of a list's item that is named by number, or by its ``name`` or ``step``."""
-    if field is not None and isinstance(holder, dict):
+def _key(document: Document, parent: Any, field: str | None, subscript: str | None, path: list[Any]) -> Any:
+    """Resolve one step of a field path to a key or list index of *parent*.
+
+    A list entry is selected by its ``name``, its ``step`` or its position. *path* leads to *parent*, for errors.
+    """
+    if field is not None and isinstance(parent, dict):
         return field
-    if item is not None and isinstance(holder, dict) and (item in holder or "." in item):
-        return item
-    if item is not None and isinstance(holder, list):
-        names = [entry.get("name", entry.get("step")) if isinstance(entry, dict) else None for entry in holder]
-        if item in names:
-            return names.index(item)
-        if item.isdecimal() and int(item) < len(holder):
-            return int(item)
-        near = nearest_name(item, [name for name in names if isinstance(name, str)])
+    if subscript is not None and isinstance(parent, dict) and (subscript in parent or "." in subscript):
+        return subscript
+    if subscript is not None and isinstance(parent, list):
+        names = [entry.get("name", entry.get("step")) if isinstance(entry, dict) else None for entry in parent]
+        if subscript in names:
+            return names.index(subscript)
+        if subscript.isdecimal() and int(subscript) < len(parent):
+            return int(subscript)
+        near = nearest_name(subscript, [name for name in names if isinstance(name, str)])
         hint = f"; did you mean [{near}]?" if near else ""
-        raise document.error(path, f"no item [{item}] among {len(holder)}{hint}")
-    raise document.error(path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{item}]'}")
+        raise document.error(path, f"no item [{subscript}] among {len(parent)}{hint}")
+    raise document.error(
+        path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{subscript}]'}"
+    )
 
 
-# ---- finding them ---------------------------------------------------------------------------------------------------
+# ---- lookup ---------------------------------------------------------------------------------------------------------
 
 
 def index_of(documents: Documents, name: str, where: Argument, *, kind: str = "") -> int:
-    """The last document that *name* means, as ``choose`` reads it; without a kind, a workload or one of *kind*.
+    """Return the index of the last document for the object *name*, which is parsed as by ``choose``.
 
-    Raises ScenarioError about *where*.
+    A name without a kind refers to an object of *kind*, or to a workload by default. Raises ScenarioError, attributed
+    to *where*, if there is no such object.
     """
     known = _indexes(documents, kind)
-    plain = [target for target in known if target.kind in ((kind,) if kind else WORKLOADS)]
-    target = choose(name, plain, where) or choose(name, (target for target in known if "/" in name), where)
+    default_targets = [target for target in known if target.kind in ((kind,) if kind else WORKLOADS)]
+    target = choose(name, default_targets, where) or choose(name, (target for target in known if "/" in name), where)
     if target is None:
         written = name if "/" in name or not kind else f"{kind.lower()}/{name}"
         names = [target.written.removeprefix("default/") for target in known]
-        if not kind and (near := nearest_name(name, [one.key for one in plain])):
+        if not kind and (near := nearest_name(name, [candidate.key for candidate in default_targets])):
             names = [near] if name.partition("/")[0] == near.partition("/")[0] else names
         raise ScenarioError(where, f"there is no {written!r}; {unknown_name(written, names)}")
     return known[target][-1]
 
 
 def _indexes(documents: Documents, kind: str = "") -> dict[Target, list[int]]:
-    """Where the documents of each object are, of those of *kind* if it is given."""
-    known: dict[Target, list[int]] = {}
+    """Return the indices of each object's documents, only for objects of *kind* if it is given."""
+    indexes: dict[Target, list[int]] = {}
     for index, document in enumerate(documents):
         if kind and document.kind != kind:
             continue
         value = document.value if isinstance(document.value, dict) else {}
         metadata = value.get("metadata")
         metadata = metadata if isinstance(metadata, dict) else {}
-        own, space = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
-        target = Target(kind=own, name=str(metadata.get("name", "")), namespace=str(metadata.get("namespace") or space))
-        known.setdefault(target, []).append(index)
-    return known
+        document_kind, default_namespace = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
+        target = Target(
+            kind=document_kind,
+            name=str(metadata.get("name", "")),
+            namespace=str(metadata.get("namespace") or default_namespace),
+        )
+        indexes.setdefault(target, []).append(index)
+    return indexes
 
 
 def _spec(document: Document) -> dict[str, Any]:

@@ -1,4 +1,8 @@
-"""A cluster that has changed, with every pod that the change does not concern where it was."""
+"""Roll out a change while every unaffected pod stays on its node.
+
+The state before the change is treated as a snapshot, and the change as manifests applied to it. Stuck rollouts,
+preemption and outages therefore follow from the normal controllers and scheduler.
+"""
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
@@ -34,18 +38,18 @@ Kept = TypeVar("Kept")
 
 
 def rolled_out_from(
-    before: Placed, cluster: Cluster, refused: Container[Key] = (), *, start: Callable[[], Start] | None = None
+    before: Placed, cluster: Cluster, rejected: Container[Key] = (), *, start: Callable[[], Start] | None = None
 ) -> RolledOut:
-    """*cluster* as a change of *before*, once the controllers have rolled it out or are stuck.
+    """Change the cluster of *before* into *cluster*, and simulate until the rollout completes or is stuck.
 
-    The pods of *before* are read like those of a snapshot. Nodes that *cluster* lacks are drained and deleted last.
-    Objects whose change is *refused* stay as they are. *start* returns a shared Start of *before*.
+    Nodes that are missing from *cluster* are drained and deleted last. Objects whose keys are in *rejected* stay
+    unchanged. *start* returns a cached Start of *before*.
     """
     state, start = before.state, start or partial(Start, before.case, state=before.state)
     kept = {node.name for node in cluster.nodes}
     removed = [node.name for node in state.cluster.nodes if node.name not in kept]
     cluster = _with_nodes(cluster, state.cluster, removed) if removed else cluster
-    after = _going_on(state, _without(refused, state.cluster, cluster))
+    after = _going_on(state, _without(rejected, state.cluster, cluster))
     shared = start() if begins_at(state, after) else None
     case, run = with_rollout(replace(before.case, cluster=after, placement=None), shared)
     change = effects(before, run, place_case(case), lambda: shared or Start(as_running(before)))
@@ -71,14 +75,22 @@ def _remove_nodes(before: Placed, names: Sequence[str]) -> RolledOut:
 
 
 def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: Start | None = None) -> RolledOut:
-    """*before* once its workloads have got these *templates*; *start* is that of another rollout of just these."""
+    """Simulate a rollout of *before* in which the workloads get these pod *templates*, by workload key.
+
+    *start* can reuse the initial state of an earlier rollout of the same workloads.
+    """
     cluster = before.state.cluster
     if start is None:
-        workloads = (replace(one, template=templates.get(one.full_key, one.template)) for one in cluster.workloads)
+        workloads = (
+            replace(workload, template=templates.get(workload.full_key, workload.template))
+            for workload in cluster.workloads
+        )
         return rolled_out_from(before, replace(cluster, workloads=tuple(workloads)))
     workloads = (
-        replace(one, template=templates[one.full_key], live=one) if one.full_key in templates else one
-        for one in start.case.cluster.workloads
+        replace(workload, template=templates[workload.full_key], live=workload)
+        if workload.full_key in templates
+        else workload
+        for workload in start.case.cluster.workloads
     )
     cluster = replace(start.case.cluster, workloads=tuple(workloads), later_manifests=cluster.later_manifests)
     case, run = with_rollout(replace(start.case, cluster=cluster, placement=None), start)
@@ -86,51 +98,53 @@ def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: 
 
 
 def as_running(placed: Placed) -> Case:
-    """The case of *placed* with its pods as a snapshot would have them, as after any change."""
+    """Return the Case of *placed* with its pods bound to their nodes, as a snapshot would show them."""
     return replace(placed.case, cluster=_going_on(placed.state, placed.state.cluster), placement=None)
 
 
-def _without(refused: Container[Key], old: Cluster, new: Cluster) -> Cluster:
-    """*new* with the workloads, pods and Services of *old* whose change is *refused*."""
+def _without(rejected: Container[Key], old: Cluster, new: Cluster) -> Cluster:
+    """Return *new* with the *rejected* workloads, pods and Services restored from *old*."""
 
-    def kept(before: Iterable[Kept], after: Iterable[Kept], key: Callable[[Kept], Key]) -> tuple[Kept, ...]:
-        staying = {key(obj): obj for obj in before if key(obj) in refused}
-        return tuple(({key(obj): obj for obj in after} | staying).values())
+    def revert(before: Iterable[Kept], after: Iterable[Kept], key: Callable[[Kept], Key]) -> tuple[Kept, ...]:
+        restored = {key(obj): obj for obj in before if key(obj) in rejected}
+        return tuple(({key(obj): obj for obj in after} | restored).values())
 
     return replace(
         new,
-        workloads=kept(old.workloads, new.workloads, lambda workload: workload.full_key),
-        pods=kept(old.pods, new.pods, lambda pod: ("Pod", pod.template.namespace, pod.name)),
-        services=kept(old.services, new.services, lambda service: ("Service", service.namespace, service.name)),
+        workloads=revert(old.workloads, new.workloads, lambda workload: workload.full_key),
+        pods=revert(old.pods, new.pods, lambda pod: ("Pod", pod.template.namespace, pod.name)),
+        services=revert(old.services, new.services, lambda service: ("Service", service.namespace, service.name)),
     )
 
 
 def _going_on(state: ClusterState, cluster: Cluster) -> Cluster:
-    """*cluster* as manifests beside a snapshot of *state*."""
-    claims = {claim.key: claim for claim in cluster.claims} | state.storage.claims
+    """Express *cluster* as manifests applied to a snapshot of *state*."""
+    pvcs = {pvc.key: pvc for pvc in cluster.claims} | state.storage.claims
     volumes = {volume.name: volume for volume in cluster.volumes} | state.storage.volumes
-    for volume in (volume for volume in cluster.volumes if volume.node_affinity):  # which may be added once
+    # nodeAffinity can be added to a PV, but not changed
+    for volume in (volume for volume in cluster.volumes if volume.node_affinity):
         if volumes[volume.name].node_affinity is None:
             volumes[volume.name] = replace(volumes[volume.name], node_affinity=volume.node_affinity)
     cluster = _with_old_defaults(state.cluster, cluster)
     pods = tuple(_pods(state, cluster))
-    has_new_pod = any(not pod.node_name and pod.owner is None for pod in pods)
-    has_new_node = any(node.name not in state.node_index for node in cluster.nodes)
+    applied_kinds = cluster.applied_kinds
+    if any(not pod.node_name and pod.owner is None for pod in pods):
+        applied_kinds = applied_kinds | {"Pod"}
+    if any(node.name not in state.node_index for node in cluster.nodes):
+        applied_kinds = applied_kinds | {"Node"}
     return replace(
         cluster.beside(state.cluster.services, state.cluster.nodes),
         pods=pods,
-        applied_kinds=cluster.applied_kinds
-        | ({"Pod"} if has_new_pod else set())
-        | ({"Node"} if has_new_node else set()),
+        applied_kinds=applied_kinds,
         workloads=tuple(_workloads(cluster, state)),
-        claims=tuple(claims.values()),
+        claims=tuple(pvcs.values()),
         volumes=tuple(volumes.values()),
         notes=(*cluster.notes, *_notes_on_smaller_nodes(state, cluster)),
     )
 
 
 def _notes_on_smaller_nodes(state: ClusterState, cluster: Cluster) -> Iterator[Note]:
-    """A note for each node that *cluster* makes smaller than its pods in *state* request."""
+    """Yield a note for each node that *cluster* shrinks below what its pods in *state* request."""
     for node in (node for node in cluster.nodes if node.name in state.node_index):
         row = state.node_index[node.name]
         for name, before in state.nodes[row].allocatable.items():
@@ -140,12 +154,12 @@ def _notes_on_smaller_nodes(state: ClusterState, cluster: Cluster) -> Iterator[N
                 yield Note(category=ASSUMED, subject=f"Node {node.name}", reason=reason, first=True)
 
 
-def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Placed, RolledOut]:
-    """Both cases placed; the second as what the first becomes once its controllers have made the change.
+def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Placed, RolledOut]:
+    """Place both sides of a diff: *old* as it is, and *new* as a rollout from *old*.
 
-    A side that says itself where its pods are, as a snapshot or with a Placement, starts as it says. Nodes that only
-    one side has are those of both. Manifests beside a snapshot need not be rolled out in *new*. Raises ScenarioError
-    where neither has a node.
+    A side that specifies where its pods run, as a snapshot or with a Placement, is taken as given. A side without nodes
+    uses those of the other. Manifests applied to a snapshot need not be rolled out in *new* yet. Raises ScenarioError
+    if neither side has a node.
     """
     is_applied = new.cluster.changes_snapshot and bool(new.cluster.nodes)
     shares_snapshot = bool(old.ran_before or new.ran_before or is_applied) and _live_pods(old) == _live_pods(new)
@@ -162,7 +176,7 @@ def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Pla
         cluster = _changed_manifests(before, new)
     elif _bound(new.cluster) - _bound(old.cluster) or new.placement not in (None, old.placement):
         return before, RolledOut(placed=place_case(new), is_given=True)
-    after = rolled_out_from(before, cluster, refused)
+    after = rolled_out_from(before, cluster, rejected)
     if shares_snapshot and is_applied:
         new = _with_notes_of_rollout(new, old, after.placed.case)
     notes = (*new.notes, *_notes_on_smaller_nodes(before.state, cluster))
@@ -171,7 +185,7 @@ def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Pla
 
 
 def _with_notes_of_rollout(new: Case, before: Case, after: Case) -> Case:
-    """*new* with what the rollout from *before* to *after* has noted, and with what ran until then."""
+    """Return *new* with the notes added by the rollout from *before* to *after*, and with what ran before it."""
     return replace(
         new,
         notes=(*new.notes, *after.notes[len(before.notes) :]),
@@ -181,21 +195,21 @@ def _with_notes_of_rollout(new: Case, before: Case, after: Case) -> Case:
 
 
 def _live_pods(case: Case) -> list[object]:
-    """The pods that the input of *case* shows, before manifests beside them are rolled out."""
-    pods = (one.value for one in case.objects if value_at(one.value, ("kind",)) == "Pod")
+    """Return the raw Pod objects in the input of *case* that are bound to a node, before any rollout."""
+    pods = (document.value for document in case.objects if value_at(document.value, ("kind",)) == "Pod")
     return [pod for pod in pods if value_at(pod, ("spec", "nodeName"))]
 
 
 def _changed_manifests(before: Placed, new: Case) -> Cluster:
-    """The cluster of *before* with the manifests of *new* in place of its own; both stand beside one snapshot."""
+    """Return the cluster of *before* with its manifests replaced by those of *new*. Both share one snapshot."""
     old_documents, documents = ([*side.objects, *nodes_as_documents(side.cluster.nodes)] for side in (before.case, new))
-    old_documents = as_edit_of(documents, old_documents)  # the new ones stay, as their cluster is known
+    old_documents = as_edit_of(documents, old_documents)  # keep the new documents, whose cluster is already built
     cluster = edited_cluster(before.state.cluster, old_documents, documents, model=new.model)
     return without_gated_fields(cluster, new.model, documents)
 
 
 def _bound(cluster: Cluster) -> set[tuple[str, str, str]]:
-    """Namespace, name and node of each pod that the input shows on a node."""
+    """Return the namespace, name and node of each pod that the input binds to a node."""
     return {(pod.template.namespace, pod.name, pod.node_name) for pod in cluster.pods if pod.node_name}
 
 
@@ -203,18 +217,24 @@ def _bound(cluster: Cluster) -> set[tuple[str, str, str]]:
 
 
 def _by_key(cluster: Cluster) -> dict[Key, Workload]:
-    return {w.full_key: w for w in cluster.workloads}
+    return {workload.full_key: workload for workload in cluster.workloads}
 
 
 def _with_old_defaults(old: Cluster, new: Cluster) -> Cluster:
-    """*new* with the templates of *old* that differ by defaults alone, as new defaults replace no pod."""
-    policies = [(side.limit_ranges, [one.manifest for one in side.priority_classes]) for side in (old, new)]
+    """Return *new*, keeping the pod templates of *old* that differ only by admission defaults.
+
+    A changed LimitRange or PriorityClass does not replace running pods.
+    """
+    policies = [
+        (side.limit_ranges, [priority_class.manifest for priority_class in side.priority_classes])
+        for side in (old, new)
+    ]
     if policies[0] == policies[1] and not old.has_new_defaults:
         return new
-    now, context = _by_key(old), defaults_of(new)
+    current, context = _by_key(old), defaults_of(new)
     workloads = tuple(
         replace(workload, template=live.template)
-        if (live := now.get(workload.full_key)) and is_written_alike(live.template, workload.template, context)
+        if (live := current.get(workload.full_key)) and is_written_alike(live.template, workload.template, context)
         else workload
         for workload in new.workloads
     )
@@ -222,26 +242,31 @@ def _with_old_defaults(old: Cluster, new: Cluster) -> Cluster:
 
 
 def _workloads(cluster: Cluster, state: ClusterState) -> Iterator[Workload]:
-    """The workloads of *cluster*, beside those that run now where they are changed, so that they are rolled out."""
-    now = _by_key(state.cluster)
+    """Yield the workloads of *cluster*.
+
+    A changed one gets its current version from *state* as ``live``, which starts a rollout.
+    """
+    current = _by_key(state.cluster)
     for workload in cluster.workloads:
-        live = now.get(workload.full_key)
+        live = current.get(workload.full_key)
         if live is None:
             yield replace(workload, added=True)
             continue
-        own = _with_template_of(live, workload)
-        if own.template is not live.template and not live.template.is_written_like(own.template):
-            yield replace(own, live=live)
-        elif live.replicas != own.replicas:
-            yield replace(own, live=live if own.template is live.template else replace(live, template=own.template))
+        desired = _with_template_of(live, workload)
+        if desired.template is not live.template and not live.template.is_written_like(desired.template):
+            yield replace(desired, live=live)
+        elif live.replicas != desired.replicas:
+            yield replace(
+                desired, live=live if desired.template is live.template else replace(live, template=desired.template)
+            )
         else:
-            yield live if own is live or own == live else own
+            yield live if desired is live or desired == live else desired
 
 
 def _with_template_of(live: Workload, workload: Workload) -> Workload:
-    """*workload* with the template of *live* if that is equal: templates are compared by identity."""
+    """Return *workload* with the template object of *live* if both are equal. Templates are compared by identity."""
     old, new = live.template, workload.template
-    is_copy = old is not new and all(getattr(old, one.name) == getattr(new, one.name) for one in fields(old))
+    is_copy = old is not new and all(getattr(old, field.name) == getattr(new, field.name) for field in fields(old))
     return replace(workload, template=old) if is_copy else workload
 
 
@@ -249,24 +274,24 @@ def _with_template_of(live: Workload, workload: Workload) -> Workload:
 
 
 def _pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
-    """The pods of *state*, each where it is, and those that only *cluster* has."""
+    """Yield the pods of *state* that survive the change to *cluster*, each on its node, then the new pods."""
     known = {(pod.template.namespace, pod.name): pod for pod in state.cluster.pods}
     written = {(pod.template.namespace, pod.name): pod for pod in cluster.pods}
     old, new = _by_key(state.cluster), _by_key(cluster)
     labels = {node.name: node.labels for node in state.cluster.nodes}
     relabelled = {node.name: node for node in cluster.nodes if labels.get(node.name, node.labels) != node.labels}
-    root, there = roots(state), set[tuple[str, str]]()
+    root, existing = roots(state), set[tuple[str, str]]()
     for row in np.flatnonzero(state.pod_exists).tolist():
         name = (state.templates[state.pod_template[row]].namespace, state.pod_names[row])
-        there.add(name)
+        existing.add(name)
         pod = _pod_in_snapshot(state, row, known.get(name))
         if pod is None:
             continue
         if root[row] == NO_OWNER:
             bare = written.get(name)
             if bare is not None:
-                same = bare.template.manifest.get("spec") == pod.template.manifest.get("spec")
-                yield pod if same else bare
+                is_unchanged = bare.template.manifest.get("spec") == pod.template.manifest.get("spec")
+                yield pod if is_unchanged else bare
             continue
         owner = state.owners[root[row]]
         key = owner.workload.full_key
@@ -276,11 +301,14 @@ def _pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
                 continue
         if key in new or key not in old:
             yield pod
-    yield from (pod for name, pod in written.items() if name not in there)
+    yield from (pod for name, pod in written.items() if name not in existing)
 
 
 def _pod_in_snapshot(state: ClusterState, row: int, pod: Pod | None) -> Pod | None:
-    """The pod in *row* as a snapshot would show it; *pod* is what the input says. None for one yet to be placed."""
+    """Return the pod at index *row* as a snapshot would show it. *pod* is its definition in the input, if any.
+
+    Return None for a Pending pod that is not in the input, because its controller recreates it.
+    """
     node = int(state.pod_node[row])
     if pod is not None and (pod.node_name or node == PENDING):
         return pod

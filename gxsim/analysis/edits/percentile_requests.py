@@ -1,4 +1,4 @@
-"""A cluster whose pods request the 95th percentile of what their workloads use."""
+"""Resize pod requests to the 95th percentile of each workload's usage."""
 
 from typing import NamedTuple
 
@@ -16,7 +16,9 @@ P95 = "p95"
 
 
 class Resized(NamedTuple):
-    """The *state* with such requests, in which *pending* pods find no node; *counting* gives them to new pods."""
+    """A cluster ``state`` with p95 requests, the ``measure`` that gives them to new pods, and its number of Pending
+    pods.
+    """
 
     state: ClusterState
     counting: ResourceMeasure
@@ -24,15 +26,15 @@ class Resized(NamedTuple):
 
 
 def percentile_coverage(state: ClusterState, model: Model) -> UsageCoverage:
-    """Of how many of the pods the 95th percentile is known."""
+    """Count the active pods, and those whose 95th percentile of usage is known."""
     usage, pods = PodUsage(model.usage), np.flatnonzero(state.pod_active).tolist()
     return UsageCoverage(sum(usage.p95_of(state, workload_of(state, pod)) is not None for pod in pods), len(pods))
 
 
 def resized(state: ClusterState, model: Model, profile: Profile) -> Resized:
-    """*state* with such requests where the percentile is known.
+    """Return a copy of *state* in which pods request their p95 usage, where it is known.
 
-    Pods stay on nodes that hold them all. The scheduler places those of the other nodes anew, and the Pending ones.
+    Pods stay on nodes that can still hold all of them. Pods on overcommitted nodes and Pending pods are rescheduled.
     """
     usage = PodUsage(model.usage)
 
@@ -40,13 +42,13 @@ def resized(state: ClusterState, model: Model, profile: Profile) -> Resized:
         entry = usage.p95_of(state, workload)
         return {**template.requests, **({"cpu": entry.cpu_milli, "memory": entry.memory_bytes} if entry else {})}
 
-    counting = ResourceMeasure(name=P95, amounts=requests, of_nodes=lambda _: {})
-    twin = Recount(counting).state(state)
-    too_full = np.flatnonzero((twin.requested > twin.allocatable)[:, [CPU, MEMORY]].any(axis=1))
-    there = np.flatnonzero(twin.pod_active & np.isin(twin.pod_node, too_full)).tolist()
-    moving = [pod for pod in there if is_reschedulable(twin, pod, (), Disruption.DRAIN)]
-    # Pods with a volume on their node go first.
-    moving.sort(key=lambda pod: is_reschedulable(twin, pod, [int(twin.pod_node[pod])], Disruption.DRAIN))
-    moving += twin.pending_pods()
-    placed = simulate_rescheduling(twin, (), profile, moving=moving, disruption=Disruption.DRAIN)
-    return Resized(placed.state, counting, len(placed.pending))
+    measure = ResourceMeasure(name=P95, amounts=requests, of_nodes=lambda _: {})
+    trial = Recount(measure).state(state)
+    overcommitted = np.flatnonzero((trial.requested > trial.allocatable)[:, [CPU, MEMORY]].any(axis=1))
+    affected = np.flatnonzero(trial.pod_active & np.isin(trial.pod_node, overcommitted)).tolist()
+    moving = [pod for pod in affected if is_reschedulable(trial, pod, (), Disruption.DRAIN)]
+    # Pods that are pinned to their node by a volume go first.
+    moving.sort(key=lambda pod: is_reschedulable(trial, pod, [int(trial.pod_node[pod])], Disruption.DRAIN))
+    moving += trial.pending_pods()
+    placed = simulate_rescheduling(trial, (), profile, moving=moving, disruption=Disruption.DRAIN)
+    return Resized(placed.state, measure, len(placed.pending))

@@ -1,4 +1,4 @@
-"""What differs between two placements: pods moved, newly Pending, and the headroom of nodes."""
+"""Compare two placements: moved pods, newly Pending pods, node requests and N-1 capacity."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -70,7 +70,7 @@ SURVIVAL_BEFORE_AND_AFTER = TableSchema(
     ),
     GIVEN_BY,
 )
-SUBJECTS = {  # the tables of a Difference whose rows are about objects, and the column that names these
+SUBJECTS = {  # for each table of a Difference that lists objects, the column with their names
     **dict.fromkeys(("moves", "unready_rollouts", "held_rollouts", "preempted"), "workload"),
     **dict.fromkeys(("refused_replacements", "still_waiting"), "workload"),
     **dict.fromkeys(("interrupted_services", "drain_gaps"), "service"),
@@ -81,15 +81,29 @@ SUBJECTS = {  # the tables of a Difference whose rows are about objects, and the
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Difference(Answer):
-    """``moves``: pods that run elsewhere, come or go; ``nodes``: requests of each node; ``survival``: with one less.
+    """The differences between two placements, and what happens during the rollout from one to the other.
 
-    ``refused_updates`` are changes that the API server refuses, ``unready_rollouts`` workloads whose new pods do not
-    get ready, ``preempted`` pods make room for these, ``interrupted_services`` have no ready endpoint on the way.
-    ``drain_obstacles`` and ``drain_gaps`` are what it costs to drain the nodes that go; no change ``fails`` for that.
-    ``held_rollouts`` are paused or wait for pods to be deleted.
-    ``refused_replacements`` are pods that run and could not be created again, ``still_waiting`` pods that were Pending
-    or refused before; no change ``fails`` for these either.
-    ``rolled_out`` says whether any pod had to be replaced, come or go at all. ``cost`` is that of the nodes.
+    Attributes
+    ----------
+    moves : Table
+        Pods that are moved, created or deleted.
+    nodes, survival, cost : Table
+        Requests per node, Pending pods after each node failure, and node cost, for both placements.
+    refused_updates : Table
+        Changes that the API server rejects.
+    unready_rollouts, held_rollouts : Table
+        Workloads whose new pods do not become Ready, and rollouts that are paused or wait for pods to be deleted.
+    preempted : Table
+        Pods that the new pods preempt.
+    interrupted_services : Table
+        Services that are down during or after the change.
+    drain_obstacles, drain_gaps : Table
+        Blockers and temporary outages of draining the removed nodes. They do not count for ``fails``.
+    refused_replacements, still_waiting : Table
+        Running pods that could not be recreated, and pods that were already Pending or rejected. They do not count
+        for ``fails``.
+    rolled_out : bool
+        Whether any pod was replaced, created or deleted.
     """
 
     moves: Table
@@ -108,65 +122,66 @@ class Difference(Answer):
     rolled_out: bool = False
     loses_control_plane: bool = False
     beginning: Beginning | None = None
-    interrupted_anyway: tuple[str, ...] = ()  # Services that lose their endpoints without the change, too
+    interrupted_anyway: tuple[str, ...] = ()  # Services that also go down in the baseline
 
     @property
     def notes_on_outages(self) -> list[Note]:
-        """A note on each Service that is ``interrupted_anyway``."""
+        """A note for each Service that also goes down without the change."""
         reason = "down at times even without the change"
         subjects = (f"Service {name}" for name in self.interrupted_anyway)
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True) for subject in subjects]
 
     @property
     def newly_pending(self) -> int:
-        """Pods that wait in the new placement and did not in the old one."""
+        """The number of pods that are Pending in the new placement but were not in the old one."""
         return newly_pending(self.moves)
 
     @property
     def fails(self) -> bool:
-        """Return True if the change is rejected, leaves pods unready, or takes a Service or the control plane down."""
-        found = (self.refused_updates, self.unready_rollouts, self.interrupted_services)
-        return self.newly_pending > 0 or self.loses_control_plane or any(map(len, found))
+        """Whether the change is rejected, leaves pods unready, or takes down a Service or the control plane."""
+        problems = (self.refused_updates, self.unready_rollouts, self.interrupted_services)
+        return self.newly_pending > 0 or self.loses_control_plane or any(map(len, problems))
 
     @property
     def same(self) -> bool:
-        """True if no pod is moved, created or deleted."""
+        """Whether no pod is moved, created or deleted."""
         return len(self.moves) == 0
 
     @property
     def namespaces(self) -> set[str]:
-        """The namespaces that the change has an effect on."""
+        """The namespaces that the change affects."""
         names = (name for table, subject in SUBJECTS.items() for name in getattr(self, table).columns[subject])
         return set(filter(None, map(namespace_in, names)))
 
     def in_namespace(self, namespace: str) -> Self:
-        """What concerns one *namespace*; all of it without one."""
+        """Restrict the result to *namespace*. An empty name keeps everything."""
         return self.of_namespaces([namespace]) if namespace else self
 
     def of_namespaces(self, namespaces: Collection[str]) -> Self:
-        """The same without the rows about objects of other *namespaces*; those about nodes and the cluster stay."""
+        """Restrict the result to objects in *namespaces*. Rows about nodes and cluster-scoped objects are kept."""
 
-        def rows_of(name: str) -> Table:
+        def filter_table(name: str) -> Table:
             table: Table = getattr(self, name)
             return table.where(lambda row: namespace_in(row[SUBJECTS[name]]) in ("", *namespaces))
 
-        tables: dict[str, Any] = {name: rows_of(name) for name in SUBJECTS}
-        is_of_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
-        return replace(self, **tables, rolled_out=self.rolled_out and not is_of_others)
+        tables: dict[str, Any] = {name: filter_table(name) for name in SUBJECTS}
+        affects_only_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
+        return replace(self, **tables, rolled_out=self.rolled_out and not affects_only_others)
 
 
 def difference(
     old: Placed,
     new: Placed,
     change: RolledOut | None = None,
-    refused: Sequence[RefusedUpdate] = (),
+    rejected: Sequence[RefusedUpdate] = (),
     *,
     pending: tuple[Mapping[Nodes, int], Mapping[Nodes, int]] = ({}, {}),
 ) -> Difference:
-    """Compare two placements, the second of which came of *change*; some updates were *refused*.
+    """Compare the placements *old* and *new*.
 
-    Pods of a StatefulSet and bare pods are compared by name, others by number only. *pending* are the pods that
-    losses leave Pending on each side, as far as that is worked out already.
+    *change* is the rollout between them, and *rejected* lists the updates that the API server rejected. Bare pods and
+    StatefulSet pods are compared by name, others only by count. *pending* holds the already known numbers of Pending
+    pods per node failure, for each side.
     """
     change = change or RolledOut(placed=new)
     return Difference(
@@ -174,7 +189,7 @@ def difference(
         nodes=_nodes(old, new),
         survival=survival_table(pending_by_node(old, pending[0]), pending_by_node(new, pending[1])),
         refused_updates=REFUSED_UPDATES.table(
-            {"object": update.subject, "why": update.why, "exists": update.exists} for update in refused
+            {"object": update.subject, "why": update.why, "exists": update.exists} for update in rejected
         ),
         unready_rollouts=UNREADY_ROLLOUTS.table(change.unready),
         held_rollouts=HELD_ROLLOUTS.table(change.held),
@@ -196,42 +211,48 @@ def difference(
 
 
 def newly_pending(moves: Table) -> int:
-    """Pods in *moves* that wait for a node and did not before."""
+    """Count the pods in the table *moves* that became Pending."""
     return sum(row["pods"] for row in moves.rows() if row["new"] == NOWHERE)
 
 
 def moves_between(old: Placed, new: Placed) -> Table:
-    """The table ``moves`` of a change from *old* to *new*."""
+    """Build the ``moves`` table: the pods that are moved, created or deleted between *old* and *new*."""
     before, after = _places(old), _places(new)
     rows = []
     for workload, kind, pod in sorted(key for key in {*before, *after} if before.get(key) != after.get(key)):
-        was, now = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))
-        for (source, target), pods in sorted(Counter(_pair_nodes(was, now)).items()):
+        old_counts, new_counts = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))
+        for (source, target), pods in sorted(Counter(_pair_nodes(old_counts, new_counts)).items()):
             rows.append({"workload": workload, "kind": kind, "pod": pod, "old": source, "new": target, "pods": pods})
     return MOVES.table(rows)
 
 
 def _places(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
-    """Nodes by workload, kind and pod; pods that are interchangeable share the empty name."""
+    """Return the node name of each pod, grouped by (workload, kind, pod).
+
+    Interchangeable pods have an empty pod name.
+    """
     state, places = placed.state, defaultdict[tuple[str, str, str], list[str]](list)
     pods = state.pod_active.nonzero()[0]
-    alike: dict[int, list[str]] = {}  # the lists of *places* by the owner of interchangeable pods
+    nodes_by_owner: dict[int, list[str]] = {}  # for interchangeable pods; shares its lists with `places`
     for pod, owner, node in zip(
         pods.tolist(), state.pod_owner[pods].tolist(), state.pod_node[pods].tolist(), strict=True
     ):
-        if (nodes := alike.get(owner)) is None:
+        if (nodes := nodes_by_owner.get(owner)) is None:
             kind = kind_of(state, pod)
             name = state.pod_key(pod) if kind in ("StatefulSet", "Pod") else ""
             nodes = places[workload_of(state, pod), kind, name]
             if not name:
-                alike[owner] = nodes
+                nodes_by_owner[owner] = nodes
         nodes.append(NOWHERE if node == PENDING else state.nodes[node].name)
     return places
 
 
-def _pair_nodes(was: Counter, now: Counter) -> Iterator[tuple[str, str]]:
-    """(old, new) node of each pod that did not stay; an empty name where there is no pod on that side."""
-    old_nodes, new_nodes = sorted((was - now).elements()), sorted((now - was).elements())
+def _pair_nodes(old_counts: Counter, new_counts: Counter) -> Iterator[tuple[str, str]]:
+    """Yield (old node, new node) for each pod that did not stay, given the pod counts per node on both sides.
+
+    The old name is empty for a created pod, and the new name for a deleted one.
+    """
+    old_nodes, new_nodes = sorted((old_counts - new_counts).elements()), sorted((new_counts - old_counts).elements())
     longest = max(len(old_nodes), len(new_nodes))
     old_nodes += [""] * (longest - len(old_nodes))
     new_nodes += [""] * (longest - len(new_nodes))
@@ -249,18 +270,24 @@ def _nodes(old: Placed, new: Placed) -> Table:
 
 
 def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
-    """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
+    """Return, by node name, how many pods would be Pending if that node failed. *known* holds precomputed counts."""
     state, profile = placed.state, placed.framework.profile
-    asked = single_losses(state)
-    room = ReschedulePrecheck(state, profile)
-    others = [lost for lost in asked if lost not in known and not room.all_pods_fit(lost)]
-    counts = for_each_loss(lambda lost: len(simulate_rescheduling(state, lost, profile).pending), others)
-    pending = {**known, **dict(zip(others, counts, strict=True))}
-    return {state.nodes[lost[0]].name: pending.get(lost, 0) for lost in asked}
+    failures = single_losses(state)
+    precheck = ReschedulePrecheck(state, profile)
+    to_simulate = [
+        failed_nodes
+        for failed_nodes in failures
+        if failed_nodes not in known and not precheck.all_pods_fit(failed_nodes)
+    ]
+    counts = for_each_loss(
+        lambda failed_nodes: len(simulate_rescheduling(state, failed_nodes, profile).pending), to_simulate
+    )
+    pending = {**known, **dict(zip(to_simulate, counts, strict=True))}
+    return {state.nodes[failed_nodes[0]].name: pending.get(failed_nodes, 0) for failed_nodes in failures}
 
 
 def survival_table(before: Mapping[str, int], after: Mapping[str, int]) -> Table:
-    """The table ``survival`` of what ``pending_by_node`` says of both sides."""
+    """Build the ``survival`` table from the results of ``pending_by_node`` for both placements."""
     return SURVIVAL_BEFORE_AND_AFTER.table(
         {"node_lost": node, "old_pending": before.get(node), "new_pending": after.get(node)}
         for node in dict.fromkeys((*before, *after))

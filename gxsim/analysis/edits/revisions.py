@@ -1,4 +1,4 @@
-"""A cluster after one edit upon another: its documents at once, where its pods run when that is first asked for."""
+"""The history of a cluster under edits. Documents are edited immediately; each rollout is simulated on first use."""
 
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -30,9 +30,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Revision:
-    """The *documents* that the edit *name* made of those of *earlier*; the first revision is the *loaded* Case itself.
+    """The ``documents`` after applying the edit ``name`` to the revision ``earlier``.
 
-    *strict* makes it an error that the API server refuses an edited object.
+    The first revision has no ``earlier`` and is the ``loaded`` Case itself. With ``strict``, it is an error if the API
+    server rejects an edited object.
     """
 
     loaded: Case
@@ -40,21 +41,24 @@ class Revision:
     earlier: "Revision | None" = None
     name: str = ""
     strict: bool = False
-    read: dict[Hashable, Any] = field(default_factory=dict, repr=False)  # what loading made of each object
+    read: dict[Hashable, Any] = field(default_factory=dict, repr=False)  # cache of parsed objects
 
     @classmethod
     def first(cls, case: Case, *, strict: bool = False) -> "Revision":
-        """*case* before any edit."""
+        """Create the revision of *case* before any edit."""
         written = by_name(case.objects, "Node")
-        of_shapes = nodes_as_documents(node for node in case.cluster.nodes if node.name not in written)
-        return cls(loaded=case, documents=[*case.objects, *of_shapes], strict=strict)
+        shape_nodes = nodes_as_documents(node for node in case.cluster.nodes if node.name not in written)
+        return cls(loaded=case, documents=[*case.objects, *shape_nodes], strict=strict)
 
-    def edited(self, waiting: Sequence[Edit]) -> "Revision":
-        """The revision after the *waiting* edits; raises ScenarioError."""
+    def edited(self, pending: Sequence[Edit]) -> "Revision":
+        """Apply the *pending* edits in order and return the last revision. Raises ScenarioError for an invalid edit."""
         revision = self
-        while waiting:
-            edit, waiting = next_edit(waiting, revision.documents)
-            documents = edit.apply(revision.documents, *([revision._cluster()] if edit.is_relative else []))
+        while pending:
+            edit, pending = next_edit(pending, revision.documents)
+            if edit.is_relative:
+                documents = edit.apply(revision.documents, revision._cluster())
+            else:
+                documents = edit.apply(revision.documents)
             revision = replace(self, documents=documents, earlier=revision, name=edit.name)
         return revision
 
@@ -62,7 +66,7 @@ class Revision:
         return self.case.cluster if self.has_nodes else self.loaded.cluster
 
     def since(self, first: "Revision") -> "list[Revision] | None":
-        """The revisions after *first* up to this one; None where this one does not come of it."""
+        """Return the revisions after *first*, up to and including this one, or None if *first* is not an ancestor."""
         if self is first:
             return []
         before = self.earlier.since(first) if self.earlier else None
@@ -75,68 +79,69 @@ class Revision:
 
     @property
     def has_nodes(self) -> bool:
-        """Whether the cluster had any when it was loaded."""
+        """Whether the cluster had nodes when it was loaded."""
         return bool(self.loaded.cluster.nodes)
 
     @property
     def placed(self) -> Placed:
-        """Where the pods run; raises ScenarioError where there is no node."""
+        """The placement after this revision's rollout. Raises ScenarioError if there is no node."""
         return self.rolled_out.placed
 
     @property
     def rolled_out(self) -> RolledOut:
-        """What happens on the way from the earlier revision."""
+        """The result of the rollout from the previous revision."""
         return self._outcome[0]
 
     @property
     def refused(self) -> Mapping[Key, RefusedUpdate]:
-        """What the API server has refused of all edits so far."""
+        """The updates that the API server has rejected in all edits so far, by object key."""
         return self._outcome[1]
 
     @cached_property
     def case(self) -> Case:
-        """The Case for questions about this revision, with the notes on its edits."""
+        """The Case for analysing this revision, including the notes on its edits."""
         if self.earlier is None:
             return self.loaded
         case = self._going_on.case
-        refusals = (
-            Note(category=LEFT_OUT, subject=f"the change of {one.subject}", reason=one.why, first=True)
-            for one in self.refused.values()
+        rejections = (
+            Note(category=LEFT_OUT, subject=f"the change of {update.subject}", reason=update.why, first=True)
+            for update in self.refused.values()
         )
-        notes = tuple(dict.fromkeys((*case.notes, *case.cluster.notes, *refusals)))
+        notes = tuple(dict.fromkeys((*case.notes, *case.cluster.notes, *rejections)))
         return replace(case, objects=tuple(self.documents), notes=notes)
 
     @cached_property
     def start(self) -> "Start":
-        """What losses and further edits are played from."""
-        from gxsim.analysis.core.runner import Start  # start-up time: only they need the clock
+        """The initial state from which failures and further edits are simulated."""
+        from gxsim.analysis.core.runner import Start  # imported lazily to keep start-up fast
 
         return Start(self.case, state=self.placed.state)
 
     @cached_property
     def _going_on(self) -> Placed:
-        """As ``placed``, with the nodes that this edit removes noted in the Case."""
+        """The placement, with the nodes that this edit removes and their bare pods recorded in ``Case.removed``."""
         placed, case = self.placed, self.placed.case
         earlier = self.earlier.placed if self.earlier else placed
         before = earlier.state
-        if not (gone := before.node_index.keys() - placed.state.node_index.keys()):
+        if not (removed_nodes := before.node_index.keys() - placed.state.node_index.keys()):
             return placed
-        bare = (pod for pod in before.cluster.pods if pod.node_name in gone and not (pod.owner or pod.static))
+        bare = (pod for pod in before.cluster.pods if pod.node_name in removed_nodes and not (pod.owner or pod.static))
         removed = Cluster(
-            nodes=(*case.removed.nodes, *(node for node in before.nodes if node.name in gone)),
+            nodes=(*case.removed.nodes, *(node for node in before.nodes if node.name in removed_nodes)),
             pods=(*case.removed.pods, *(pod for pod in bare if pod.phase not in FINISHED)),
         )
-        _, notes = without_nodes(earlier.case.model, gone)
+        _, notes = without_nodes(earlier.case.model, removed_nodes)
         return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes)))
 
     @cached_property
     @collector_paused()
     def _outcome(self) -> tuple[RolledOut, Mapping[Key, RefusedUpdate]]:
+        """The rollout from the previous revision, and all updates rejected so far."""
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
                 raise ScenarioError("nodes", "the input has no node; add some, for example ", EXAMPLE)
             return RolledOut(placed=place_case(self.loaded)), {}
-        from gxsim.analysis.edits.keep_placement import rolled_out_from  # start-up time: only a change needs the clock
+        from gxsim.analysis.edits.keep_placement import rolled_out_from  # imported lazily to keep start-up fast
 
         earlier = self.earlier
         placed, before, after = earlier._going_on, earlier.documents, self.documents
@@ -144,20 +149,23 @@ class Revision:
             model, running = self.loaded.model, Before(self.loaded.cluster, self.loaded.objects)
             present = placed.state.cluster
             cluster = edited_cluster(present, before, after, model=model, strict=self.strict, running=running)
-        refused_now = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
-        refused, known = {**earlier.refused, **refused_now}, self.loaded.cluster.notes
-        notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), refused)
+        newly_rejected = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
+        rejected, known = {**earlier.refused, **newly_rejected}, self.loaded.cluster.notes
+        notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), rejected)
         cluster = without_gated_fields(replace(cluster, notes=tuple(notes)), model, after)
-        return rolled_out_from(placed, cluster, refused_now, start=lambda: earlier.start), refused
+        return rolled_out_from(placed, cluster, newly_rejected, start=lambda: earlier.start), rejected
 
 
 def changed_case(
     case: Case, changes: Mapping[str, Any], variables: Mapping[str, str] | None = None, *, strict: bool = False
 ) -> Case:
-    """*case* once *changes*, as ``whatif`` takes them, are made and rolled out. Raises ScenarioError."""
+    """Apply *changes*, given as for ``whatif``, roll them out and return the new Case. Raises ScenarioError."""
     return Revision.first(case, strict=strict).edited(edits(changes, variables)).case
 
 
 def _is_replacement(note: Note, known: Sequence[Note]) -> bool:
-    """Whether *note* says only that a file to be applied has an object of another one, which is what it is for."""
+    """Return True if *note* only says that an applied file redefines an existing object, which is intended.
+
+    *known* holds the notes from before the edit.
+    """
     return note.code is NoteCode.DUPLICATE and not note.source.startswith(f"{note.files[0]}:") and note not in known

@@ -1,4 +1,4 @@
-"""What happens on the way to a changed cluster: rollouts that get stuck, and Services without a ready endpoint."""
+"""Summarise the effects of a rollout: stuck workloads, preempted pods and Service outages."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -116,7 +116,7 @@ DRAIN_GAPS = TableSchema(
 
 
 class Lack(NamedTuple):
-    """So many *pods* of a workload are Pending or refused."""
+    """The number of Pending or rejected pods of one workload, and the reason."""
 
     pods: int
     why: Reason | str
@@ -129,31 +129,34 @@ NOTHING = Lack(0, "")
 def effects(
     before: Placed, run: Rollout | None, placed: Placed, unchanged: Callable[[], Start] | None = None
 ) -> RolledOut:
-    """What happens on the way from *before* to *placed*; *run* is the rollout, where there is one.
+    """Summarise what happens between the placements *before* and *placed*.
 
-    Gaps that also come after the start that *unchanged* gives, as by an eviction that is due, are kept apart.
+    *run* is the rollout, or None if none was needed.
+
+    *unchanged* returns the start of a baseline run. Outages that also occur there, such as from an eviction that was
+    already due, are reported separately.
     """
     caused, baseline = _simulated_interruptions(run, unchanged) if run and unchanged else ([], [])
     gaps = {gap.vertex: gap for gap in caused}
-    had = {service.key for service in before.state.cluster.services}
-    down = had.intersection(unready_services(placed.state))
+    old_services = {service.key for service in before.state.cluster.services}
+    down = old_services.intersection(unready_services(placed.state))
     for vertex in map(service_vertex, down.difference(unready_services(before.state) if down else ())):
         gaps[vertex] = Interruption(vertex=vertex, is_permanent=True)
-    had_lacked, lacks = _lacking(before), _lacking(placed)
-    reasons = _without_image(placed) | {name: lack.why for name, lack in lacks.items()}
+    missing_before, missing_after = _lacking(before), _lacking(placed)
+    reasons = _without_image(placed) | {name: missing.why for name, missing in missing_after.items()}
     unready = [
         {
             "workload": f"{owner.kind} {owner.key}",
             "stuck": is_update,
             "unready": pods,
-            "why": refusal or reasons.get(f"{owner.kind} {owner.key}", ""),
+            "why": rejection or reasons.get(f"{owner.kind} {owner.key}", ""),
         }
-        for owner, pods, is_update, refusal in (run.unready() if run else ())
+        for owner, pods, is_update, rejection in (run.unready() if run else ())
     ]
     named = {row["workload"] for row in unready}
-    for name, lack in lacks.items():
-        if name not in named and (more := lack.pods - had_lacked.get(name, NOTHING).pods) > 0:
-            unready.append({"workload": name, "stuck": False, "unready": more, "why": lack.why})
+    for name, missing in missing_after.items():
+        if name not in named and (increase := missing.pods - missing_before.get(name, NOTHING).pods) > 0:
+            unready.append({"workload": name, "stuck": False, "unready": increase, "why": missing.why})
     preempted = run.preempted() if run else {}
     return RolledOut(
         placed=placed,
@@ -171,7 +174,7 @@ def effects(
 
 
 def _without_image(placed: Placed) -> dict[str, str]:
-    """Which image a pod cannot get on its node, by kind, namespace and name of its workload."""
+    """Return why an image cannot be pulled, for each affected workload as ``Kind namespace/name``."""
     state, images, reasons = placed.state, placed.state.records.take(Images), dict[str, str]()
     for pod in np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING)).tolist():
         if obstacle := images.unpullable(state, state.templates[state.pod_template[pod]], state.pod_node.item(pod)):
@@ -180,29 +183,29 @@ def _without_image(placed: Placed) -> dict[str, str]:
 
 
 def still_waiting(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
-    """Rows of ``STILL_WAITING``."""
-    had_lacked = _lacking(before)
-    for name, lack in (_lacking(after) if had_lacked else {}).items():
-        if name in had_lacked:
-            yield {"workload": name, "pods": min(lack.pods, had_lacked[name].pods), "why": lack.why}
+    """Yield a ``STILL_WAITING`` row for each workload with Pending or rejected pods both *before* and *after*."""
+    missing_before = _lacking(before)
+    for name, missing in (_lacking(after) if missing_before else {}).items():
+        if name in missing_before:
+            yield {"workload": name, "pods": min(missing.pods, missing_before[name].pods), "why": missing.why}
 
 
 def _lacking(placed: Placed) -> dict[str, Lack]:
-    """The pods that are Pending or refused, by kind, namespace and name of their workload."""
-    state, lacks = placed.state, dict[str, Lack]()
+    """Return the Pending or rejected pods of each workload, keyed by ``Kind namespace/name``."""
+    state, missing = placed.state, dict[str, Lack]()
     reasons = {row["workload"]: row["diagnosis"] for row in pending_pods(state, placed.case.profile).typed_rows()}
-    found = [
+    entries = [
         (f"{kind_of(state, pod)} {workload_of(state, pod)}", 1, reasons.get(workload_of(state, pod), ""), False)
         for pod in state.pending_pods()
     ]
-    refused = placed.refused()
-    owners = {f"{o.kind} {o.key}": i for i, o in enumerate(state.owners if len(refused) else ())}
-    for row in refused.rows():
+    rejected = placed.refused()
+    owners = {f"{owner.kind} {owner.key}": index for index, owner in enumerate(state.owners if len(rejected) else ())}
+    for row in rejected.rows():
         top = state.owners[top_owner(state, owners[f"{row['kind']} {row['workload']}"])]
-        found.append((f"{top.kind} {top.key}", row["missing"], row["why"], True))
-    for name, pods, why, is_refused in found:
-        lacks[name] = Lack(lacks.get(name, NOTHING).pods + pods, why, is_refused)
-    return lacks
+        entries.append((f"{top.kind} {top.key}", row["missing"], row["why"], True))
+    for name, pods, why, is_rejected in entries:
+        missing[name] = Lack(missing.get(name, NOTHING).pods + pods, why, is_rejected)
+    return missing
 
 
 def combine_steps(steps: Sequence[RolledOut]) -> RolledOut:
@@ -226,13 +229,14 @@ def combine_steps(steps: Sequence[RolledOut]) -> RolledOut:
 
 
 def _still_unready(steps: Sequence[RolledOut]) -> list[dict[str, Any]]:
-    state, lacks = steps[-1].placed.state, _lacking(steps[-1].placed)
+    """Return the ``unready`` rows of all *steps* for the workloads that still lack Ready pods after the last step."""
+    state, missing = steps[-1].placed.state, _lacking(steps[-1].placed)
     unready = np.flatnonzero(state.pod_active & ~state.pod_ready).tolist()
-    short = {*lacks, *(f"{kind_of(state, pod)} {workload_of(state, pod)}" for pod in unready)}
-    rows = {row["workload"]: row for step in steps for row in step.unready if row["workload"] in short}
-    for name in rows.keys() & lacks.keys():
-        if rows[name]["unready"] or not lacks[name].is_refused:  # otherwise the row already says what rejects them
-            rows[name] = {**rows[name], "unready": lacks[name].pods, "why": lacks[name].why}
+    degraded = {*missing, *(f"{kind_of(state, pod)} {workload_of(state, pod)}" for pod in unready)}
+    rows = {row["workload"]: row for step in steps for row in step.unready if row["workload"] in degraded}
+    for name in rows.keys() & missing.keys():
+        if rows[name]["unready"] or not missing[name].is_refused:  # otherwise the row already says what rejects them
+            rows[name] = {**rows[name], "unready": missing[name].pods, "why": missing[name].why}
     return list(rows.values())
 
 
@@ -247,6 +251,7 @@ def _merge_interruptions(steps: Sequence[RolledOut]) -> list[Interruption]:
 
 
 def _find_recovered(placed: Placed, vertices: set[Vertex]) -> set[Vertex]:
+    """Return those *vertices* (Services or consensus groups) that are not permanently down in *placed*."""
     vertices = vertices.difference(map(service_vertex, unready_services(placed.state)))
     if not vertices:
         return vertices
@@ -280,6 +285,7 @@ def _simulated_interruptions(
 
 
 def _as_interruption(outage: Outage, turns: Sequence[Turn]) -> Interruption:
+    """Convert *outage* to an Interruption, excluding the time spent waiting for blocked drains in *turns*."""
     waiting_s = sum(blocked_s(turns, interval.from_s, interval.to_s) for interval in outage.intervals)
     return Interruption(
         vertex=outage.vertex,
@@ -314,7 +320,7 @@ def loses_control_plane(before: Placed, after: Placed) -> bool:
 
 
 def drain_harm(row: Mapping[str, Any]) -> str:
-    """A *row* of ``DRAIN_OBSTACLES`` that does not block, in a sentence."""
+    """Describe a non-blocking row of ``DRAIN_OBSTACLES`` in one sentence."""
     if row["cause"] == OUT_OF_MEMORY:
         return f"after the drain, {row['why']}"
     return on_its_node(row["node"], row["pod"], row["why"])

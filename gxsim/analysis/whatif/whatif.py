@@ -1,4 +1,4 @@
-"""What a change would do: the same figures before and after each edit, the pods that move, nodes to empty."""
+"""Apply changes to a cluster, and compare its metrics and pod placement before and after each one."""
 
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -12,9 +12,8 @@ from gxsim.analysis.core.arguments import takes_case
 from gxsim.analysis.core.case import Input, case_of
 from gxsim.analysis.core.entry_nodes import notes_on_entries
 from gxsim.analysis.core.eviction import eviction_blocker
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import Beginning, notes_on_new_volumes
 from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.new_volumes import notes_on_new_volumes
 from gxsim.analysis.core.parallel import for_each_loss
 from gxsim.analysis.core.reschedule import (
     MOST_LOSSES,
@@ -91,10 +90,26 @@ EMPTYING = TableSchema(
 
 @dataclass(frozen=True, kw_only=True)
 class WhatIf(Answer):
-    """``figures``: one row per figure with its value before and after every edit; ``steps``: what each edit moved.
+    """The result of ``whatif``.
 
-    ``difference`` compares the first and the last placement; ``emptying`` is about the last one, as is
-    ``usage``, which says of how many pods the usage is known. ``typical`` names the pod that headroom is for.
+    Attributes
+    ----------
+    before, after : Placed
+        The placement before the first change and after the last.
+    names : tuple of str
+        ``before``, then the name of each change. These are the value columns of ``figures``.
+    figures : Table
+        One row per metric, with its value before and after each change.
+    steps : Table
+        Number of pods that each change moves, creates or deletes.
+    emptying : Table
+        Whether each node could be emptied after the changes.
+    usage : UsageCoverage
+        Number of pods with known usage after the changes.
+    difference : Difference
+        Comparison of the first and the last placement.
+    typical : str
+        Description of the pod in which headroom is counted.
     """
 
     before: Placed
@@ -116,12 +131,12 @@ class WhatIf(Answer):
 
     @property
     def findings(self) -> Table:
-        """Return what the changes make worse, worst first."""
+        """The findings on what the changes make worse, worst first."""
         return self.review.findings
 
     @property
     def verdict(self) -> Verdict:
-        """Return the worst effect of the changes."""
+        """The worst effect of the changes."""
         return self.review.verdict
 
     def fails_on(self, fail_on: str | None = None, namespace: str = "") -> bool:
@@ -135,25 +150,33 @@ class WhatIf(Answer):
         return {**by_name(self.figures, self.steps), **self.difference.tables, **by_name(self.emptying, self.findings)}
 
     def more_waiting(self, namespace: str = "") -> int:
-        """So many more pods are Pending or refused after the changes; those of one *namespace* if it is given."""
+        """Return the increase in Pending or rejected pods, in *namespace* if one is given."""
         return self.after.waiting_in(namespace) - self.before.waiting_in(namespace)
 
     @property
     def beginning(self) -> Beginning:
-        """Where the pods were before all changes, and what there is to say about the input and these.
+        """The initial placement, with notes on the input and the changes.
 
-        The separate databases are those after the changes.
+        Its separate databases are those after the changes.
         """
-        started = with_missing_kinds(self.before.beginning, self.before.state, evicts=True)
-        started = started.with_change(self.before.state, self.after.state)
+        initial = with_missing_kinds(self.before.beginning, self.before.state, evicts=True)
+        initial = initial.with_change(self.before.state, self.after.state)
         new_volumes = notes_on_new_volumes(self.before.case.cluster, self.after.state)
-        gone = self.before.state.node_index.keys() - self.after.state.node_index.keys()
-        of_servers = () if self.difference.loses_control_plane else without_nodes(self.before.case.model, gone)[1]
-        of_outages = self.difference.notes_on_outages
-        notes = (*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages, *self.notes_on_changes)
-        of_room = (replace(note, first=False) for note in notes_on_images(self.after.state))  # the change is played
-        started = replace(started, separate_databases=self.after.beginning.separate_databases)
-        return started.with_notes((*notes, *notes_on_entries(self.before.case.model, gone), *of_room))
+        removed_nodes = self.before.state.node_index.keys() - self.after.state.node_index.keys()
+        control_plane_notes = (
+            () if self.difference.loses_control_plane else without_nodes(self.before.case.model, removed_nodes)[1]
+        )
+        notes = (
+            *self.after.case.cluster.notes,
+            *new_volumes,
+            *control_plane_notes,
+            *self.difference.notes_on_outages,
+            *self.notes_on_changes,
+        )
+        # These notes need no prominent place, because the rollout already shows failed image pulls.
+        image_notes = (replace(note, first=False) for note in notes_on_images(self.after.state))
+        initial = replace(initial, separate_databases=self.after.beginning.separate_databases)
+        return initial.with_notes((*notes, *notes_on_entries(self.before.case.model, removed_nodes), *image_notes))
 
 
 @takes_case
@@ -167,11 +190,46 @@ def whatif(
     strict: bool = False,
     **changes: Unpack[Changes],
 ) -> WhatIf:
-    """What *changes* do to the cluster at *paths*, made one after the other; fields of one object are set together.
+    """Apply changes to a cluster, roll them out, and compare the cluster before and after.
 
-    They are ``apply`` (manifests), ``set`` (fields), ``scale``, ``grow``, ``add_node`` and ``remove_node``, each one
-    text as on the command line or several: ``scale="deploy/web=5"``. The other arguments are as for
-    ``place``. Raises ScenarioError.
+    Changes are applied one at a time, in the order in which they are listed below. Fields of the same object are set
+    together. Pods that a change does not affect stay on their nodes.
+
+    Parameters
+    ----------
+    paths : path, list of paths or Case
+        Manifests, a snapshot or a loaded Case. ``case`` is an alias.
+    shapes, node_shapes, scheduler, variables, strict : optional
+        See ``place``.
+    **changes : str or sequence of str
+        Each takes the same text as the command-line option of that name.
+
+        - ``apply``: manifests to apply.
+        - ``set``: fields to set, as ``WORKLOAD:PATH=VALUE``.
+        - ``scale``: replica counts, such as ``"deploy/web=5"``.
+        - ``grow``: relative growth, such as ``"20%"`` or ``"shop=1.5x"``.
+        - ``add_node``: node shapes or machine types to add.
+        - ``remove_node``: names of nodes to drain and delete.
+
+    Returns
+    -------
+    WhatIf
+        Metrics after each change, the pods that move, and the findings.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or a change is invalid.
+    TypeError
+        If a keyword is not a known change.
+
+    Examples
+    --------
+    >>> result = gxsim.whatif("shop.yaml", scale="shop/web=5")
+    >>> list(result.steps.columns["new"])
+    [2]
+    >>> result.more_waiting()
+    0
     """
     case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
     first = Revision.first(case, strict=strict)
@@ -181,16 +239,21 @@ def whatif(
 
 
 def compared_revisions(first: Revision, last: Revision) -> WhatIf:
-    """What each edit does on the way from *first* to *last*, which comes of it."""
+    """Compare the cluster after each edit from the revision *first* to its descendant *last*."""
     later = last.since(first) or []
     placed = [revision.placed for revision in (first, *later)]
-    steps = [_step(one.name, moves_between(before, one.placed)) for before, one in zip(placed, later, strict=False)]
+    steps = [
+        _step(revision.name, moves_between(before, revision.placed))
+        for before, revision in zip(placed, later, strict=False)
+    ]
     typical = median_pod(*(placement.state for placement in placed))
     qualities = [quality(placement, typical) for placement in placed]
     names = ("before", *(step["change"] for step in steps))
-    rows: dict[str, list[float | None]] = {FIGURES[name][1]: [q.figures[name] for q in qualities] for name in FIGURES}
-    groups = dict.fromkeys(group for q in qualities for group in q.quorum)
-    rows |= {f"nodes {group} may lose": [q.quorum.get(group) for q in qualities] for group in groups}
+    rows: dict[str, list[float | None]] = {
+        FIGURES[name][1]: [metrics.figures[name] for metrics in qualities] for name in FIGURES
+    }
+    groups = dict.fromkeys(group for metrics in qualities for group in metrics.quorum)
+    rows |= {f"nodes {group} may lose": [metrics.quorum.get(group) for metrics in qualities] for group in groups}
     about = f"Metrics before and after each change; headroom is for {typical.name}"
     return WhatIf(
         before=placed[0],
@@ -199,7 +262,7 @@ def compared_revisions(first: Revision, last: Revision) -> WhatIf:
         names=names,
         typical=typical.name,
         figures=replace(FIGURES_BY_CHANGE.for_each("CHANGE", names), about=about).table(
-            {"figure": figure, **dict(zip(names, values, strict=True))} for figure, values in rows.items()
+            {"figure": metric, **dict(zip(names, values, strict=True))} for metric, values in rows.items()
         ),
         steps=STEPS.table(steps),
         emptying=emptying(placed[-1].state, placed[-1].case.model, placed[-1].framework.profile),
@@ -215,69 +278,79 @@ def compared_revisions(first: Revision, last: Revision) -> WhatIf:
 
 
 def _step(name: str, moves: Table) -> dict[str, Any]:
+    """Build the ``steps`` row of the change *name* from its ``moves`` table."""
     rows = list(moves.rows())
-    new = sum(row["pods"] for row in rows if not row["old"])
-    gone = sum(row["pods"] for row in rows if not row["new"])
-    moved = sum(row["pods"] for row in rows) - new - gone
-    return {"change": name, "moved": moved, "new": new, "gone": gone, "newly_pending": newly_pending(moves)}
+    created = sum(row["pods"] for row in rows if not row["old"])
+    deleted = sum(row["pods"] for row in rows if not row["new"])
+    moved = sum(row["pods"] for row in rows) - created - deleted
+    return {"change": name, "moved": moved, "new": created, "gone": deleted, "newly_pending": newly_pending(moves)}
 
 
 def emptying(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
-    """One row per node: whether its pods fit on the others, so that it can be taken away.
+    """Build the ``emptying`` table: for each node, whether its pods fit on the other nodes.
 
-    ``together`` marks nodes that can go one after the other, emptiest first, all of them at the end. Of very many nodes
-    only the emptiest are looked at.
+    ``together`` marks a set of nodes that can all be removed, chosen emptiest first. In a very large cluster, only the
+    emptiest nodes are checked.
     """
     pod_nodes = state.pod_node[state.pod_active & (state.pod_node != PENDING)]
     pods = np.bincount(pod_nodes, minlength=len(state.nodes))
-    there = np.flatnonzero(state.node_exists).tolist()
-    refused, model = refused_replacements(state), model or Model()
-    emptiest = sorted(sorted(there, key=lambda n: (pods[n], n))[:MOST_LOSSES])
-    alone = for_each_loss(
-        lambda lost: _emptying_row(state, lost[0], irreplaceable=refused, model=model, profile=profile),
+    nodes = np.flatnonzero(state.node_exists).tolist()
+    irreplaceable, model = refused_replacements(state), model or Model()
+    emptiest = sorted(sorted(nodes, key=lambda node: (pods[node], node))[:MOST_LOSSES])
+    node_rows = for_each_loss(
+        lambda drained: _emptying_row(state, drained[0], irreplaceable=irreplaceable, model=model, profile=profile),
         [(node,) for node in emptiest],
     )
-    rows = dict(zip(emptiest, alone, strict=True))
-    gone: list[int] = []
+    rows = dict(zip(emptiest, node_rows, strict=True))
+    removed: list[int] = []
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
-        loss = simulate_rescheduling(state, (*gone, node), profile, disruption=Disruption.DRAIN)
-        stays = loss.pending or _bound_by_volumes(state, (*gone, node)) or nodes_out_of_memory(loss, model)
-        if len(gone) + 1 < len(there) and not stays:
-            gone.append(node)
-    return EMPTYING.table({**row, "together": node in gone} for node, row in rows.items())
+        rescheduled = simulate_rescheduling(state, (*removed, node), profile, disruption=Disruption.DRAIN)
+        must_stay = (
+            rescheduled.pending or _bound_by_volumes(state, (*removed, node)) or nodes_out_of_memory(rescheduled, model)
+        )
+        if len(removed) + 1 < len(nodes) and not must_stay:
+            removed.append(node)
+    return EMPTYING.table({**row, "together": node in removed} for node, row in rows.items())
 
 
 def _emptying_row(
     state: ClusterState, node: int, *, irreplaceable: Container[int], model: Model, profile: Profile
 ) -> dict[str, Any]:
-    here = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
-    daemons = [pod for pod in here if kind_of(state, pod) == "DaemonSet" or state.pod_static[pod]]
-    bare = [pod for pod in here if kind_of(state, pod) == "Pod" and not state.pod_static[pod]]
-    staying = _bound_by_volumes(state, (node,))
-    loss = simulate_rescheduling(state, (node,), profile, disruption=Disruption.DRAIN)
-    pending, full = len(loss.pending), nodes_out_of_memory(loss, model)
-    refused = sum(pod in irreplaceable for pod in here if pod not in daemons)
+    """Check whether *node* alone can be emptied.
+
+    *irreplaceable* holds the pods whose replacements admission rejects.
+    """
+    pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+    daemons = [pod for pod in pods if kind_of(state, pod) == "DaemonSet" or state.pod_static[pod]]
+    bare = [pod for pod in pods if kind_of(state, pod) == "Pod" and not state.pod_static[pod]]
+    pinned = _bound_by_volumes(state, (node,))
+    rescheduled = simulate_rescheduling(state, (node,), profile, disruption=Disruption.DRAIN)
+    pending, overcommitted = len(rescheduled.pending), nodes_out_of_memory(rescheduled, model)
+    rejected = sum(pod in irreplaceable for pod in pods if pod not in daemons)
     return {
         "node": state.nodes[node].name,
-        "pods": len(here),
+        "pods": len(pods),
         "daemons": len(daemons),
         "bare": len(bare),
-        "on_volumes": len(staying),
-        "to_move": len(here) - len(daemons) - len(bare) - len(staying),
+        "on_volumes": len(pinned),
+        "to_move": len(pods) - len(daemons) - len(bare) - len(pinned),
         "pending": pending,
-        "refused": refused,
-        "out_of_memory": None if full is None else ", ".join(full),
-        "held_by_budgets": sum(eviction_blocker(state, pod) is not None for pod in here if pod not in daemons),
+        "refused": rejected,
+        "out_of_memory": None if overcommitted is None else ", ".join(overcommitted),
+        "held_by_budgets": sum(eviction_blocker(state, pod) is not None for pod in pods if pod not in daemons),
         "keep_autoscaler": keeps_node(state, node),
-        "can": not (bare or staying or pending or refused or full) and len(state.nodes) > 1,
+        "can": not (bare or pinned or pending or rejected or overcommitted) and len(state.nodes) > 1,
     }
 
 
 def _bound_by_volumes(state: ClusterState, nodes: tuple[int, ...]) -> list[int]:
-    """Pods of controllers on *nodes* whose volumes only these reach."""
-    here = np.flatnonzero(state.pod_active & np.isin(state.pod_node, nodes)).tolist()
+    """Return the indices of the pods on *nodes* that have a controller but cannot be rescheduled elsewhere.
+
+    The usual cause is a volume that only these nodes can reach. DaemonSet pods are excluded.
+    """
+    pods = np.flatnonzero(state.pod_active & np.isin(state.pod_node, nodes)).tolist()
     return [
         pod
-        for pod in here
+        for pod in pods
         if kind_of(state, pod) not in ("DaemonSet", "Pod") and not is_reschedulable(state, pod, nodes, Disruption.DRAIN)
     ]
