@@ -1,4 +1,4 @@
-"""The losses of nodes after which room is asked for, and those after which nothing is scheduled or admitted."""
+"""Choose the N-1 and N-2 node failures for which headroom is computed."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,16 +11,17 @@ from gxsim.analysis.placement.webhook_losses import WebhookLosses
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 
-LEAST_LOSSES = 16  # looked at in the largest clusters
-POD_COPIES = 800_000  # pods copied for them all: each loss is tried out on a state of its own
+LEAST_LOSSES = 16  # checked even in the largest clusters
+POD_COPIES = 800_000  # total over all failures; each is simulated on its own copy of the state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLosses:
-    """The losses of ``size`` nodes that are looked at: those after which the scheduler works, and the others.
+    """The failures of ``size`` nodes to check, grouped by whether new pods can still be scheduled.
 
-    ``stopping`` take the control plane, ``refusing`` a webhook that is called for the copies; ``why`` is the cause in
-    the first of them.
+    ``schedulable`` failures leave scheduling intact. ``control_plane_down`` failures take down the control plane, and
+    ``webhook_down`` failures an admission webhook that applies to the copies. ``why`` is the cause for the first
+    failure of those two groups.
     """
 
     size: int
@@ -31,32 +32,47 @@ class NodeLosses:
 
     @property
     def name(self) -> str:
-        """The name of their situation."""
+        """The name of the situation: ``n-1`` or ``n-2``."""
         return f"n-{self.size}"
 
 
 def node_losses(state: ClusterState, model: Model, webhooks: WebhookLosses) -> list[NodeLosses]:
-    """The losses of one and of two nodes, as far as a node is left; of very many, the largest and those of servers."""
-    most = min(MOST_LOSSES, max(LEAST_LOSSES, POD_COPIES // max(1, len(state.pod_names))))
+    """Return the one-node and two-node failures to check, as long as they leave a node.
+
+    If there are too many, keep the largest, plus one that takes down the control plane or a webhook if any does.
+    """
+    max_failures = min(MOST_LOSSES, max(LEAST_LOSSES, POD_COPIES // max(1, len(state.pod_names))))
     control_plane = ControlPlaneLosses(state, model)
-    return [_sorted_out(control_plane, webhooks, largest) for size in (1, 2) if (largest := losses(state, size, most))]
+    return [
+        _sorted_out(control_plane, webhooks, largest)
+        for size in (1, 2)
+        if (largest := losses(state, size, max_failures))
+    ]
 
 
 def _sorted_out(control_plane: ControlPlaneLosses, webhooks: WebhookLosses, largest: Sequence[Nodes]) -> NodeLosses:
-    """The *largest* losses of one size by whether they take the control plane, a webhook, or neither."""
+    """Group the *largest* failures of one size by whether they take down the control plane, a webhook or neither."""
     size = len(largest[0])
-    stopping = _taking(control_plane, largest)
-    refusing = [nodes for nodes in _taking(webhooks, largest) if not control_plane.cause(nodes)]
+    control_plane_down = _taking(control_plane, largest)
+    webhook_down = [nodes for nodes in _taking(webhooks, largest) if not control_plane.cause(nodes)]
+    why = ""
+    if control_plane_down:
+        why = control_plane.cause(control_plane_down[0])
+    elif webhook_down:
+        why = webhooks.cause(webhook_down[0])
     return NodeLosses(
         size=size,
-        scheduling=[nodes for nodes in largest if nodes not in stopping and nodes not in refusing],
-        stopping=stopping,
-        refusing=refusing,
-        why=control_plane.cause(stopping[0]) if stopping else webhooks.cause(refusing[0]) if refusing else "",
+        scheduling=[nodes for nodes in largest if nodes not in control_plane_down and nodes not in webhook_down],
+        stopping=control_plane_down,
+        refusing=webhook_down,
+        why=why,
     )
 
 
-def _taking(needed: ControlPlaneLosses | WebhookLosses, largest: Sequence[Nodes]) -> list[Nodes]:
-    """Those of the *largest* losses that take what is *needed*; if none does, another one of their size that does."""
-    others = filter(needed.cause, islice(needed.candidates(len(largest[0])), MOST_LOSSES))
-    return [nodes for nodes in largest if needed.cause(nodes)] or list(islice(others, 1))
+def _taking(dependency: ControlPlaneLosses | WebhookLosses, largest: Sequence[Nodes]) -> list[Nodes]:
+    """Return those of the *largest* failures that take down *dependency*.
+
+    If none does, return at most one other failure of the same size that does.
+    """
+    others = filter(dependency.cause, islice(dependency.candidates(len(largest[0])), MOST_LOSSES))
+    return [nodes for nodes in largest if dependency.cause(nodes)] or list(islice(others, 1))

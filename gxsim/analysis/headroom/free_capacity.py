@@ -1,4 +1,4 @@
-"""How often an increment fits into one state of a cluster, and what stops the next one."""
+"""Count how many copies of an increment fit in one cluster state, and find what limits them."""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -45,11 +45,22 @@ Reasons = tuple[Violation, ...]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Room:
-    """``fits`` whole copies; ``by_node`` (nodes,) pods that went to each node.
+    """How many copies of an increment fit, and why the next one does not.
 
-    ``codes`` (nodes,) point into ``reasons``, those of each node against the next copy; −1 where there is nothing to
-    tell. ``denial`` is the decision of admission where that stopped it. ``limited`` says that only the bound on the
-    search did. ``workload`` names the one whose pod found no node, where copies were placed one by one.
+    Attributes
+    ----------
+    fits : int
+        Number of complete copies that fit.
+    by_node : ndarray of shape (nodes,)
+        Number of new pods on each node.
+    codes : ndarray of shape (nodes,)
+        Index into ``reasons`` for why each node rejects the next copy, or -1 if it was not checked.
+    denial : Denial or None
+        The admission decision, if admission rejects the next copy.
+    limited : bool
+        Whether the search stopped at its limit, so that more may fit.
+    workload : str
+        The workload whose pod did not fit, if copies were placed one by one.
     """
 
     fits: int
@@ -61,22 +72,22 @@ class Room:
     workload: str = ""
 
     def against(self, node: int) -> Reasons:
-        """Why *node* does not take the next copy; empty where it was not asked."""
+        """Return why *node* rejects the next copy, or an empty tuple if it was not checked."""
         return self.reasons[self.codes[node]] if self.codes[node] >= 0 else ()
 
     def lacks(self, resource: str, nodes: NDArray[np.bool_]) -> bool:
-        """Whether one of *nodes*, a mask, has too little of *resource* for the next copy."""
+        """Return True if a node in the mask *nodes* has too little *resource* for the next copy."""
         codes = [code for code, reasons in enumerate(self.reasons) if Violation.insufficient(resource) in reasons]
         return bool(codes) and not set(self.codes[nodes].tolist()).isdisjoint(codes)
 
     @property
     def is_unattached(self) -> bool:
-        """Whether the next copy gets a node that cannot attach its volume."""
+        """Whether the next copy is scheduled to a node that cannot attach its volume (a Multi-Attach error)."""
         return self.reasons == ((MULTI_ATTACH,),)
 
     @property
     def binds(self) -> Reason | str:
-        """What binds first, in the scheduler's words with the number of nodes, most nodes first."""
+        """The reason why the next copy is rejected: admission, the search limit, or the scheduler's filters."""
         if self.denial or self.limited:
             return self.denial.problem if self.denial else SEARCH_LIMIT
         nodes = np.bincount(self.codes[self.codes >= 0], minlength=len(self.reasons)).tolist()
@@ -85,9 +96,10 @@ class Room:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Search:
-    """How copies are placed: by the scheduler of ``profile``, within ``quotas`` or without them.
+    """Options for counting copies: the scheduler ``profile``, and whether ``quotas`` apply.
 
-    ``most`` bounds the copies of what is not one plain pod. Without ``by_node`` it is not asked where they go.
+    ``max_copies`` limits the search unless the increment is a plain pod. If ``by_node`` is False, the result may omit
+    which nodes get the copies, which is faster.
     """
 
     profile: Profile = DEFAULT_PROFILE
@@ -101,9 +113,10 @@ DEFAULT_SEARCH = Search()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
-    """Where a plain pod may go, were it for its rules alone: ``codes`` (nodes,) is −1 there, else of ``reasons``.
+    """The nodes that pass the scheduler's filters for a plain pod, ignoring resources.
 
-    ``fixed`` rules depend on nothing but the nodes: they hold after every loss of others.
+    ``codes`` has one entry per node: -1 if it passes, otherwise an index into ``reasons``. If ``is_static``, the result
+    does not depend on other pods, so it still holds after a node failure.
     """
 
     codes: NDArray[np.int64]
@@ -114,74 +127,83 @@ class Rules:
 def room(
     state: ClusterState,
     increment: Increment,
-    counting: ResourceMeasure,
+    measure: ResourceMeasure,
     search: Search = DEFAULT_SEARCH,
     *,
     lost: Collection[int] = (),
     held: Mapping[str, int] | None = None,
 ) -> Room:
-    """How often *increment* fits into *state*, which stays as it is.
+    """Count how many copies of *increment* fit in *state* by *measure*. *state* is not modified.
 
-    Plain pods, whose copies do not see each other, are counted node by node; others are placed one after the other.
-    Nothing goes to *lost* nodes. Quotas hold in a real counting only. *held* are the volumes that lost nodes keep,
-    with these.
+    Copies of a plain pod do not affect each other, so they are counted per node. Others are placed one by one. No copy
+    goes to the failed nodes in *lost*, and *held* maps the volumes still attached there to their nodes. Quotas apply
+    only to a measure that the cluster enforces.
     """
-    if counting.counts_pending:
-        state = with_pending_bound(state, counting, search.profile, lost)
-    single = plain_pod(increment, search.profile)
-    if single is None:
-        recount = Recount(counting)
-        let_in = partial(admitted, state, increment)
-        return _copies(recount.state(state), increment, recount, search, lost=lost, held=held, let_in=let_in)
-    amounts = counting.amounts(state, single, f"{single.namespace}/{increment.name}")
-    rules = rules_of(state, single, search.profile)
-    capacity = _count_by_node(state, single, amounts, free(state, counting), rules, lost)
-    return _Allowance(state, single).cut(capacity) if counting.real and search.quotas else capacity
+    if measure.counts_pending:
+        state = with_pending_bound(state, measure, search.profile, lost)
+    template = plain_pod(increment, search.profile)
+    if template is None:
+        recount = Recount(measure)
+        count_admitted = partial(admitted, state, increment)
+        return _copies(recount.state(state), increment, recount, search, lost=lost, held=held, let_in=count_admitted)
+    amounts = measure.amounts(state, template, f"{template.namespace}/{increment.name}")
+    rules = rules_of(state, template, search.profile)
+    capacity = _count_by_node(state, template, amounts, free(state, measure), rules, lost)
+    return _Allowance(state, template).cut(capacity) if measure.real and search.quotas else capacity
 
 
 class RoomsAfterLosses:
-    """``room`` for *increment* after losses of nodes of *state*; what the losses have in common is worked out once."""
+    """Capacity for an increment after different node failures in one state, with the shared work done once."""
 
     def __init__(self, state: ClusterState, increment: Increment, measures: Iterable[ResourceMeasure], search: Search):
         self._state, self._increment, self._search = state, increment, search
-        self._counted = [Counted(state, counting) for counting in measures]
+        self._counted = [Counted(state, measure) for measure in measures]
         self._single = plain_pod(increment, search.profile)
         self._rules = rules_of(state, self._single, search.profile) if self._single else None
         self._allowance = _Allowance(state, self._single) if self._single else None
 
     def after(self, loss: Rescheduling) -> list[Room]:
-        """The room by each of the measures in the state of *loss*."""
-        rooms = self._without_pending(loss, moves_of(self._state, loss))
-        for index, counting in enumerate(counted.counting for counted in self._counted):
-            if counting.counts_pending and loss.state.pending_pods():
+        """Return the capacity by each measure in *loss*, the state after a node failure and rescheduling."""
+        capacities = self._without_pending(loss, moves_of(self._state, loss))
+        for index, measure in enumerate(counted.counting for counted in self._counted):
+            if measure.counts_pending and loss.state.pending_pods():
                 held = held_by(self._state, loss.nodes)
-                rooms[index] = room(loss.state, self._increment, counting, self._search, lost=loss.nodes, held=held)
-        return rooms
+                capacities[index] = room(loss.state, self._increment, measure, self._search, lost=loss.nodes, held=held)
+        return capacities
 
-    def _without_pending(self, loss: Rescheduling, moves: Moves | None) -> list[Room]:
-        single, rules, allowance, search = self._single, self._rules, self._allowance, self._search
-        if single is None or rules is None or allowance is None:
-            return self._of_copies(loss, moves)
-        rules = rules if rules.fixed else rules_of(loss.state, single, search.profile)
+    def _without_pending(self, rescheduled: Rescheduling, moves: Moves | None) -> list[Room]:
+        """Return the capacity by each measure, ignoring Pending pods.
+
+        *moves* lists the pods that only changed nodes, or is None if the failure changed more than that.
+        """
+        template, rules, allowance, search = self._single, self._rules, self._allowance, self._search
+        if template is None or rules is None or allowance is None:
+            return self._of_copies(rescheduled, moves)
+        rules = rules if rules.fixed else rules_of(rescheduled.state, template, search.profile)
         if moves is None:
-            allowance = _Allowance(loss.state, single)  # else what is made anew takes the quota of what is gone
-        rooms = []
+            allowance = _Allowance(rescheduled.state, template)  # when pods only move, quota usage stays the same
+        capacities = []
         for counted in self._counted:
-            amounts = counted.counting.amounts(loss.state, single, f"{single.namespace}/{self._increment.name}")
-            capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss, moves), rules, loss.nodes)
-            rooms.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
-        return rooms
+            amounts = counted.counting.amounts(
+                rescheduled.state, template, f"{template.namespace}/{self._increment.name}"
+            )
+            capacity = _count_by_node(
+                rescheduled.state, template, amounts, counted.free_after(rescheduled, moves), rules, rescheduled.nodes
+            )
+            capacities.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
+        return capacities
 
-    def _of_copies(self, loss: Rescheduling, moves: Moves | None) -> list[Room]:
-        increment, search, lost = self._increment, self._search, loss.nodes
+    def _of_copies(self, rescheduled: Rescheduling, moves: Moves | None) -> list[Room]:
+        """Return the capacity by each measure for an increment that is not a plain pod."""
+        increment, search, lost = self._increment, self._search, rescheduled.nodes
         held = held_by(self._state, lost)
 
         def let_in(*, most: int) -> Room | None:
-            return admitted(loss.state, increment, most=most) if moves is None else self._let_in
+            return admitted(rescheduled.state, increment, most=most) if moves is None else self._let_in
 
         return [
             _copies(
-                counted.state_after(loss, moves),
+                counted.state_after(rescheduled, moves),
                 increment,
                 counted.recount,
                 search,
@@ -198,18 +220,18 @@ class RoomsAfterLosses:
 
 
 def plain_pod(increment: Increment, profile: Profile) -> PodTemplate | None:
-    """The template of *increment* where each copy is the same plain pod."""
+    """Return the pod template of *increment* if every copy is the same plain pod (see ``is_plain``), otherwise None."""
     return increment.single if increment.single is not None and is_plain(increment.single, profile) else None
 
 
 def held_by(state: ClusterState, nodes: Collection[int]) -> dict[str, int]:
-    """The volumes in use on *nodes* that no other node can attach meanwhile, each with its node."""
+    """Return the volumes in use on *nodes* that no other node can attach, each mapped to its node index."""
     pods = np.flatnonzero(state.pod_active & state.pod_running & np.isin(state.pod_node, [*nodes]))
     return VolumeHolders(state, pods.tolist()).nodes
 
 
 def is_plain(template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> bool:
-    """Whether nothing but resources keeps copies of *template* apart: then the order they come in changes nothing."""
+    """Return True if copies of *template* compete only for resources, so that their order does not matter."""
     spreads = (*template.topology_spread_constraints, *profile.default_spread)
     return not (
         template.host_ports
@@ -227,9 +249,12 @@ def is_plain(template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> bool:
 
 
 def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> Rules:
-    """What the scheduler says to a plain pod of each node, resources left aside; none where admission refuses it."""
+    """Run the scheduler's filters for a plain pod on every node, except the resource check.
+
+    If admission rejects the pod, no node passes.
+    """
     admission = Admission(state)
-    admission.quotas.clear()  # which depend on what is used
+    admission.quotas.clear()  # quotas depend on usage and are checked separately
     if denial := admission.refusal(state, template):
         return Rules(
             codes=np.zeros(len(state.nodes), np.int64),
@@ -250,7 +275,7 @@ def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFA
 
 
 def _may_be_kept_away(state: ClusterState, template: PodTemplate) -> bool:
-    """Whether the required anti-affinity of a pod of *state* can be about pods of *template*."""
+    """Return True if the required anti-affinity of a pod in *state* may select pods of *template*."""
     return any(
         (template.namespace in term.namespaces or term.namespace_selector is not None)
         and term.selects(other.labels, template.labels)
@@ -264,36 +289,44 @@ def _count_by_node(
     template: PodTemplate,
     amounts: Amounts,
     free_amounts: NDArray[np.int64],
-    rules: Rules,
-    lost: Collection[int],
+    filtered: Rules,
+    failed_nodes: Collection[int],
 ) -> Room:
-    """How many pods of *template*, which count for *amounts*, fit into *free_amounts* (nodes, resources)."""
+    """Count the pods of *template* that fit on each node that passes *filtered* and is not in *failed_nodes*.
+
+    Each pod takes *amounts* from *free_amounts*, which has shape (nodes, resources).
+    """
     request = state.requests_of(template, amounts)
-    (asked,) = (request > 0).nonzero()
-    times = np.maximum(free_amounts.T[asked] // request[asked, None], 0)  # (asked, nodes)
-    there = state.node_exists.copy()
-    there[list(lost)] = False
+    (requested,) = (request > 0).nonzero()
+    copies = np.maximum(free_amounts.T[requested] // request[requested, None], 0)  # shape (requested resources, nodes)
+    is_available = state.node_exists.copy()
+    is_available[list(failed_nodes)] = False
     unknown = [name for name, amount in amounts.items() if amount and name not in state.resource_index]
-    fewest = times.min(axis=0) if not unknown else np.zeros(len(there), np.int64)
-    by_node = np.where(there & (rules.codes < 0), fewest, 0)
-    short = (1 << np.arange(len(asked))) @ (times == fewest)  # a bit for each resource that runs out first
-    patterns, names = sorted(set(short.tolist())), [state.resources[resource] for resource in asked.tolist()]
-    codes, lacks = np.array(patterns).searchsorted(short), [_lacking(unknown, names, bits) for bits in patterns]
+    fewest = copies.min(axis=0) if not unknown else np.zeros(len(is_available), np.int64)
+    by_node = np.where(is_available & (filtered.codes < 0), fewest, 0)
+    short = (1 << np.arange(len(requested))) @ (copies == fewest)  # one bit for each resource that runs out first
+    patterns, names = sorted(set(short.tolist())), [state.resources[resource] for resource in requested.tolist()]
+    codes, shortages = np.array(patterns).searchsorted(short), [_lacking(unknown, names, bits) for bits in patterns]
     return Room(
         fits=int(by_node.sum()),
         by_node=by_node,
-        codes=np.where(there, np.where(rules.codes >= 0, rules.codes, codes + len(rules.reasons)), -1),
-        reasons=(*rules.reasons, *lacks),
+        codes=np.where(is_available, np.where(filtered.codes >= 0, filtered.codes, codes + len(filtered.reasons)), -1),
+        reasons=(*filtered.reasons, *shortages),
     )
 
 
-def _lacking(unknown: Sequence[str], asked: Sequence[str], bits: int) -> Reasons:
-    """The reasons of a node without the *unknown* resources, and with too little of the *asked* ones in *bits*."""
-    return tuple(map(Violation.insufficient, [*unknown, *[name for bit, name in enumerate(asked) if bits >> bit & 1]]))
+def _lacking(unknown: Sequence[str], requested: Sequence[str], bits: int) -> Reasons:
+    """Build the violations of a node that has none of the *unknown* resources and too little of some *requested* ones.
+
+    Bit i of *bits* is set if ``requested[i]`` is insufficient.
+    """
+    return tuple(
+        map(Violation.insufficient, [*unknown, *[name for bit, name in enumerate(requested) if bits >> bit & 1]])
+    )
 
 
 class _Allowance:
-    """How many pods of *template* the quotas of its namespace still let into *state*; each is asked for once."""
+    """The number of pods of one template that the namespace's ResourceQuotas still admit, computed incrementally."""
 
     def __init__(self, state: ClusterState, template: PodTemplate):
         self._template, self._admission = template, Admission(state)
@@ -302,38 +335,42 @@ class _Allowance:
         self._denial: Denial | None = None
 
     def cut(self, capacity: Room) -> Room:
-        """*capacity*, cut to what is let in."""
+        """Return *capacity*, reduced to the number of pods that the quotas admit."""
         while self._trial is not None and self._denial is None and self._admitted < capacity.fits:
             try:
                 self._admission.create_pod(self._trial, f"copy-{self._admitted}", self._template, now=0.0)
                 self._admitted += 1
-            except Refused as refusal:
-                self._denial = refusal.denial
+            except Refused as rejection:
+                self._denial = rejection.denial
         if self._denial is None or capacity.fits <= self._admitted:
             return capacity
-        cut = np.clip(self._admitted - np.cumsum(capacity.by_node) + capacity.by_node, 0, capacity.by_node)
-        return replace(capacity, fits=self._admitted, by_node=cut, denial=self._denial)
+        by_node = np.clip(self._admitted - np.cumsum(capacity.by_node) + capacity.by_node, 0, capacity.by_node)
+        return replace(capacity, fits=self._admitted, by_node=by_node, denial=self._denial)
 
 
 def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> Room | None:
-    """How many copies quotas let in, whether or not there is a node for them; None where no quota sees them."""
+    """Count the copies of *increment* that ResourceQuotas admit, up to *max_copies*, ignoring node capacity.
+
+    Return None if no quota applies to them.
+    """
     trial = trial_state(state)
     admission, recount = Admission(trial), Recount(REQUESTS)
-    nowhere = np.zeros(len(state.nodes), np.int64)
+    zeros = np.zeros(len(state.nodes), np.int64)
     for number in range(1, most + 1):
         try:
             rows = increment.create(trial, admission, number, recount)
-        except Refused as refusal:
-            return Room(fits=number - 1, by_node=nowhere, codes=nowhere - 1, denial=refusal.denial)
-        spaces = {trial.templates[index].namespace for index in trial.pod_template[rows]}
-        if not any(admission.quotas.get(space) for space in spaces):
+        except Refused as rejection:
+            return Room(fits=number - 1, by_node=zeros, codes=zeros - 1, denial=rejection.denial)
+        namespaces = {trial.templates[index].namespace for index in trial.pod_template[rows]}
+        if not any(admission.quotas.get(namespace) for namespace in namespaces):
             return None
-        if number > 1 and isinstance(increment, Tenant):  # each further copy has new namespaces, as this one has
+        # every later copy gets new namespaces too, so it is admitted as well
+        if number > 1 and isinstance(increment, Tenant):
             break
-    return Room(fits=most, by_node=nowhere, codes=nowhere - 1, limited=True)
+    return Room(fits=most, by_node=zeros, codes=zeros - 1, limited=True)
 
 
-# ---- everything else, one after the other ---------------------------------------------------------------------------
+# ---- other increments, one copy at a time ---------------------------------------------------------------------------
 
 
 def _copies(
@@ -346,9 +383,9 @@ def _copies(
     held: Mapping[str, int] | None,
     let_in: Callable[..., Room | None],
 ) -> Room:
-    """The room in *trial*, whose pods request what *recount* says.
+    """Count the copies that fit in *trial*, whose requests follow *recount*. Use the closed form if possible.
 
-    *let_in* gives what quotas admit there; it may stop counting at ``most``.
+    *count_admitted* returns how many copies the quotas admit, and may stop at the limit that it is given.
     """
     if not search.by_node and not isinstance(increment, Tenant):
         counted = _count_copies(trial_state(trial), increment, recount, search, lost, let_in)
@@ -362,12 +399,13 @@ def _count_copies(
     increment: Increment,
     recount: Recount,
     search: Search,
-    lost: Collection[int],
-    let_in: Callable[..., Room | None],
+    failed_nodes: Collection[int],
+    count_admitted: Callable[..., Room | None],
 ) -> Room | None:
-    """What ``_place_copies`` finds for copies of one pod, but for where they go; None where it has to be asked.
+    """Compute the result of ``_place_copies`` for a single-pod increment in closed form, without ``by_node``.
 
-    Each node that takes the first takes as many as it has room for, or one where they keep each other off a node.
+    Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. Return None if
+    this shortcut does not apply.
     """
     admission, profile = Admission(trial), replace(search.profile, preemption=False)
     admission.quotas.clear()
@@ -375,7 +413,7 @@ def _count_copies(
         [pod] = increment.create(trial, admission, 1, recount)
         if not stands_for_all(trial, pod, profile):
             return None
-        if trial.pod_ordinal[pod] >= 0 and search.most > 1:  # the last has the longest name, which may be too long
+        if trial.pod_ordinal[pod] >= 0 and search.most > 1:  # the last name is the longest and may be invalid
             increment.create(trial, admission, search.most, recount)
     except Refused:
         return None
@@ -384,33 +422,35 @@ def _count_copies(
     if by_filter.pop(VOLUME_LIMITS, None) is not None:
         attachable = attachable_copies(trial, trial.templates[trial.pod_template[pod]])
     per_node = min(by_filter.values(), default=math.inf)
-    if not per_node or (feasible := framework.feasible(pod))[list(lost)].any():
+    if not per_node or (feasible := framework.feasible(pod))[list(failed_nodes)].any():
         return None
     request = trial.template_requests[trial.pod_template[pod]]
-    asked = np.flatnonzero(request > 0)
-    times = np.maximum((trial.allocatable - trial.requested)[:, asked] // request[asked], 0).min(axis=1) * feasible
-    times = np.minimum(times, per_node).astype(np.int64)
-    fits, nowhere = int(times.sum()), np.zeros(len(trial.nodes), np.int64)
-    quota = let_in(most=min(search.most, fits + 1)) if search.quotas and recount.counting.real else None
-    bound = quota or Room(fits=search.most, by_node=nowhere, codes=nowhere - 1, limited=True)
-    if bound.fits <= np.minimum(times, attachable).sum():
+    requested = np.flatnonzero(request > 0)
+    copies = (
+        np.maximum((trial.allocatable - trial.requested)[:, requested] // request[requested], 0).min(axis=1) * feasible
+    )
+    copies = np.minimum(copies, per_node).astype(np.int64)
+    fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
+    quota = count_admitted(most=min(search.most, fits + 1)) if search.quotas and recount.counting.real else None
+    bound = quota or Room(fits=search.most, by_node=zeros, codes=zeros - 1, limited=True)
+    if bound.fits <= np.minimum(copies, attachable).sum():
         return bound
-    if (times >= attachable)[feasible].any():
+    if (copies >= attachable)[feasible].any():
         return None
     if per_node == 1:
-        _put_one_on_each(trial, pod, np.flatnonzero(times).tolist())
+        _put_one_on_each(trial, pod, np.flatnonzero(copies).tolist())
     else:
-        trial.allocatable -= times[:, None] * request
+        trial.allocatable -= copies[:, None] * request
         framework = Framework(trial, profile)
-    decision = framework.decide(pod)  # which says what binds when all are full
-    if decision.scheduled:  # as the profile leaves a resource out
+    decision = framework.decide(pod)  # explains what limits the copies once all nodes are full
+    if decision.scheduled:  # the scheduler profile ignores a resource
         return None
-    reasons, codes = _reasons_against(decision, nowhere - 1, lost)
-    return Room(fits=fits, by_node=nowhere, codes=codes, reasons=reasons)
+    reasons, codes = _reasons_against(decision, zeros - 1, failed_nodes)
+    return Room(fits=fits, by_node=zeros, codes=codes, reasons=reasons)
 
 
 def _put_one_on_each(trial: ClusterState, pod: int, nodes: list[int]) -> None:
-    """Give each of *nodes* a new pod like *pod*."""
+    """Bind a new clone of *pod* to each of *nodes*."""
     first = len(trial.pod_names)
     trial.create_like(trial, np.full(len(nodes), pod), [int(trial.pod_template[pod])] * len(nodes))
     if nodes:
@@ -422,47 +462,52 @@ def _place_copies(
     increment: Increment,
     recount: Recount,
     search: Search,
-    lost: Collection[int],
+    failed_nodes: Collection[int],
     held: Mapping[str, int] | None,
 ) -> Room:
-    """Place copies in *trial*, a state whose pods request what *recount* says, until one does not fit."""
+    """Schedule copies one by one in *trial*, whose requests follow *recount*, until one does not fit."""
     framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
     if not (search.quotas and recount.counting.real):
-        admission.quotas.clear()  # quotas count requests and limits as they are written
-    by_node, nothing = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
-    living = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*lost])
-    holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(living).tolist(), held))  # only copies with claims ask
+        admission.quotas.clear()  # quotas only count the configured requests and limits
+    by_node, no_codes = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
+    is_surviving = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*failed_nodes])
+    # only needed for copies with PVCs
+    holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(is_surviving).tolist(), held))
     for number in range(1, search.most + 1):
         try:
             rows = increment.create(trial, admission, number, recount)
-        except Refused as refusal:
-            return Room(fits=number - 1, by_node=by_node, codes=nothing, denial=refusal.denial)
-        landed = []
+        except Refused as rejection:
+            return Room(fits=number - 1, by_node=by_node, codes=no_codes, denial=rejection.denial)
+        chosen_nodes = []
         for pod in sorted_queue(trial, rows):
             decision = framework.decide(pod)
-            if not decision.scheduled or decision.node in lost:  # what tolerates everything goes to a dead node, too
-                reasons, codes = _reasons_against(decision, nothing, lost)
+            # a pod that tolerates every taint may get a failed node
+            if not decision.scheduled or decision.node in failed_nodes:
+                reasons, codes = _reasons_against(decision, no_codes, failed_nodes)
                 workload = name_in(workload_of(trial, pod))
                 return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
             framework.bind(pod, decision.node)
             if trial.templates[trial.pod_template[pod]].claims and holders().take(pod) is not None:
-                codes = np.where(np.arange(len(nothing)) == decision.node, 0, nothing)
+                codes = np.where(np.arange(len(no_codes)) == decision.node, 0, no_codes)
                 return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
-            landed.append(decision.node)
-        np.add.at(by_node, landed, 1)
-    return Room(fits=search.most, by_node=by_node, codes=nothing, limited=True)
+            chosen_nodes.append(decision.node)
+        np.add.at(by_node, chosen_nodes, 1)
+    return Room(fits=search.most, by_node=by_node, codes=no_codes, limited=True)
 
 
 def _reasons_against(
-    decision: Decision, nothing: NDArray[np.int64], lost: Collection[int]
+    decision: Decision, no_codes: NDArray[np.int64], failed_nodes: Collection[int]
 ) -> tuple[tuple[Reasons, ...], NDArray[np.int64]]:
-    """The reasons against the pod, and (nodes,) which of them each node has; −1 for *lost* ones."""
-    diagnosis, codes = decision.diagnosis, nothing.copy()
+    """Return the distinct violations in *decision*, and for each node the index of its violations.
+
+    The index is -1 for *failed_nodes* and nodes that pass. *no_codes* is an array of -1 with one entry per node.
+    """
+    diagnosis, codes = decision.diagnosis, no_codes.copy()
     if diagnosis is None:
         return (), codes
-    numbers: dict[Reasons, int] = {}
+    indexes: dict[Reasons, int] = {}
     for node in np.flatnonzero(diagnosis.codes >= 0).tolist():
-        refusal = diagnosis.blocking.refusal(node)
-        if refusal is not None and node not in lost:
-            codes[node] = numbers.setdefault(refusal.violations, len(numbers))
-    return tuple(numbers), codes
+        rejection = diagnosis.blocking.refusal(node)
+        if rejection is not None and node not in failed_nodes:
+            codes[node] = indexes.setdefault(rejection.violations, len(indexes))
+    return tuple(indexes), codes

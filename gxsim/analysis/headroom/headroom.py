@@ -1,4 +1,8 @@
-"""How many more fit: of a pod, a workload or a tenant; now, at peak, and with one or two nodes less."""
+"""Count the additional pods, replicas or tenants that fit: now, at peak, and at N-1 and N-2.
+
+If a failure takes down the control plane or a required webhook, nothing can be scheduled and the headroom is 0. The
+worst of the other failures is reported beside it, because that is what a larger node would change.
+"""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -11,9 +15,8 @@ import numpy as np
 
 from gxsim.analysis.core.arguments import no_label, takes_case
 from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import Beginning, notes_on_new_volumes
 from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.new_volumes import notes_on_new_volumes
 from gxsim.analysis.core.parallel import Nodes, for_each_loss
 from gxsim.analysis.core.reschedule import is_reschedulable, pods_on, simulate_rescheduling
 from gxsim.analysis.core.result import Answer
@@ -143,13 +146,26 @@ class RequestedShare(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Headroom(Answer):
-    """``fits``: copies by counting and situation, the worst loss of each; ``nodes``: what is left on each node.
+    """The result of ``headroom``.
 
-    ``domains`` (label given or found) and ``shapes`` say where they go, and which nodes would make room.
-    ``autoscalers`` has how many of their replicas fit at peak, ``requests`` what workloads request and use.
-    ``beginning`` is that of the cluster that was asked; ``usage`` says of how many of its pods the usage is known.
-    ``nouns`` name one copy and several in a sentence. ``p95`` says of how many pods the 95th percentile is known;
-    it is None unless the question was by usage.
+    Attributes
+    ----------
+    name : str
+        Description of one copy. ``nouns`` has its singular and plural for use in a sentence.
+    fits : Table
+        Copies that fit by each measure in each situation, with the worst node failure.
+    nodes, domains : Table
+        Free capacity and new pods, per node and per value of a node label.
+    shapes : Table
+        Additional copies that fit with one more node of each shape.
+    autoscalers : Table
+        Replicas of each HPA that fit at peak.
+    requests : Table
+        Requests and usage of each workload.
+    usage : UsageCoverage
+        Number of pods with known usage.
+    p95 : UsageCoverage or None
+        Number of pods with a known 95th percentile. None unless ``usage=True`` was passed.
     """
 
     name: str
@@ -167,15 +183,16 @@ class Headroom(Answer):
     is_default_pod: bool = False
     pods_without_requests: int = 0
     requested: RequestedShare = RequestedShare()
-    violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)  # by node, against the next copy
+    # by node: why it rejects the next copy
+    violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)
     candidate_nodes: frozenset[str] = frozenset()  # not excluded by a taint, a cordon or node affinity
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Situation:
-    """The ``rooms`` by each counting in one state: without the nodes ``lost``, where ``pending`` pods find no place.
+    """The capacity by each measure in one situation: now, at peak, or after ``failed_nodes`` fail.
 
-    ``let_in`` is what quotas admit, where they see the copies.
+    ``pending`` counts the existing pods without a node. ``by_quota`` is what quotas admit, or None if none applies.
     """
 
     name: str
@@ -187,9 +204,10 @@ class _Situation:
 
 @dataclass(slots=True)
 class _Worst:
-    """The worst answer by one counting in one kind of situation, and most pods pending in any such situation.
+    """The lowest capacity by one measure over all situations of one kind, such as all N-1 failures.
 
-    ``is_unknown``: in one of them the answer depends on the size of a disk that is not known.
+    ``pending`` and ``max_fits`` are maxima over the ``checked`` situations. ``is_unknown`` is True if a result depends
+    on an unknown disk size.
     """
 
     room: Room = field(
@@ -201,12 +219,13 @@ class _Worst:
     most: int = 0
     is_unknown: bool = False
 
-    def take(self, situation: _Situation, answer: Room) -> None:
+    def take(self, situation: _Situation, capacity: Room) -> None:
+        """Record the *capacity* of one more *situation*, and keep it if it is the lowest so far."""
         self.asked += 1
         self.pending = max(self.pending, situation.pending)
-        self.most = max(self.most, answer.fits)
-        if self.room.fits < 0 or answer.fits < self.room.fits:
-            self.room, self.lost = answer, situation.lost
+        self.most = max(self.most, capacity.fits)
+        if self.room.fits < 0 or capacity.fits < self.room.fits:
+            self.room, self.lost = capacity, situation.lost
 
 
 @takes_case
@@ -228,16 +247,55 @@ def headroom(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Headroom:
-    """How many more fit into the cluster at *paths*: manifests, or one scenario, which starts as it says.
+    """Count how many more pods, replicas or tenants fit: now, at peak, and with one or two nodes down.
 
-    One of *podspec* (a manifest), *workload* (``[namespace/][kind/]name``), *mix* (manifests of a tenant) and *tenant*
-    (namespaces of the cluster) says what; without, it is a pod of the median size, that of *namespace* and within its
-    quotas if one is given. Manifests are admitted as that cluster admits new objects. *buy* are machine types or shapes
-    of a further node to compare. *by* is a node label to tell domains apart by; *scheduler* and *variables* are as for
-    ``place``, as is ``case``, another name of *paths*. *usage* answers by what pods use, and adds the counting ``p95``:
-    what fits if they requested the 95th percentile of that. Raises ScenarioError.
+    Give at most one of *podspec*, *workload*, *mix* and *tenant*. The default is a pod with the median requests.
+    Manifests are admitted as the cluster would admit new objects.
+
+    Parameters
+    ----------
+    paths : path, list of paths or Case
+        Manifests, a snapshot, a Scenario or a loaded Case. ``case`` is an alias.
+    podspec : path, optional
+        Manifest of one Pod or workload whose pods are counted.
+    workload : str, optional
+        Existing workload whose replicas are counted, as ``[namespace/][kind/]name``.
+    mix : path or list of paths, optional
+        Manifests of a tenant whose complete copies are counted.
+    tenant : str or sequence of str, optional
+        Existing namespaces whose complete copies are counted.
+    buy : str or sequence of str, optional
+        Machine types, node shapes or node names to compare as one additional node.
+    namespace : str, optional
+        Size the default pod from this namespace, and apply its quotas.
+    by : str, optional
+        Node label to group the result by. Defaults to the zone or region.
+    max_limit : int, default 1000
+        Maximum number of copies that are placed one by one.
+    ignore_quota : bool, default False
+        Ignore ResourceQuotas.
+    usage : bool, default False
+        Answer by actual usage, and add the measure ``p95``: what fits if pods requested their 95th percentile.
+    node_shapes, scheduler, variables, strict : optional
+        See ``place``.
+
+    Returns
+    -------
+    Headroom
+        The copies that fit, what limits them, and which node would add capacity.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid, or more than one kind of copy is given.
+
+    Examples
+    --------
+    >>> result = gxsim.headroom("shop.yaml", workload="shop/web")
+    >>> {row["situation"]: row["fits"] for row in result.fits.rows() if row["counting"] == "requests"}
+    {'now': 5, 'peak': 4, 'n-1': 2, 'n-2': 0}
     """
-    is_loaded = isinstance(paths, Case)  # variables and strict are then those of the manifests asked for
+    is_loaded = isinstance(paths, Case)  # variables and strict then apply only to podspec and mix
     case = case_of(paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded)
     mix, quotas = items_of(mix), not ignore_quota
     objects, notes = requested_objects(
@@ -248,12 +306,12 @@ def headroom(
     if tenant and (podspec or workload or mix):
         raise ScenarioError(Argument("tenant"), "cannot be combined with a podspec, workload or mix")
     if tenant:
-        objects, size = own_tenant(placed, items_of(tenant))
-        objects, of_classes = with_lacking_classes(objects, placed.state.cluster)
-        notes = (*notes, size, *of_classes)
-        if of_classes:
+        objects, size_note = own_tenant(placed, items_of(tenant))
+        objects, class_notes = with_lacking_classes(objects, placed.state.cluster)
+        notes = (*notes, size_note, *class_notes)
+        if class_notes:
             cluster = replace(case.cluster, storage_classes=(*classes, *objects.storage_classes))
-            placed = place(replace(case, cluster=cluster, notes=tuple(one for one in case.notes if one != NO_CLASS)))
+            placed = place(replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note != NO_CLASS)))
     if podspec:
         increment: Increment = pod_of(objects)
     elif mix or tenant:
@@ -267,28 +325,28 @@ def headroom(
     answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
     with_copy = _with_copy(placed.state, increment)
     new_volumes = notes_on_new_volumes(placed.case.cluster, with_copy)
-    started = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
-    started = started.with_external_controllers(placed.state, ())
+    initial = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
+    initial = initial.with_external_controllers(placed.state, ())
     if stranded := _stranded_pods(placed.state):
         nodes = listed([placed.state.nodes[node].name for node in _nodes_of(placed.state, stranded)])
         subject = f"{counted(len(stranded), 'pod')} of {nodes}"
         reason = "not Ready; rescheduled first"
         notes = (*notes, Note(category=ASSUMED, subject=subject, reason=reason, first=True))
-    return replace(answer, beginning=started.with_notes((*notes, *new_volumes, *notes_on_images(with_copy))))
+    return replace(answer, beginning=initial.with_notes((*notes, *new_volumes, *notes_on_images(with_copy))))
 
 
 def without_stranded(state: ClusterState, profile: Profile) -> ClusterState:
-    """*state* once the pods of nodes that are not Ready are made anew on the others."""
+    """Return *state* with the pods of NotReady nodes rescheduled onto the other nodes."""
     stranded = _stranded_pods(state)
-    return (
-        simulate_rescheduling(state, _nodes_of(state, stranded), profile, moving=stranded).state if stranded else state
-    )
+    if not stranded:
+        return state
+    return simulate_rescheduling(state, _nodes_of(state, stranded), profile, moving=stranded).state
 
 
 def _stranded_pods(state: ClusterState) -> list[int]:
-    """The pods of nodes that are not Ready which will be evicted and made anew."""
-    away = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
-    return [pod for pod in pods_on(state, away) if is_reschedulable(state, pod, away)]
+    """Return the indices of the pods on NotReady nodes that will be evicted and rescheduled."""
+    not_ready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
+    return [pod for pod in pods_on(state, not_ready) if is_reschedulable(state, pod, not_ready)]
 
 
 def _nodes_of(state: ClusterState, pods: list[int]) -> list[int]:
@@ -296,7 +354,9 @@ def _nodes_of(state: ClusterState, pods: list[int]) -> list[int]:
 
 
 def _with_copy(state: ClusterState, increment: Increment) -> ClusterState:
-    """*state* with the claims of one more copy, as far as quotas let them in."""
+    """Return a copy of *state* with the pods and PVCs of one more copy of *increment*, as far as admission accepts
+    them.
+    """
     trial = state.copy()
     with suppress(Refused):
         increment.create(trial, Admission(trial), 1, Recount(REQUESTS))
@@ -313,26 +373,27 @@ def headroom_of(
     offers: Sequence[Offer] = (),
     usage: bool = False,
 ) -> Headroom:
-    """Ask for *increment* in every situation and by every counting, and with each of the *offers* as a further node.
+    """Compute the headroom of *state* for *increment*, in every situation and by every measure.
 
-    *usage* adds the counting ``p95``. Raises ScenarioError for a *label* no node has.
+    Each of *offers* is also tried as an additional node. *label* is the node label to group by, and *usage* adds the
+    measure ``p95``. Raises ScenarioError if no node has *label*.
     """
     model = model or Model()
     state = without_stranded(state, search.profile)
     measures, profile, at_peak = resource_measures(model), search.profile, peak(state, search.profile)
     worst: dict[tuple[str, str], _Worst] = {}
-    single = plain_pod(increment, profile)
-    if single is not None and search.quotas and Admission(state).quotas.get(single.namespace):
+    template = plain_pod(increment, profile)
+    if template is not None and search.quotas and Admission(state).quotas.get(template.namespace):
         _warn_of_quota(state, increment, search)
     coverage = usage_coverage(state, model.usage)
-    if coverage.is_unknown:  # requests would stand in for all of it
-        measures = tuple(counting for counting in measures if counting.name != USAGE)
+    if coverage.is_unknown:  # the result would only repeat that by requests
+        measures = tuple(measure for measure in measures if measure.name != USAGE)
     losses = node_losses(state, model, WebhookLosses(state, model, increment, profile))
-    sizeless = ~has_disk_size(state)
+    has_no_disk_size = ~has_disk_size(state)
     for situation in situations(state, increment, measures, search, at_peak=at_peak, losses=losses):
-        for counting, answer in zip(measures, situation.rooms, strict=True):
-            recorded = _record(worst, counting.name, situation, answer)
-            if counting.name == VOLUMES and recorded.lacks(state.resources[STORAGE], sizeless):
+        for measure, capacity in zip(measures, situation.rooms, strict=True):
+            recorded = _record(worst, measure.name, situation, capacity)
+            if measure.name == VOLUMES and recorded.lacks(state.resources[STORAGE], has_no_disk_size):
                 worst[VOLUMES, situation.name].is_unknown = True
         if situation.let_in is not None:
             worst.setdefault((QUOTA, situation.name), _Worst()).take(situation, situation.let_in)
@@ -371,6 +432,7 @@ def headroom_of(
 
 
 def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -> RequestedShare:
+    """Return the more heavily requested of CPU and memory on the *candidates* nodes, with its share of allocatable."""
     shares = state.requested[candidates].sum(axis=0) / np.maximum(state.allocatable[candidates].sum(axis=0), 1)
     resource = max((CPU, MEMORY), key=shares.__getitem__)
     excluded, nodes = set(np.flatnonzero(state.node_exists).tolist()).difference(candidates), ""
@@ -379,22 +441,22 @@ def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -
     return RequestedShare(state.resources[resource], float(shares[resource]), nodes)
 
 
-def _record(worst: dict[tuple[str, str], _Worst], counting: str, situation: _Situation, capacity: Room) -> Room:
+def _record(worst: dict[tuple[str, str], _Worst], measure: str, situation: _Situation, capacity: Room) -> Room:
     """Add *capacity* to *worst* and return it, capped by the current headroom where a gain is only apparent.
 
     A node failure may free capacity by preempting large pods, but copies have to fit before it happens. Nor is it a
     gain if the scheduler happens to choose the node to which a volume is attached.
     """
     if situation.name != "now":
-        current = worst[counting, "now"].room
+        current = worst[measure, "now"].room
         if capacity.fits > current.fits and (situation.lost or current.is_unattached):
             capacity = current
-    worst.setdefault((counting, situation.name), _Worst()).take(situation, capacity)
+    worst.setdefault((measure, situation.name), _Worst()).take(situation, capacity)
     return capacity
 
 
 def _nouns(increment: Increment) -> tuple[str, str]:
-    """``replica of Deployment shop/web`` and ``replicas of Deployment shop/web``."""
+    """Return the singular and plural name of one copy, such as ``replica of Deployment shop/web``."""
     if isinstance(increment, OnePod) and increment.size:
         return f"pod {increment.size}", f"pods {increment.size}"
     if isinstance(increment, Tenant):
@@ -412,30 +474,34 @@ def situations(
     at_peak: Peak,
     losses: Sequence[NodeLosses],
 ) -> Iterator[_Situation]:
-    """The room ``now``, at ``peak``, and after each of *losses* that leaves the scheduler.
+    """Yield the capacity by each measure now, at peak, and after each failure in *losses* that leaves scheduling
+    intact.
 
-    Quotas are the same after a loss: what is made anew takes the quota of what is gone.
+    Quotas are not rechecked after a failure, because replacement pods use the same quota as the pods they replace.
     """
-    counts = replace(search, by_node=False)  # where copies go is shown of those that fit now by requests alone
+    count_only = replace(search, by_node=False)  # only the current result by requests shows where copies go
     grown = increment.at_peak() if isinstance(increment, Tenant) else increment
-    for name, then, asked, pending in (("now", state, increment, 0), ("peak", at_peak.state, grown, at_peak.pending)):
-        rooms = [
-            room(then, asked, counting, search if (name, counting) == ("now", REQUESTS) else counts)
-            for counting in measures
+    for name, variant, copy_unit, pending in (
+        ("now", state, increment, 0),
+        ("peak", at_peak.state, grown, at_peak.pending),
+    ):
+        capacities = [
+            room(variant, copy_unit, measure, search if (name, measure) == ("now", REQUESTS) else count_only)
+            for measure in measures
         ]
-        let_in = admitted(then, asked, most=search.most) if search.quotas else None
-        yield _Situation(name=name, rooms=rooms, pending=pending, let_in=let_in)
-    yield from _after_each_loss(state, increment, measures, search=counts, losses=losses)
+        by_quota = admitted(variant, copy_unit, most=search.most) if search.quotas else None
+        yield _Situation(name=name, rooms=capacities, pending=pending, let_in=by_quota)
+    yield from _after_each_loss(state, increment, measures, search=count_only, losses=losses)
 
 
 def _with_percentile_requests(
     state: ClusterState, increment: Increment, model: Model, *, search: Search, losses: Sequence[NodeLosses]
 ) -> Iterator[_Situation]:
-    """The room ``now`` and after each of *losses*, once all pods request the 95th percentile of their usage."""
-    then, counting, pending = resized(state, model, search.profile)
-    counts = replace(search, by_node=False)
-    yield _Situation(name="now", rooms=[room(then, increment, counting, counts)], pending=pending)
-    for situation in _after_each_loss(then, increment, [counting], search=counts, losses=losses):
+    """Yield the capacity now and after each failure in *losses*, with all pods requesting their p95 usage."""
+    resized_state, measure, pending = resized(state, model, search.profile)
+    count_only = replace(search, by_node=False)
+    yield _Situation(name="now", rooms=[room(resized_state, increment, measure, count_only)], pending=pending)
+    for situation in _after_each_loss(resized_state, increment, [measure], search=count_only, losses=losses):
         yield replace(situation, pending=situation.pending + pending)
 
 
@@ -445,11 +511,11 @@ def _with_preemption(
     """Yield the headroom now and after each of *losses* if the copies preempt every pod that they may."""
     if (cleared := evict_preemptible_pods(state, increment, search.profile)) is None:
         return
-    counts = replace(search, by_node=False)
-    now = room(cleared, increment, REQUESTS, counts)
+    count_only = replace(search, by_node=False)
+    now = room(cleared, increment, REQUESTS, count_only)
     if not now.is_unattached:  # free capacity does not attach a volume
         yield _Situation(name="now", rooms=[now])
-        yield from _after_each_loss(cleared, increment, [REQUESTS], search=counts, losses=losses)
+        yield from _after_each_loss(cleared, increment, [REQUESTS], search=count_only, losses=losses)
 
 
 def _after_each_loss(
@@ -460,44 +526,55 @@ def _after_each_loss(
     search: Search,
     losses: Sequence[NodeLosses],
 ) -> Iterator[_Situation]:
-    names = {lost: of_size.name for of_size in losses for lost in of_size.scheduling}
-    after_losses = RoomsAfterLosses(state, increment, measures, search)
+    """Yield the capacity by each measure after each failure in *losses* that leaves scheduling intact."""
+    names = {failed_nodes: cases.name for cases in losses for failed_nodes in cases.scheduling}
+    capacities = RoomsAfterLosses(state, increment, measures, search)
 
-    def without(lost: Nodes) -> _Situation:
-        loss = simulate_rescheduling(state, lost, search.profile)
-        return _Situation(name=names[lost], rooms=after_losses.after(loss), lost=lost, pending=len(loss.pending))
+    def evaluate(failed_nodes: Nodes) -> _Situation:
+        rescheduled = simulate_rescheduling(state, failed_nodes, search.profile)
+        return _Situation(
+            name=names[failed_nodes],
+            rooms=capacities.after(rescheduled),
+            lost=failed_nodes,
+            pending=len(rescheduled.pending),
+        )
 
-    yield from for_each_loss(without, list(names))
+    yield from for_each_loss(evaluate, list(names))
 
 
 def _warn_of_quota(state: ClusterState, increment: Increment, search: Search) -> None:
-    """Warn where so many plain pods fit that asking a wide quota for each of them takes long."""
+    """Warn if so many plain pods fit that checking a large quota for each will be slow."""
     fits = room(state, increment, REQUESTS, replace(search, quotas=False)).fits
-    if fits * ADMITTED_POD_S >= LONG_S and (let_in := admitted(state, increment)) is not None and let_in.limited:
+    if fits * ADMITTED_POD_S >= LONG_S and (by_quota := admitted(state, increment)) is not None and by_quota.limited:
         warn_of_cost(f"checking quotas for up to {fits:,} copies", fits * ADMITTED_POD_S)
 
 
 def _fits_table(
     state: ClusterState, worst: Mapping[tuple[str, str], _Worst], losses: Sequence[NodeLosses], *, has_p95: bool
 ) -> Table:
-    by_situation = {of_size.name: of_size for of_size in losses}
+    """Build the ``headroom`` table from the *worst* result for each (measure, situation)."""
+    by_situation = {cases.name: cases for cases in losses}
     rows: list[dict[str, Any]] = []
     for situation in ("now", "peak", *by_situation):
-        further = [QUOTA] * ((QUOTA, situation) in worst) + [P95] * (has_p95 and situation != "peak")
+        measures = list(MEASURES)
+        if (QUOTA, situation) in worst:
+            measures.append(QUOTA)
+        if has_p95 and situation != "peak":
+            measures.append(P95)
         if (PREEMPTION, situation) in worst:
-            further.append(PREEMPTION)
-        for counting in (*MEASURES, *further):
-            row = _fits_row(state, worst.get((counting, situation)))
+            measures.append(PREEMPTION)
+        for measure in measures:
+            row = _fits_row(state, worst.get((measure, situation)))
             if situation in by_situation:
                 row |= _after_losses(state, row, by_situation[situation])
-            if counting in (USAGE, P95) and (counting, "now") not in worst:
+            if measure in (USAGE, P95) and (measure, "now") not in worst:
                 row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
-            rows.append({"counting": counting, "situation": situation, **row})
+            rows.append({"counting": measure, "situation": situation, **row})
     return FITS.table(rows)
 
 
 def _fits_row(state: ClusterState, outcome: _Worst | None) -> dict[str, Any]:
-    """The columns of a row of FITS where the scheduler works; *outcome* is None where nothing was asked."""
+    """Build the cells of a ``FITS`` row, assuming that scheduling works. *outcome* is None if nothing was computed."""
     worst = outcome or _Worst()
     denial = worst.room.denial
     quota = denial.exceeded_quota if denial else ""
@@ -520,21 +597,24 @@ def _fits_row(state: ClusterState, outcome: _Worst | None) -> dict[str, Any]:
     return row | {"fits": None, "worst_loss": "", "binds": ""} if worst.is_unknown else row
 
 
-def _after_losses(state: ClusterState, row: Mapping[str, Any], losses: NodeLosses) -> dict[str, Any]:
-    """The columns of *row* that count *losses*; where one takes the control plane or a webhook, no copy fits."""
+def _after_losses(state: ClusterState, row: Mapping[str, Any], failures: NodeLosses) -> dict[str, Any]:
+    """Return the cells to add to the N-1 or N-2 *row* for its *failures*.
+
+    If one of them takes down the control plane or a webhook, no copy fits and the row's result moves to ``other_…``.
+    """
     counts = {
-        "losses_asked": len(losses.scheduling) + len(losses.stopping) + len(losses.refusing),
-        "losses": math.comb(int(np.count_nonzero(state.node_exists)), losses.size),
-        "losses_of_control_plane": len(losses.stopping),
-        "losses_of_webhooks": len(losses.refusing),
+        "losses_asked": len(failures.scheduling) + len(failures.stopping) + len(failures.refusing),
+        "losses": math.comb(int(np.count_nonzero(state.node_exists)), failures.size),
+        "losses_of_control_plane": len(failures.stopping),
+        "losses_of_webhooks": len(failures.refusing),
     }
-    if not losses.why:
+    if not failures.why:
         return counts
     return counts | {
         "fits": 0,
         "limited": False,
-        "worst_loss": _names(state, (losses.stopping or losses.refusing)[0]),
-        "binds": losses.why,
+        "worst_loss": _names(state, (failures.stopping or failures.refusing)[0]),
+        "binds": failures.why,
         "quota": "",
         "quota_resources": "",
         "other_fits": row["fits"],
@@ -548,12 +628,15 @@ def _names(state: ClusterState, nodes: tuple[int, ...]) -> str:
 
 
 def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: Room, model: Model) -> Table:
-    """What is left on each node by every counting, in base units; by usage None where that of no pod there is known."""
+    """Build the table of free capacity per node by each measure, in millicores and bytes.
+
+    Capacity by usage is None for a node on which no pod has known usage. *now* is the current capacity by requests.
+    """
     bound = state.pod_active & (state.pod_node != PENDING)
     unknown = set(state.pod_node[bound].tolist()) - set(
         state.pod_node[bound & has_pod_usage(state, model.usage)].tolist()
     )
-    free_amounts = {counting.name: free(state, counting) for counting in measures}
+    free_amounts = {measure.name: free(state, measure) for measure in measures}
     has_size, rows = has_disk_size(state), []
     for node in np.flatnonzero(state.node_exists).tolist():
         row: dict[str, Any] = {"node": state.nodes[node].name}
@@ -570,7 +653,7 @@ def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: R
 
 
 def _domain_table(state: ClusterState, now: Room, label: str) -> Table:
-    """Where the copies that fit now go, and what is left there before, by the values of a node label."""
+    """Build the table of free capacity and new pods per value of the node *label* (by default the zone or region)."""
     label = label or next((key for key in DOMAIN_LABELS if any(key in node.labels for node in state.nodes)), "")
     if label and not any(label in node.labels for node in state.nodes):
         raise no_label(Argument("by"), label, state.nodes)
@@ -578,15 +661,15 @@ def _domain_table(state: ClusterState, now: Room, label: str) -> Table:
     rows = []
     for value in sorted({node.labels[label] for node in state.nodes if label in node.labels}):
         inside = np.array([node.labels.get(label) == value for node in state.nodes], bool) & state.node_exists
-        free_there = free_amounts[inside].sum(axis=0)
+        free_in_domain = free_amounts[inside].sum(axis=0)
         rows.append(
             {
                 "label": label,
                 "value": value,
                 "nodes": int(inside.sum()),
                 "pods": int(now.by_node[inside].sum()),
-                "requests_cpu_milli": int(free_there[CPU]),
-                "requests_memory_bytes": int(free_there[MEMORY]),
+                "requests_cpu_milli": int(free_in_domain[CPU]),
+                "requests_memory_bytes": int(free_in_domain[MEMORY]),
             }
         )
     return DOMAINS.table(rows)

@@ -1,4 +1,4 @@
-"""Whether the scheduler has the same answer for every copy of a pod as for the first, so that copies can be counted."""
+"""Decide whether the scheduler treats all copies of a pod alike, so that they can be counted instead of placed."""
 
 import math
 from collections.abc import Iterator
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.admission.observed_denials import refused_template
+from gxsim.kube.controllers.admission.observed_mutations import refused_template
 from gxsim.kube.controllers.workloads.stateful_set import ORDINAL_LABELS
 from gxsim.kube.scheduler import Profile
 from gxsim.kube.scheduler.free_volumes import could_serve
@@ -18,7 +18,7 @@ from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
 
 def stands_for_all(state: ClusterState, pod: int, profile: Profile) -> bool:
-    """Whether nothing in *state* tells later copies from *pod*, the first, which is just made and has no node."""
+    """Return True if every later copy would be scheduled like *pod*, the first copy, which has no node yet."""
     template, row = state.templates[state.pod_template[pod]], int(state.pod_owner[pod])
     promises = state.records.take(Promises)
     if promises.nominated or promises.assumed or state.records.take(RefusedBefore).requested:
@@ -37,26 +37,29 @@ def stands_for_all(state: ClusterState, pod: int, profile: Profile) -> bool:
         owner.current_template is None
         and all(ordinal < first for ordinal in (*owner.pod_templates, *owner.role_labels))
         and not _may_tell_ordinals_apart(state, template, profile)
-        and len(template.claims) == len(owner.workload.claim_templates)  # none is shared
-        and all(_gets_new_volume(state, claim) for claim in _claims(state, template))
+        and len(template.claims) == len(owner.workload.claim_templates)  # no PVC is shared
+        and all(_gets_new_volume(state, pvc) for pvc in _claims(state, template))
         and not _has_claims_after(state, owner, first)
     )
 
 
 def attachable_copies(state: ClusterState, template: PodTemplate) -> NDArray[np.float64]:
-    """(nodes,) how many copies of *template* can have their volumes attached at least: as if all were of one driver."""
+    """Return, per node, a lower bound on the copies of *template* whose volumes fit within its CSI attach limit.
+
+    All volumes are counted against the node's lowest driver limit.
+    """
     limits = np.full(len(state.nodes), math.inf)
     for csi_node in state.cluster.csi_nodes:
         if csi_node.limits and csi_node.name in state.node_index:
             limits[state.node_index[csi_node.name]] = min(csi_node.limits.values())
     bound = state.pod_exists & (state.pod_node != PENDING)
-    claims = np.array([len(each.claims) for each in state.templates])[state.pod_template[bound]]
-    attached = np.bincount(state.pod_node[bound], claims, minlength=len(limits))
+    pvc_counts = np.array([len(pod_template.claims) for pod_template in state.templates])[state.pod_template[bound]]
+    attached = np.bincount(state.pod_node[bound], pvc_counts, minlength=len(limits))
     return np.floor(np.maximum(limits - attached, 0) / len(template.claims))
 
 
 def _may_tell_ordinals_apart(state: ClusterState, template: PodTemplate, profile: Profile) -> bool:
-    """Whether a filter may read the labels by which the pods of a StatefulSet differ."""
+    """Return True if a scheduler filter may read the labels that differ between the pods of a StatefulSet."""
     spreads = (*template.topology_spread_constraints, *profile.default_spread)
     terms = [term for other in state.templates for term in other.pod_anti_affinity.required]
     return any(spread.when_unsatisfiable == "DoNotSchedule" for spread in spreads) or any(
@@ -73,23 +76,26 @@ def _claims(state: ClusterState, template: PodTemplate) -> list[Claim]:
     return [state.storage.claims[key] for key in template.claim_keys]
 
 
-def _gets_new_volume(state: ClusterState, claim: Claim) -> bool:
-    """Whether *claim* takes nothing that the next would miss, and its name does not decide which nodes reach it."""
+def _gets_new_volume(state: ClusterState, pvc: Claim) -> bool:
+    """Return True if *pvc* gets a newly provisioned PV, without using up a free PV or limited storage capacity.
+
+    The PV must also have no node affinity, so that the PVC's name does not decide which nodes can use it.
+    """
     storage = state.storage
-    volume = storage.volumes.get(claim.volume)
+    volume = storage.volumes.get(pvc.volume)
     return (
-        not (claim.uid or claim.selected_node or claim.lost or claim.deleting)
-        and (volume.is_new and volume.node_affinity is None if volume else not claim.volume)
-        and all(reserved is volume for reserved in storage.volumes_of(claim.key))
-        and not any(could_serve(free, claim) for free in storage.unclaimed.values())
-        and all(capacity.storage_class != claim.storage_class for capacity in state.cluster.csi_storage_capacities)
+        not (pvc.uid or pvc.selected_node or pvc.lost or pvc.deleting)
+        and (volume.is_new and volume.node_affinity is None if volume else not pvc.volume)
+        and all(reserved is volume for reserved in storage.volumes_of(pvc.key))
+        and not any(could_serve(free, pvc) for free in storage.unclaimed.values())
+        and all(capacity.storage_class != pvc.storage_class for capacity in state.cluster.csi_storage_capacities)
     )
 
 
 def _has_claims_after(state: ClusterState, stateful_set: Owner, ordinal: int) -> bool:
-    """Whether a claim of an ordinal after this one is left over, or a volume is reserved for it."""
+    """Return True if *stateful_set* has a leftover PVC or a reserved PV for an ordinal above *ordinal*."""
     namespace, name = stateful_set.namespace, stateful_set.name
-    prefixes = tuple(f"{namespace}/{claim.name}-{name}-" for claim in stateful_set.workload.claim_templates)
+    prefixes = tuple(f"{namespace}/{pvc.name}-{name}-" for pvc in stateful_set.workload.claim_templates)
     keys = (*state.storage.claims, *(volume.claim for volume in state.storage.volumes.values()))
     numbers = (key.rpartition("-")[2] for key in keys if key.startswith(prefixes))
     return any(number.isdecimal() and int(number) > ordinal for number in numbers)

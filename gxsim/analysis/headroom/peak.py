@@ -1,4 +1,4 @@
-"""A cluster at its peak: autoscalers at their maximum, every Deployment rolling at once, every Job running."""
+"""Grow a cluster to its peak: every HPA at maxReplicas, every Deployment surging and every Job running."""
 
 import math
 from collections import Counter
@@ -37,7 +37,10 @@ AUTOSCALERS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Peak:
-    """``state`` with the further pods; ``pending`` counts those that are refused or find no node."""
+    """The cluster ``state`` at peak.
+
+    ``pending`` counts the additional pods that are rejected or cannot be scheduled.
+    """
 
     state: ClusterState
     pending: int
@@ -45,21 +48,21 @@ class Peak:
 
 
 def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
-    """*state* at its peak. A rolling Deployment has ``maxSurge`` pods more than its autoscaler gave it."""
+    """Return a copy of *state* at peak. A Deployment surges by ``maxSurge`` on top of the replicas from its HPA."""
     growth = _Growth(trial_state(state), profile)
     scaled = dict(autoscaled(state))
-    wanted = {row: autoscaler.most - state.owners[row].replicas for row, autoscaler in scaled.items()}
+    wanted = {row: hpa.most - state.owners[row].replicas for row, hpa in scaled.items()}
     growth.add(wanted)
     rows = [
         {
-            "autoscaler": f"{autoscaler.target[1]}/{autoscaler.name}",
-            "workload": f"{autoscaler.target[0]} {autoscaler.target[2]}",
+            "autoscaler": f"{hpa.target[1]}/{hpa.name}",
+            "workload": f"{hpa.target[0]} {hpa.target[2]}",
             "replicas": growth.bound_before[row],
-            "max_replicas": autoscaler.most,
+            "max_replicas": hpa.most,
             "fit": growth.bound_before[row] + growth.added[row],
             "limited_by": growth.stopped.get(row, ""),
         }
-        for row, autoscaler in scaled.items()
+        for row, hpa in scaled.items()
     ]
     growth.add(dict(_for_a_time(state, growth.added)))
     table = AUTOSCALERS.table(sorted(rows, key=lambda row: (not row["limited_by"], row["autoscaler"])))
@@ -67,22 +70,25 @@ def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
 
 
 def autoscaled(state: ClusterState) -> Iterator[tuple[int, Autoscaler]]:
-    """The row of each workload with an autoscaler; of a kind that gxsim does not know, the largest that it owns.
+    """Yield the owner index and HPA of each autoscaled workload, except those scaled to 0.
 
-    One that was scaled to 0 is left alone.
+    If the HPA targets an unknown kind, the largest workload owned by that target is used.
     """
     rows = dict[tuple[str, str, str] | None, int]()
     for row, owner in sorted(enumerate(state.owners), key=lambda entry: entry[1].replicas):
         if owner.parent == NO_OWNER and not owner.deleted and owner.kind in ("Deployment", "ReplicaSet", "StatefulSet"):
             rows |= dict.fromkeys((owner.workload.full_key, owner.workload.owner_key), row)
-    for autoscaler in state.cluster.autoscalers:
-        row = rows.get(autoscaler.target, NO_OWNER)
-        if row != NO_OWNER and (state.owners[row].replicas or not autoscaler.least):
-            yield row, autoscaler
+    for hpa in state.cluster.autoscalers:
+        row = rows.get(hpa.target, NO_OWNER)
+        if row != NO_OWNER and (state.owners[row].replicas or not hpa.least):
+            yield row, hpa
 
 
 def _for_a_time(state: ClusterState, added: Counter[int]) -> Iterator[tuple[int, int]]:
-    """Workloads with the pods that they have at times only: in a rollout, or while their Job runs."""
+    """Yield the owner index and count of each workload's temporary pods: rollout surge, or Job pods not yet running.
+
+    *added* holds the replicas that HPAs have already added, by owner index.
+    """
     active = Counter(roots(state)[state.pod_active].tolist())
     for row, owner in enumerate(state.owners):
         workload = owner.workload
@@ -95,7 +101,10 @@ def _for_a_time(state: ClusterState, added: Counter[int]) -> Iterator[tuple[int,
 
 
 class _Growth:
-    """Gives workloads more pods. By their rows: how many were ``added``, and why the next one ``stopped`` them."""
+    """Adds pods to the workloads of a state.
+
+    By owner index, ``added`` counts the new pods and ``stopped`` says why the next one failed.
+    """
 
     def __init__(self, state: ClusterState, profile: Profile):
         self.state, self.admission = state, Admission(state)
@@ -106,20 +115,23 @@ class _Growth:
         self.added, self.stopped, self.lacking = Counter[int](), dict[int, str](), 0
 
     def add(self, wanted: dict[int, int]) -> None:
-        """Give each workload so many pods, one in turn, those of the highest priority first."""
-        left = {row: count for row, count in wanted.items() if count > 0}
-        priority = {row: self.state.owners[row].template.priority for row in left}
-        while left:
-            highest = max(priority[row] for row in left)
-            for row in [row for row in left if priority[row] == highest]:
+        """Add the *wanted* number of pods to each workload (by owner index), highest priority first.
+
+        Workloads of equal priority take turns, so that the first does not use up all capacity.
+        """
+        remaining = {row: count for row, count in wanted.items() if count > 0}
+        priority = {row: self.state.owners[row].template.priority for row in remaining}
+        while remaining:
+            highest = max(priority[row] for row in remaining)
+            for row in [row for row in remaining if priority[row] == highest]:
                 if problem := self._place(self._next_pod(row)):
                     self.stopped[row] = problem
-                    self.lacking += left.pop(row)
+                    self.lacking += remaining.pop(row)
                     continue
                 self.added[row] += 1
-                left[row] -= 1
-                if not left[row]:
-                    del left[row]
+                remaining[row] -= 1
+                if not remaining[row]:
+                    del remaining[row]
 
     def _next_pod(self, row: int) -> NewPod:
         owner = self.state.owners[row]
@@ -131,15 +143,15 @@ class _Growth:
         return NewPod(owner=maker, name=name, template=self.state.owners[maker].template)
 
     def _place(self, pod: NewPod) -> str:
-        """Create *pod* and give it a node; returns why that fails, empty if it does not."""
+        """Create and schedule *pod*. Return the reason if that fails, otherwise an empty string."""
         try:
-            for claim in pod.claims:
-                self.admission.create_claim(self.state, claim)
+            for pvc in pod.claims:
+                self.admission.create_claim(self.state, pvc)
             row = self.admission.create_pod(
                 self.state, pod.name, pod.template, now=0.0, owner=pod.owner, ordinal=pod.ordinal
             )
-        except Refused as refusal:
-            return refusal.denial.problem
+        except Refused as rejection:
+            return rejection.denial.problem
         if pod.claims or pod.template.ephemeral_volumes:
             bind_immediately(self.state)
         decision = self.framework.decide(row)

@@ -34,6 +34,7 @@ def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: P
 
 
 def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTemplate]:
+    """Return the pod templates of one copy of *increment* after admission, or an empty list if it is rejected."""
     trial = trial_state(state)
     admission = Admission(trial)
     admission.quotas.clear()
@@ -45,6 +46,7 @@ def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTe
 
 
 def _can_preempt(preemptors: Sequence[PodTemplate], victim: PodTemplate) -> bool:
+    """Return True if each of *preemptors* may preempt *victim* and would benefit from doing so."""
     return all(
         preemptor.priority > victim.priority
         and preemptor.preemption_policy != "Never"
@@ -55,5 +57,6 @@ def _can_preempt(preemptors: Sequence[PodTemplate], victim: PodTemplate) -> bool
 
 
 def _repels_across_nodes(pod: PodTemplate, other: PodTemplate) -> bool:
+    """Return True if *pod* has a required anti-affinity to *other* with a topology key other than the hostname."""
     terms = pod.pod_anti_affinity.required
     return any(term.topology_key != HOSTNAME and term.selects(pod.labels, other.labels) for term in terms)

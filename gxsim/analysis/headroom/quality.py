@@ -1,4 +1,4 @@
-"""How good a placement is: figures that are the same on every machine, and which way each one is better."""
+"""Deterministic metrics for the quality of a placement, and the direction in which each improves."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -25,7 +25,7 @@ from gxsim.util.kernels.quorum import tolerated_nodes
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
 
-# Which way each figure is better, what it is in words, and its unit.
+# For each metric, the better direction and its label, including the unit.
 FIGURES: Mapping[str, tuple[str, str]] = {
     "nodes": (NEITHER, "Nodes"),
     "pods": (NEITHER, "Pods"),
@@ -49,13 +49,14 @@ FIGURES: Mapping[str, tuple[str, str]] = {
     "lost_n1": (LOWER, "single losses that leave pods Pending"),
     "lost_n2": (LOWER, "double losses that leave pods Pending"),
 }
-# The same for what a simulated hour after each single loss leaves, added up over all of them.
+# Metrics of a simulated hour after each single-node failure, summed over all failures.
 CLOCK_FIGURES: Mapping[str, tuple[str, str]] = {
     "clock_quorum_lost": (LOWER, "single losses that cost a majority"),
     "clock_services_lost": (LOWER, "Services lost for good, over single losses"),
     "clock_pods_short": (LOWER, "pods short after an hour, over single losses"),
 }
-# The same for the distance to the best placement. Smaller requests let more nodes go, which is no worse.
+# Metrics of the distance to the optimal placement. Smaller requests let more nodes be emptied, which is not a
+# regression.
 DISTANCE_FIGURES: Mapping[str, tuple[str, str]] = {
     "nodes_above_best": (NEITHER, "nodes in use beyond the best placement, at most"),
     "pending_above_best": (LOWER, "pods Pending beyond the best placement, at most"),
@@ -64,9 +65,10 @@ DISTANCE_FIGURES: Mapping[str, tuple[str, str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quality:
-    """``figures`` by the names of FIGURES; ``quorum`` by group: further nodes it may lose, whichever they are.
+    """The ``metrics`` of a placement, by the names in ``METRICS``.
 
-    ``pending`` has the pods that are Pending after each of the losses that were looked at.
+    ``quorum`` is the number of node failures that each consensus group tolerates. ``pending`` is the number of Pending
+    pods after each checked failure.
     """
 
     figures: Mapping[str, float]
@@ -75,14 +77,14 @@ class Quality:
 
 
 def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int = MOST_LOSSES) -> Quality:
-    """All figures of *placed*; *typical* is the pod that headroom asks for, else one of the median size.
+    """Compute all metrics of *placed*. Headroom is counted in *typical* pods, by default of the median size.
 
-    With more than *most_losses* ways to lose nodes, those that cost most are looked at.
+    If there are more than *max_failures* failures of one size, only the largest are checked.
     """
     state, profile = placed.state, placed.framework.profile
     typical = typical or median_pod(state)
     survival, pending = _survival(state, typical, profile, most_losses)
-    figures: dict[str, float] = {
+    metrics: dict[str, float] = {
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
         "pending": int(np.count_nonzero(state.pod_active & (state.pod_node == PENDING))),
@@ -91,36 +93,42 @@ def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int =
         "fragmentation_percent": fragmentation_percent(state),
         "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),
         "gpu_fragmentation_percent": gpu_fragmentation_percent(state),
-        "spread_violations": sum(skew > most for _, skew, most in skews(state)),
+        "spread_violations": sum(skew > max_skew for _, skew, max_skew in skews(state)),
         "replicas_together": _together(state),
         "on_one_node": _on_one_node(state),
-        "guarded": sum(_is_guarded(state.templates[state.pod_template[p]]) for p in np.flatnonzero(state.pod_active)),
+        "guarded": sum(
+            _is_guarded(state.templates[state.pod_template[pod]]) for pod in np.flatnonzero(state.pod_active)
+        ),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)
-    return Quality(figures={name: round(figures[name], 6) for name in FIGURES}, quorum=groups, pending=pending)
+    return Quality(figures={name: round(metrics[name], 6) for name in FIGURES}, quorum=groups, pending=pending)
 
 
 def quorum_tolerance(state: ClusterState, model: Model) -> Mapping[str, int]:
-    """By consensus group: nodes that may be lost, whichever they are; −1 without quorum now."""
+    """Return how many node failures each consensus group tolerates in the worst case, or -1 if it has no quorum now."""
     return {
         group.name: tolerance for group in model.consensus_groups if (tolerance := _tolerance(state, group)) is not None
     }
 
 
 def _tolerance(state: ClusterState, group: ConsensusGroup) -> int | None:
+    """Return how many node failures *group* tolerates in the worst case, or None if it has no voters."""
     nodes, voters = nodes_of_voters(state, group)
     by_node = np.bincount(np.array([node for node in nodes if node != PENDING], np.int64), minlength=len(state.nodes))
     return int(tolerated_nodes(by_node, voters, nodes.count(PENDING))) if voters else None
 
 
 def _shares(state: ClusterState) -> dict[str, float]:
-    """Requests over what there is, in all and on single nodes; imbalance is the standard deviation over the nodes."""
-    there = state.node_exists
-    offered = state.allocatable[there][:, [CPU, MEMORY]].astype(float)
-    requested = state.requested[there][:, [CPU, MEMORY]]
-    total = 100.0 * requested.sum(axis=0) / np.maximum(offered.sum(axis=0), 1.0)
-    share = 100.0 * requested / np.maximum(offered, 1.0)
+    """Return the requested percentage of CPU and memory, overall and on the fullest node, and the imbalance.
+
+    The imbalance is the standard deviation of the percentage over the nodes.
+    """
+    exists = state.node_exists
+    allocatable = state.allocatable[exists][:, [CPU, MEMORY]].astype(float)
+    requested = state.requested[exists][:, [CPU, MEMORY]]
+    total = 100.0 * requested.sum(axis=0) / np.maximum(allocatable.sum(axis=0), 1.0)
+    share = 100.0 * requested / np.maximum(allocatable, 1.0)
     return {
         "cpu_percent": float(total[0]),
         "memory_percent": float(total[1]),
@@ -130,17 +138,17 @@ def _shares(state: ClusterState) -> dict[str, float]:
 
 
 def fragmentation_percent(state: ClusterState, resource: int = CPU) -> float:
-    """What is free of *resource* on nodes where a pod drawn from the cluster's own does not fit, of all that is free.
+    """Return the percentage of free *resource* on nodes that cannot fit a pod drawn at random from the cluster.
 
-    The measure of Weng et al., "Beware of Fragmentation" (USENIX ATC 2023), for cpu and memory.
+    This is the metric of Weng et al., "Beware of Fragmentation" (USENIX ATC 2023), applied to CPU and memory.
     """
     return _stranded_percent(state, np.flatnonzero(state.pod_active), resource)
 
 
 def gpu_fragmentation_percent(state: ClusterState) -> float:
-    """The same of GPUs, for a pod drawn from those that request some; 0 without any.
+    """Return the percentage of free GPUs on nodes that cannot fit a random GPU pod, or 0 if there is no such pod.
 
-    A GPU is an extended resource with ``gpu`` in its name. Of several, whose units may differ, the worst counts.
+    A GPU is an extended resource with ``gpu`` in its name. With several, whose units may differ, the worst counts.
     """
     pods = np.flatnonzero(state.pod_active)
     requests = state.template_requests[state.pod_template[pods]]
@@ -149,36 +157,40 @@ def gpu_fragmentation_percent(state: ClusterState) -> float:
 
 
 def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int) -> float:
-    requests, count = np.unique(state.template_requests[state.pod_template[pods]], axis=0, return_counts=True)
+    """Return the percentage of free *resource* on nodes that cannot fit a pod, averaged over *pods*."""
+    requests, counts = np.unique(state.template_requests[state.pod_template[pods]], axis=0, return_counts=True)
     free = (state.allocatable - state.requested)[state.node_exists]
     total = float(np.maximum(free[:, resource], 0).sum())
     if not len(pods) or total <= 0:
         return 0.0
     stranded = 0.0
-    for request, times in zip(requests, count.tolist(), strict=True):
+    for request, count in zip(requests, counts.tolist(), strict=True):
         fits = ((free >= request) | (request == 0)).all(axis=1)
-        stranded += times * float(np.maximum(free[~fits, resource], 0).sum())
+        stranded += count * float(np.maximum(free[~fits, resource], 0).sum())
     return 100.0 * stranded / (len(pods) * total)
 
 
 def skews(state: ClusterState) -> Iterator[tuple[PodTemplate, int, int]]:
-    """Each spread constraint of a pod template that has pods: the template, its skew now, and the most allowed."""
+    """Yield (pod template, current skew, maxSkew) for each topology spread constraint of a template that has pods."""
     for pod, constraint, skew in skews_of(state):
         yield state.templates[state.pod_template[pod]], skew, constraint.max_skew
 
 
 def _together(state: ClusterState) -> int:
-    """Pods that run on a node with an earlier replica of their workload, DaemonSets and bare pods left out."""
-    beside: Counter[tuple[str, str, int]] = Counter()
+    """Count the pods that share a node with an earlier replica of their workload.
+
+    DaemonSet and bare pods are excluded.
+    """
+    replicas_per_node: Counter[tuple[str, str, int]] = Counter()
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)).tolist():
         if state.owners[state.pod_owner[pod]].kind != "DaemonSet":
             namespace = state.templates[state.pod_template[pod]].namespace
-            beside[namespace, owner_name(state, pod), int(state.pod_node[pod])] += 1
-    return sum(count - 1 for count in beside.values())
+            replicas_per_node[namespace, owner_name(state, pod), int(state.pod_node[pod])] += 1
+    return sum(count - 1 for count in replicas_per_node.values())
 
 
 def _on_one_node(state: ClusterState) -> int:
-    """Workloads that keep replicas running and have them all on one node."""
+    """Count the replicated workloads whose pods all run on a single node."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER))
     places = set(zip(roots(state)[pods].tolist(), state.pod_node[pods].tolist(), strict=True))
     nodes = Counter(owner for owner, _ in places)
@@ -186,29 +198,31 @@ def _on_one_node(state: ClusterState) -> int:
 
 
 def _is_guarded(template: PodTemplate) -> bool:
-    """Whether a hard rule keeps the pod apart from others: required anti-affinity, or a spread that must hold."""
+    """Return True if *template* has a required anti-affinity or a DoNotSchedule topology spread constraint."""
     spreads = template.topology_spread_constraints
-    return bool(template.pod_anti_affinity.required) or any(c.when_unsatisfiable == "DoNotSchedule" for c in spreads)
+    return bool(template.pod_anti_affinity.required) or any(
+        spread.when_unsatisfiable == "DoNotSchedule" for spread in spreads
+    )
 
 
 def _survival(
-    state: ClusterState, typical: OnePod, profile: Profile, most: int
+    state: ClusterState, typical: OnePod, profile: Profile, max_failures: int
 ) -> tuple[dict[str, float], dict[Nodes, int]]:
-    """The figures of headroom and of losses, and the pods that each loss leaves Pending."""
+    """Return the headroom, N-1 and N-2 metrics, and the number of Pending pods after each checked failure."""
     search = Search(profile=profile)
     now = room(state, typical, REQUESTS, search).fits
-    rooms = RoomsAfterLosses(state, typical, [REQUESTS], search)
+    capacities = RoomsAfterLosses(state, typical, [REQUESTS], search)
 
-    def without(lost: Nodes) -> tuple[int, int]:
-        loss = simulate_rescheduling(state, lost, profile)
-        return len(loss.pending), rooms.after(loss)[0].fits if len(lost) == 1 else now
+    def evaluate(failed_nodes: Nodes) -> tuple[int, int]:
+        rescheduled = simulate_rescheduling(state, failed_nodes, profile)
+        return len(rescheduled.pending), capacities.after(rescheduled)[0].fits if len(failed_nodes) == 1 else now
 
-    asked = [*losses(state, 1, most), *losses(state, 2, most)]
-    outcomes = for_each_loss(without, asked)
-    pending = {lost: count for lost, (count, _) in zip(asked, outcomes, strict=True)}
-    figures: dict[str, float] = {"headroom": now, "headroom_n1": min([now, *(fits for _, fits in outcomes)])}
+    failures = [*losses(state, 1, max_failures), *losses(state, 2, max_failures)]
+    outcomes = for_each_loss(evaluate, failures)
+    pending = {failed_nodes: count for failed_nodes, (count, _) in zip(failures, outcomes, strict=True)}
+    metrics: dict[str, float] = {"headroom": now, "headroom_n1": min([now, *(fits for _, fits in outcomes)])}
     for size in (1, 2):
-        counts = [count for lost, count in pending.items() if len(lost) == size]
-        figures[f"pending_n{size}"] = max(counts, default=0)
-        figures[f"lost_n{size}"] = sum(count > 0 for count in counts)
-    return figures, pending
+        counts = [count for failed_nodes, count in pending.items() if len(failed_nodes) == size]
+        metrics[f"pending_n{size}"] = max(counts, default=0)
+        metrics[f"lost_n{size}"] = sum(count > 0 for count in counts)
+    return metrics, pending

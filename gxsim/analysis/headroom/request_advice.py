@@ -1,4 +1,4 @@
-"""What workloads request beside what their pods use, and which requests to change."""
+"""Compare each workload's requests with its usage, and suggest which requests to raise or lower."""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -11,7 +11,8 @@ from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.metrics import Usage
 
-# Chosen: smaller differences in all pods of a workload together, and requests below twice the usage, get no advice.
+# Assumed thresholds. No advice is given for a smaller difference over all pods of a workload, or for a request of at
+# most twice the usage.
 LEAST = {"cpu_milli": 100, "memory_bytes": 128 * 2**20}
 TOO_HIGH = 2
 RAISE, LOWER = "raise", "lower"
@@ -44,17 +45,17 @@ REQUESTS_AND_USAGE = TableSchema(
 )
 
 
-def request_advice(state: ClusterState, stated: Sequence[Usage]) -> Table:
-    """One row for each workload of which the usage is measured, or *stated* in a Model."""
-    usage, by_workload = PodUsage(stated), defaultdict[str, list[int]](list)
+def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table:
+    """Build the ``usage`` table, with a row for each workload whose usage is measured or *configured* in a Model."""
+    usage, by_workload = PodUsage(configured), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & state.pod_running).tolist():
         by_workload[workload_of(state, pod)].append(pod)
     rows = [_row(state, usage, name, pods) for name, pods in by_workload.items() if usage.of_workload(state, name)]
-    offered = np.maximum(state.allocatable[state.node_exists].sum(axis=0), 1)
+    allocatable = np.maximum(state.allocatable[state.node_exists].sum(axis=0), 1)
 
     def rank(row: dict[str, Any]) -> tuple[bool, float, str]:
         shares = (
-            row["pods"] * abs(row[f"requests_{amount}"] - needed(row, amount)) / offered[resource]
+            row["pods"] * abs(row[f"requests_{amount}"] - needed(row, amount)) / allocatable[resource]
             for amount, (resource, name, _) in RESOURCES.items()
             if row[f"{name}_advice"]
         )
@@ -64,11 +65,15 @@ def request_advice(state: ClusterState, stated: Sequence[Usage]) -> Table:
 
 
 def needed(row: Mapping[str, Any], amount: str) -> int:
-    """What the advice in *row* holds a request against: the 95th percentile, else the most that a pod uses."""
+    """Return the usage that a request is compared with: the 95th percentile if known, otherwise the highest of any pod.
+
+    *row* is a row of the ``usage`` table, and *amount* is ``cpu_milli`` or ``memory_bytes``.
+    """
     return int(row[f"usage_{amount}"] if row[f"p95_{amount}"] is None else row[f"p95_{amount}"])
 
 
 def _row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
+    """Build the ``usage`` row of *workload* from its running *pods*."""
     entries = [entry for pod in pods if (entry := usage.of_pod(state, pod))]
     requests = state.template_requests[state.pod_template[pods]].max(axis=0)
     row: dict[str, Any] = {"workload": workload, "pods": len(pods), "source": entries[0].source}
@@ -77,7 +82,11 @@ def _row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int
         row[f"usage_{amount}"] = max(getattr(entry, amount) for entry in entries)
         row[f"p95_{amount}"] = p95 and getattr(p95, amount)
         requested, used = int(requests[resource]), needed(row, amount)
-        advice = RAISE if used > requested else LOWER if requested > TOO_HIGH * used else ""
-        matters = len(pods) * abs(used - requested) >= LEAST[amount]
-        row |= {f"requests_{amount}": requested, f"{name}_advice": advice * matters}
+        if len(pods) * abs(used - requested) < LEAST[amount]:
+            advice = ""
+        elif used > requested:
+            advice = RAISE
+        else:
+            advice = LOWER if requested > TOO_HIGH * used else ""
+        row |= {f"requests_{amount}": requested, f"{name}_advice": advice}
     return row

@@ -1,4 +1,4 @@
-"""What a user asks headroom for, as an increment: a manifest, a workload, a tenant, or nothing in particular."""
+"""Build the increment that ``headroom`` counts from a manifest, a workload, a tenant or the median pod."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -35,9 +35,10 @@ def requested_objects(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> tuple[Cluster, tuple[Note, ...]]:
-    """What the manifests of an increment add to the cluster of *case*, and the notes on them; nothing without any.
+    """Load the manifests in *podspec* or *mix*, and admit them to the cluster of *case*.
 
-    Raises ScenarioError, also where more than one increment is asked for.
+    Return the new objects and their notes, both empty if no manifest is given. Raises ScenarioError if they are
+    invalid, or if more than one of *podspec*, *workload* and *mix* is given.
     """
     if sum(map(bool, (podspec, workload, mix))) > 1:
         raise ScenarioError(
@@ -56,7 +57,7 @@ def requested_objects(
 
 
 def _with_pod(document: Document) -> Document:
-    """*document*, or a Pod in place of an object that gxsim does not read and that has a template of pods."""
+    """Convert an object of an unknown kind that has a pod template into a Pod. Return other documents unchanged."""
     value = document.value if isinstance(document.value, dict) else {}
     spec = value.get("spec")
     template = value.get("template") or (isinstance(spec, dict) and spec.get("template"))
@@ -64,14 +65,17 @@ def _with_pod(document: Document) -> Document:
     pod_spec = template.get("spec")
     if value.get("kind") in WORKLOADS or not isinstance(pod_spec, dict) or "containers" not in pod_spec:
         return document
-    own, metadata = value.get("metadata") or {}, template.get("metadata") or {}
-    names = {name: own[name] for name in ("name", "namespace") if own.get(name)}
+    object_metadata, metadata = value.get("metadata") or {}, template.get("metadata") or {}
+    names = {name: object_metadata[name] for name in ("name", "namespace") if object_metadata.get(name)}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {**metadata, **names}, "spec": pod_spec}
     return document.with_value(pod)
 
 
 def pod_of(cluster: Cluster) -> OnePod | OneMember:
-    """The only pod of *cluster*, or one of its only workload; raises ScenarioError where there are more."""
+    """Build an increment from the only Pod or workload in *cluster*.
+
+    Raises ScenarioError unless there is exactly one.
+    """
     pods = [(pod.name, replace(pod.template, node_name=pod.node_name)) for pod in cluster.pods]
     pods += [(workload.name, workload.template) for workload in cluster.workloads]
     if len(pods) != 1:
@@ -111,12 +115,14 @@ def _samples(states: Sequence[ClusterState], namespace: str) -> Iterator[tuple[C
 
 
 def _median_request(amounts: NDArray[np.integer]) -> int:
+    """Return the median of the non-zero *amounts*, or 0 if all are zero."""
     return int(np.median(amounts[amounts > 0])) if amounts.any() else 0
 
 
 def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None, *, namespace: str) -> OnePod:
+    """Build an increment of one pod that requests *cpu* millicores and *memory* bytes."""
     requests = {"cpu": cpu, "memory": memory}
-    limits = {name: amount for name, amount in requests.items() if amount and namespace}  # a quota may ask for them
+    limits = {name: amount for name, amount in requests.items() if amount and namespace}  # a quota may require limits
     container = Container(name="main", requests=requests, limits=limits)
     template = PodTemplate(
         namespace=namespace, containers=(container,), requests=requests, limits=limits, scored_requests=(cpu, memory)
@@ -131,7 +137,10 @@ def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None,
 
 
 def replica_of(state: ClusterState, name: str) -> OneReplica:
-    """One more replica of the workload that *name* means: ``[namespace/][kind/]name``; raises ScenarioError."""
+    """Build an increment of one more replica of the workload ``[namespace/][kind/]name``.
+
+    Raises ScenarioError if the workload does not exist or is a DaemonSet.
+    """
     owner = find_workload(state, name)
     controller = state.owners[owner]
     if controller.kind == "DaemonSet":
@@ -146,7 +155,10 @@ def replica_of(state: ClusterState, name: str) -> OneReplica:
 
 
 def find_workload(state: ClusterState, name: str) -> int:
-    """The owner that ``[namespace/][kind/]name`` means, kinds also as kubectl shortens them; raises ScenarioError."""
+    """Return the owner index of the workload ``[namespace/][kind/]name``. Kinds may use kubectl's short names.
+
+    Raises ScenarioError if there is no such workload.
+    """
     known = [target for target in targets(state) if target.owners and state.owners[target.owners[0]].parent == NO_OWNER]
     target = choose(name, known)
     if target is None:
@@ -156,13 +168,15 @@ def find_workload(state: ClusterState, name: str) -> int:
 
 
 def _bundled_path(path: str | Path) -> str | Path:
-    """*path*, or the bundled file or folder of this name."""
+    """Return *path*, or the bundled file or folder of that name if *path* does not exist."""
     inside = bundled() / path
     return inside if not Path(path).exists() and inside.exists() else path
 
 
 def tenant_of(cluster: Cluster, state: ClusterState, *, quotas: bool = True) -> Tenant:
-    """The workloads, bare pods, namespaces and quotas of *cluster* as a tenant of the cluster in *state*."""
-    spaces = sorted({w.namespace for w in cluster.workloads} | {p.template.namespace for p in cluster.pods})
-    taken = frozenset(state.cluster.namespaces) | {t.namespace for t in state.templates}
-    return Tenant(name=f"tenant {', '.join(spaces)}", cluster=cluster, taken=frozenset(taken), quotas=quotas)
+    """Build an increment that copies the workloads, bare pods, namespaces and quotas of *cluster* into *state*."""
+    namespaces = sorted(
+        {workload.namespace for workload in cluster.workloads} | {pod.template.namespace for pod in cluster.pods}
+    )
+    taken = frozenset(state.cluster.namespaces) | {template.namespace for template in state.templates}
+    return Tenant(name=f"tenant {', '.join(namespaces)}", cluster=cluster, taken=frozenset(taken), quotas=quotas)

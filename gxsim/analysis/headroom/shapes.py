@@ -1,4 +1,4 @@
-"""Which further node would make room: one like those there are, or the smallest that does."""
+"""Find which additional node would add headroom: a clone of an existing node, or the smallest one that helps."""
 
 import math
 from collections import Counter
@@ -31,7 +31,7 @@ from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.util.units import format_quantity
 
 MOST_SHAPES = 3
-MOST_FURTHER = 10  # nodes that are tried for one copy
+MOST_FURTHER = 10  # tried in order to fit one more copy
 SMALLEST = "smallest for one more copy"
 SHAPES = TableSchema(
     "shapes",
@@ -65,11 +65,14 @@ SHAPES = TableSchema(
 )
 
 
-Offer = tuple[str, Node]  # a further node, and the node or shape that it is like
+Offer = tuple[str, Node]  # the name of the node or shape that it is modelled on, and the node to add
 
 
 def offer(state: ClusterState, shape: str) -> Offer:
-    """The further node that *shape* means, which may be a machine type or the name of a node. Raises ScenarioError."""
+    """Build the candidate node for *shape*: a node shape, machine type or node name.
+
+    Raises ScenarioError if invalid.
+    """
     where = Argument("buy", shape)
     plain = without_types(where, [*map(Present.of, state.nodes)])[0]
     like = dict(written_fields(plain)).get("like", "").removeprefix("node/")
@@ -82,17 +85,17 @@ def offer(state: ClusterState, shape: str) -> Offer:
 
 
 def replacements(removed: Sequence[Node]) -> list[Offer]:
-    """New nodes like the first that a change has *removed*."""
+    """Return a candidate clone for each of the first ``MAX_SHAPES`` nodes that a change has *removed*."""
     return [(node.name, new_node_like(node)) for node in removed[:MOST_SHAPES]]
 
 
 def shape_table(
     state: ClusterState, increment: Increment, now: Room, search: Search, offers: Sequence[Offer] = ()
 ) -> Table:
-    """One row per node to add: the smallest that lets one more copy in, the commonest shapes, and the *offers*.
+    """Build the ``shapes`` table: the smallest node that fits one more copy, the most common shapes, and *offers*.
 
-    ``more`` copies fit with it than now, its DaemonSet pods and the Pending pods that it takes deducted;
-    0 where no node of this shape helps. There is no row where more fit now than are ever counted.
+    ``more`` is the gain over the current capacity *now*, after the new node has taken its DaemonSet pods and any
+    Pending pods. The table is empty if the current capacity already exceeds ``MAX_COPIES``.
     """
     if now.limited and (now := room(state, increment, REQUESTS, replace(search, most=MOST, by_node=False))).limited:
         return SHAPES.table(())
@@ -104,10 +107,10 @@ def shape_table(
         fits = room(larger, increment, REQUESTS, replace(search, most=MOST, by_node=False)).fits
         amounts, cost = larger.allocatable[-1], cost_of([node])
         more = max(0, fits - now.fits)
-        is_asked = isinstance(increment, Tenant) or like in dict(offers)
-        needed, last = 1 if more else None, None
-        if is_asked and not more:
-            needed, last = _nodes_for_one(larger, increment, (like, node), now, search)
+        should_search = isinstance(increment, Tenant) or like in dict(offers)
+        needed, final_capacity = 1 if more else None, None
+        if should_search and not more:
+            needed, final_capacity = _nodes_for_one(larger, increment, (like, node), now, search)
         rows.append(
             {
                 "like": like,
@@ -118,8 +121,8 @@ def shape_table(
                 "extended": _extended(larger),
                 "more": more,
                 "nodes_for_one": needed,
-                "blocked": last.workload if last else "",
-                "blocked_by": _against_newest(last) if last else "",
+                "blocked": final_capacity.workload if final_capacity else "",
+                "blocked_by": _against_newest(final_capacity) if final_capacity else "",
                 "machine_type": machine_type_of(node.labels),
                 "cost_per_month": cost["cost_per_month"],
                 "currency": cost["currency"],
@@ -131,26 +134,29 @@ def shape_table(
 def _nodes_for_one(
     larger: ClusterState, increment: Increment, added: Offer, now: Room, search: Search
 ) -> tuple[int, None] | tuple[None, Room]:
-    """How many nodes like the one *added* to make *larger* let one more copy in; else the room with MOST_FURTHER."""
+    """Add clones of the node *added* to *larger*, which already has one, until one more copy fits than *now*.
+
+    Return (number of nodes, None), or (None, the capacity with ``MAX_EXTRA_NODES`` nodes) if that is not enough.
+    """
     like, node = added
     for count in range(2, MOST_FURTHER + 1):
         name = f"{node.name}-{count}"
-        twin = replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
-        larger = with_node(larger, twin, like=like, profile=search.profile)
+        clone = replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
+        larger = with_node(larger, clone, like=like, profile=search.profile)
         place(larger, profile=search.profile)
-        last = room(larger, increment, REQUESTS, replace(search, most=now.fits + 1, by_node=False))
-        if last.fits > now.fits:
+        capacity = room(larger, increment, REQUESTS, replace(search, most=now.fits + 1, by_node=False))
+        if capacity.fits > now.fits:
             return count, None
-    return None, last
+    return None, capacity
 
 
-def _against_newest(last: Room) -> Reason | str:
-    """``binds`` of the node that was added last; of all nodes where that one was not asked."""
-    return limiting_reason([(last.against(-1), 1)]) or last.binds
+def _against_newest(capacity: Room) -> Reason | str:
+    """Return why the most recently added node rejects the next copy, or the overall reason if it was not checked."""
+    return limiting_reason([(capacity.against(-1), 1)]) or capacity.binds
 
 
 def _extended(state: ClusterState) -> str:
-    """What the last node can give to pods beside CPU, memory, disk and pods: ``nvidia.com/gpu=8,hugepages-2Mi=1Gi``."""
+    """Format the extended resources and huge pages of the last node, such as ``nvidia.com/gpu=8,hugepages-2Mi=1Gi``."""
     amounts = zip(state.resources[PODS + 1 :], state.allocatable[-1, PODS + 1 :].tolist(), strict=True)
     return ",".join(
         f"{name}={format_quantity(Fraction(amount), 'binary' if name.startswith(HUGE_PAGES) else 'decimal')}"
@@ -160,9 +166,9 @@ def _extended(state: ClusterState) -> str:
 
 
 def with_node(state: ClusterState, node: Node, *, like: str = "", profile: Profile = DEFAULT_PROFILE) -> ClusterState:
-    """*state* with one node more, on which DaemonSets have their pods; nothing else moves.
+    """Return a copy of *state* with *node* and its DaemonSet pods added. No other pod moves.
 
-    It can attach as many volumes as the node that it is *like*, or else as a node made from a shape.
+    The node gets the volume attach limits of the existing node named *like*, or else those of a node made from a shape.
     """
     csi_nodes = (replace(csi, name=node.name) for csi in state.cluster.csi_nodes if csi.name == like)
     cluster = replace(state.cluster, nodes=(*state.nodes, node), csi_nodes=(*state.cluster.csi_nodes, *csi_nodes))
@@ -178,10 +184,10 @@ def with_node(state: ClusterState, node: Node, *, like: str = "", profile: Profi
 
 
 def _existing(state: ClusterState) -> list[tuple[str, Node]]:
-    """A twin of one node of each of the commonest shapes: its labels but the host name, no taints of its trouble."""
+    """Return a healthy clone of one node for each of the most common node shapes, with that node's name."""
     shapes: dict[tuple, list[int]] = {}
     for node in np.flatnonzero(state.node_exists).tolist():
-        labels = {k: v for k, v in state.nodes[node].labels.items() if k != HOSTNAME}
+        labels = {label: value for label, value in state.nodes[node].labels.items() if label != HOSTNAME}
         key = (tuple(state.allocatable[node]), tuple(sorted(labels.items())), new_node_like(state.nodes[node]).taints)
         shapes.setdefault(key, []).append(node)
     commonest = sorted(shapes.values(), key=lambda nodes: (-len(nodes), nodes[0]))[:MOST_SHAPES]
@@ -189,7 +195,7 @@ def _existing(state: ClusterState) -> list[tuple[str, Node]]:
 
 
 def new_node_like(node: Node) -> Node:
-    """A healthy node of the same pool and zone as *node*."""
+    """Return a clone of *node* in the same pool and zone that is Ready, schedulable and free of transient taints."""
     name = f"{node.name}-twin"
     labels = labels_of_twin(node.labels, node.name, name)
     taints = tuple(taint for taint in node.taints if is_lasting(taint.key))
@@ -197,9 +203,9 @@ def new_node_like(node: Node) -> Node:
 
 
 def _least(state: ClusterState, increment: Increment) -> list[tuple[str, Node]]:
-    """The smallest node without labels or taints that takes one copy and the DaemonSet pods of any such node.
+    """Return the smallest node, without labels or taints, that fits one copy and its own DaemonSet pods.
 
-    It has at least the CPU and memory that a shape must have, also for pods that request none.
+    It has at least the minimum CPU and memory of a node shape. The list is empty if admission rejects the copy.
     """
     bare = with_node(state, _node({"cpu": 2**40, "memory": 2**60, "ephemeral-storage": 2**60, "pods": 2**30}))
     daemons = bare.requested[-1].copy()
@@ -210,7 +216,7 @@ def _least(state: ClusterState, increment: Increment) -> list[tuple[str, Node]]:
         return []
     total = daemons + trial.template_requests[trial.pod_template[pods]].sum(axis=0)
     extended = Counter(dict(zip(bare.resources, daemons.tolist(), strict=True)))
-    for pod in pods:  # by name: the cluster may have no such resource yet
+    for pod in pods:  # by name, because the cluster may not have this resource yet
         extended.update(trial.templates[trial.pod_template[pod]].requests)
     others = {name: amount for name, amount in extended.items() if is_extended(name)}
     amounts = {

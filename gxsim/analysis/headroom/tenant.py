@@ -1,4 +1,4 @@
-"""Namespaces of a cluster as a tenant, of which ``headroom`` counts copies."""
+"""Treat existing namespaces as a tenant, so that ``headroom`` can count copies of them."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,29 +16,36 @@ from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import counted, human_bytes, human_cpu
 
-LEFT_OUT = ("DaemonSet", "Job", "CronJob")  # each node runs the first anyway; the others end
+LEFT_OUT = ("DaemonSet", "Job", "CronJob")  # DaemonSets already run on every node; Jobs finish
 
 
 def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note]:
-    """What a copy of *namespaces* consists of, and the note on that. Raises ScenarioError where it has no pod."""
+    """Return the objects that make up one copy of *namespaces*, and a note on its size.
+
+    Raises ScenarioError if a namespace has no pods to copy.
+    """
     state, cluster = placed.state, placed.state.cluster
     workloads, pods = _lasting(state)
     pods += placed.case.removed.pods
-    known = sorted({one.namespace for one in workloads} | {pod.template.namespace for pod in pods})
+    known = sorted({workload.namespace for workload in workloads} | {pod.template.namespace for pod in pods})
     if absent := next((name for name in namespaces if name not in known), None):
         problem = "no such namespace has pods to copy (static, DaemonSet and Job pods do not count)"
         raise ScenarioError(Argument("tenant", absent), f"{problem}; {unknown_name(absent, known)}")
-    workloads = [one for one in workloads if one.namespace in namespaces]
+    workloads = [workload for workload in workloads if workload.namespace in namespaces]
     pods = [_unbound(pod) for pod in pods if pod.template.namespace in namespaces]
-    templates = [*(one.template for one in workloads for _ in range(one.replicas)), *(pod.template for pod in pods)]
+    templates = [
+        *(workload.template for workload in workloads for _ in range(workload.replicas)),
+        *(pod.template for pod in pods),
+    ]
     used = {key for template in templates for key in template.claim_keys}
-    claims = (claim for claim in state.storage.claims.values() if claim.key in used)  # also those that pods prove
+    # includes PVCs that are only known from their pods
+    pvcs = (pvc for pvc in state.storage.claims.values() if pvc.key in used)
     tenant = Cluster(
         workloads=tuple(workloads),
         pods=tuple(pods),
-        claims=tuple(replace(claim, selected_node="", uid="", volume="", bound=False) for claim in claims),
+        claims=tuple(replace(pvc, selected_node="", uid="", volume="", bound=False) for pvc in pvcs),
         quotas=tuple(quota for quota in cluster.quotas if namespace_of(quota) in namespaces),
-        autoscalers=tuple(one for one in cluster.autoscalers if one.target[1] in namespaces),
+        autoscalers=tuple(hpa for hpa in cluster.autoscalers if hpa.target[1] in namespaces),
     )
     cpu, memory = (sum(template.requests.get(name, 0) for template in templates) for name in ("cpu", "memory"))
     reason = (
@@ -49,16 +56,19 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
 
 
 def with_lacking_classes(tenant: Cluster, cluster: Cluster) -> tuple[Cluster, list[Note]]:
-    """*tenant* with the StorageClasses that its copies need and *cluster* lacks, unless that lists its classes."""
+    """Add the StorageClasses that copies of *tenant* need and *cluster* lacks, with a note for each.
+
+    Nothing is added if the snapshot lists its StorageClasses.
+    """
     if "StorageClass" in cluster.exported_kinds:
         return tenant, []
-    beside = replace(tenant, nodes=cluster.nodes, volumes=cluster.volumes, storage_classes=cluster.storage_classes)
-    beside, assumed = with_platform_classes(beside)
-    return replace(tenant, claims=beside.claims, storage_classes=tuple(assumed)), [*map(note_on_class, assumed)]
+    combined = replace(tenant, nodes=cluster.nodes, volumes=cluster.volumes, storage_classes=cluster.storage_classes)
+    combined, assumed = with_platform_classes(combined)
+    return replace(tenant, claims=combined.claims, storage_classes=tuple(assumed)), [*map(note_on_class, assumed)]
 
 
 def _lasting(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
-    """The workloads with replicas, and the pods whose workload the input lacks or that have none."""
+    """Return the workloads that have replicas, and the pods that are bare or whose workload is not in the input."""
     given = {workload.full_key for workload in state.cluster.workloads}
     workloads, rows = list[Workload](), pods_by_root(state)
     for row, owner in enumerate(state.owners):
@@ -67,9 +77,11 @@ def _lasting(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
         if owner.kind in LEFT_OUT or owner.full_key in given:
             rows.pop(row, None)
         if owner.kind not in LEFT_OUT and owner.full_key in given and owner.replicas:
-            template = admitted(state, row, owner.workload.template)  # with the sidecars that its pods were given
+            template = admitted(state, row, owner.workload.template)  # includes injected sidecars
             workloads.append(replace(owner.workload, template=template, replicas=owner.replicas, uid=""))
-    others = sorted(pod for own in rows.values() for pod in own if state.pod_active[pod] and not state.pod_static[pod])
+    others = sorted(
+        pod for owner_pods in rows.values() for pod in owner_pods if state.pod_active[pod] and not state.pod_static[pod]
+    )
     return workloads, [
         Pod(name=state.pod_names[pod], template=state.templates[state.pod_template[pod]]) for pod in others
     ]

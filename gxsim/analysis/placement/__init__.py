@@ -1,1 +1,5 @@
-"""``gxsim place``, and the placement facts that other commands share. Start with ``place``."""
+"""``gxsim place``, and the placement checks that other commands share.
+
+Start with ``place``. ``restarts`` checks whether running pods could be recreated, ``unschedulable`` explains Pending
+pods, and ``resource_measures`` counts pods by requests, limits or usage.
+"""

@@ -1,4 +1,4 @@
-"""Where the cluster's resources go: what each namespace takes of each node, by every counting."""
+"""Break down each node's resources by namespace."""
 
 from collections import Counter
 
@@ -30,34 +30,49 @@ THE_NODE = "(the node itself)"
 
 
 def allocation(placed: Placed | Input) -> Table:
-    """One row per node, namespace and counting; what no pod accounts for stands under a name of its own.
+    """Break down each node's resources by namespace, counted by requests, limits, usage and volumes.
 
-    *placed* is an answer of ``place``, or an input of it.
+    Parameters
+    ----------
+    placed : Placed, path, list of paths or Case
+        A result of ``place``, or any input that ``place`` accepts.
+
+    Returns
+    -------
+    Table
+        One row per node, namespace and measure. Resources that no pod accounts for are listed under the namespace
+        ``(the node itself)``.
+
+    Examples
+    --------
+    >>> table = gxsim.allocation("shop.yaml")
+    >>> sum(row["cpu_milli"] for row in table.rows() if row["counting"] == "requests")
+    4500
     """
     placed = placed if isinstance(placed, Placed) else place(placed)
     state, rows = placed.state, []
     has_usage = has_pod_usage(state, placed.case.model.usage)
     bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
-    for counting in resource_measures(placed.case.model):
+    for measure in resource_measures(placed.case.model):
         pods, unknown = Counter[tuple[int, str]](), Counter[tuple[int, str]]()
         taken: dict[tuple[int, str], np.ndarray] = {}
-        for node, own in counting.of_nodes(state).items():
-            taken[node, THE_NODE] = state.vector(own)
-        of_pods = counting.of_pods(state, bound)
+        for node, overhead in measure.of_nodes(state).items():
+            taken[node, THE_NODE] = state.vector(overhead)
+        adjustments = measure.of_pods(state, bound)
         for pod in bound:
             template = state.templates[state.pod_template[pod]]
             key = (int(state.pod_node[pod]), template.namespace)
-            amounts = state.vector(counting.amounts(state, template, workload_of(state, pod)))
-            taken[key] = taken.get(key, 0) + amounts + state.vector(of_pods.get(pod, {}))
+            amounts = state.vector(measure.amounts(state, template, workload_of(state, pod)))
+            taken[key] = taken.get(key, 0) + amounts + state.vector(adjustments.get(pod, {}))
             pods[key] += 1
-            unknown[key] += counting.name == USAGE and not has_usage[pod]
+            unknown[key] += measure.name == USAGE and not has_usage[pod]
         for (node, namespace), total in sorted(taken.items()):
             is_unknown = 0 < unknown[node, namespace] == pods[node, namespace]
             rows.append(
                 {
                     "node": state.nodes[node].name,
                     "namespace": namespace,
-                    "counting": counting.name,
+                    "counting": measure.name,
                     "cpu_milli": None if is_unknown else int(total[CPU]),
                     "memory_bytes": None if is_unknown else int(total[MEMORY]),
                     "disk_bytes": int(total[STORAGE]),

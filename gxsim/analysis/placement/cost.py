@@ -1,4 +1,4 @@
-"""What the nodes of a cluster cost a month, before and after a change."""
+"""Compute the monthly cost of a cluster's nodes, before and after a change."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -23,7 +23,10 @@ COST = TableSchema(
 
 
 def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
-    """The table ``cost`` of a change from the nodes *old* to *new*; raises ScenarioError for a price that is none."""
+    """Build the ``cost`` table for a change from the nodes *old* to *new*.
+
+    Raises ScenarioError for an invalid price.
+    """
     before, after = ({node.name for node in nodes} for nodes in (old, new))
     added, removed = [node for node in new if node.name not in before], [node for node in old if node.name not in after]
     parts = {BEFORE: old, ADDED: added, REMOVED: removed, AFTER: new}
@@ -31,7 +34,7 @@ def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
 
 
 def cost_of(nodes: Sequence[Node]) -> dict[str, Any]:
-    """The columns of ``cost`` that *nodes* decide."""
+    """Return the cells of a ``cost`` row for *nodes*. The cost is None if a price is missing or currencies differ."""
     prices = [*map(checked_price, nodes)]
     amount = per_month(prices)
     return {

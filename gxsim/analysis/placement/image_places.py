@@ -1,4 +1,4 @@
-"""Images that no kubelet can pull, in answers that count places or change the cluster before the clock starts."""
+"""Handle node-local images, which no kubelet can pull, in capacity results and in changes before a simulation."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -14,17 +14,20 @@ from gxsim.util.units import listed
 
 
 def notes_on_images(state: ClusterState, templates: Iterable[PodTemplate] | None = None) -> list[Note]:
-    """That the scheduler's places for *templates* include nodes without their images; None: all pods that may move."""
+    """Return a note if capacity is counted on nodes that cannot get the images of *templates*.
+
+    By default, all pods except DaemonSet and static pods are checked.
+    """
     images, nodes = state.records.take(Images), np.flatnonzero(state.node_exists).tolist()
-    lacking = dict[str, set[str]]()
+    nodes_by_image = dict[str, set[str]]()
     for template in _of_moving_pods(state) if templates is None else templates:
         for container in images.never_pulled(template):
             for node in (node for node in nodes if images.obstacle(state, container, node)):
-                lacking.setdefault(container.image, set()).add(state.nodes[node].name)
-    if not lacking:
+                nodes_by_image.setdefault(container.image, set()).add(state.nodes[node].name)
+    if not nodes_by_image:
         return []
-    names = listed(sorted(set().union(*lacking.values())), 3)
-    subject = f"pull failures of {listed(sorted(lacking), 2)}"
+    names = listed(sorted(set().union(*nodes_by_image.values())), 3)
+    subject = f"pull failures of {listed(sorted(nodes_by_image), 2)}"
     reason = f"capacity on {names} still counts; gxsim survive simulates pulls"
     return [Note(category=NOT_MODELLED, subject=subject, reason=reason, first=True)]
 
@@ -37,11 +40,11 @@ def _of_moving_pods(state: ClusterState) -> list[PodTemplate]:
 
 
 def with_images_in_place(case: Case) -> Case:
-    """*case* in which such images stay on the nodes that have them now, wherever a change puts their pods."""
+    """Return *case* with node-local images pinned to their current nodes, even if a change moves their pods."""
     never_pulled = Images(local=case.model.local_images).never_pulled
     if case.images_before is not None or not any(map(never_pulled, case.cluster.templates)):
         return case
-    from gxsim.analysis.core.runner import Start  # headroom starts sooner without the clock
+    from gxsim.analysis.core.runner import Start  # imported lazily to keep start-up fast
 
     state = Start(case).state
     pulled = state.records.take(Images).pulled

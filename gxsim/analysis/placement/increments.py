@@ -1,4 +1,4 @@
-"""What "one more" is: a pod, one more replica of a workload, or a tenant with all its workloads."""
+"""The units in which headroom is counted: a pod, a replica of a workload, or a whole tenant."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -21,7 +21,7 @@ from gxsim.model.k8s.pod import PodAffinity, PodTemplate
 
 
 class Increment(Protocol):
-    """One copy of what is wanted. ``single`` is its template where each copy is the same one pod."""
+    """One unit of additional load. ``single`` is its pod template if every copy is the same single pod."""
 
     @property
     def name(self) -> str: ...
@@ -30,15 +30,18 @@ class Increment(Protocol):
     def single(self) -> PodTemplate | None: ...
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
-        """Rows of the new pods of copy *number* (from 1), still Pending; raises Refused where a quota is spent."""
+        """Create the pods of copy *number* (from 1) in *state*, and return their indices. The pods are still Pending.
+
+        Raises Refused if admission rejects one, for example because a quota is used up.
+        """
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnePod:
-    """The same pod again and again, without a controller; all copies use the same *claims*.
+    """A bare pod. All copies share the same PVCs (``claims``).
 
-    *size* says what a pod requests that no manifest describes.
+    ``size`` describes the requests of a pod that has no manifest.
     """
 
     name: str
@@ -47,8 +50,8 @@ class OnePod:
     size: str = ""
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
-        for claim in self.claims:
-            _create_claim(state, admission, claim)
+        for pvc in self.claims:
+            _create_claim(state, admission, pvc)
         template = recount.template(state, self.single, f"{self.single.namespace}/{self.name}")
         return [
             _with_volumes(state, admission, admission.create_pod(state, f"{self.name}-{number}", template, now=0.0))
@@ -57,9 +60,9 @@ class OnePod:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OneReplica:
-    """One more replica of a workload of the cluster; a StatefulSet's comes with claims of its own.
+    """One more replica of an existing workload. A StatefulSet replica gets its own PVCs.
 
-    *maker* is the row of the owner that makes its pods; without it, that is looked for anew for each copy.
+    ``maker`` is the index of the owner that creates its pods. If it is unset, it is looked up for each copy.
     """
 
     name: str
@@ -81,7 +84,7 @@ class OneReplica:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OneMember:
-    """The next pod of a StatefulSet that the cluster does not have, with claims of its own beside shared *claims*."""
+    """The next pod of a StatefulSet that is not in the cluster. It has its own PVCs, plus the shared ``claims``."""
 
     name: str
     workload: Workload
@@ -89,9 +92,10 @@ class OneMember:
     single: PodTemplate | None = None
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
-        for claim in self.claims:
-            _create_claim(state, admission, claim)
-        workload = replace(self.workload, name=f"{self.workload.name}-new")  # its namesake has the claims of that name
+        for pvc in self.claims:
+            _create_claim(state, admission, pvc)
+        # an existing StatefulSet of that name owns those PVCs
+        workload = replace(self.workload, name=f"{self.workload.name}-new")
         rows = (row for row in reversed(range(len(state.owners))) if state.owners[row].full_key == workload.full_key)
         owner = next(rows, None)
         pod = next_pod(state, state.own(Owner.of(workload)) if owner is None else owner, number - 1)
@@ -99,7 +103,10 @@ class OneMember:
 
 
 def pod_makers(state: ClusterState) -> list[int]:
-    """For each owner the row of the one that makes its next pod: its own, or of a Deployment the current ReplicaSet."""
+    """Return, for each owner, the index of the owner that creates its next pod.
+
+    This is the current ReplicaSet for a Deployment, and otherwise the owner itself.
+    """
     makers = list(range(len(state.owners)))
     for row, owner in enumerate(state.owners):
         if owner.kind == "ReplicaSet" and owner.parent != NO_OWNER and not owner.deleted:
@@ -111,26 +118,29 @@ def pod_makers(state: ClusterState) -> list[int]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tenant:
-    """A set of workloads with its namespaces and quotas; each copy after the first has namespaces of its own."""
+    """A set of workloads with their namespaces and quotas. Each copy gets new namespaces if the names are taken."""
 
     name: str
     cluster: Cluster
-    taken: frozenset[str]  # namespaces that are there already
-    quotas: bool = True  # whether its own quotas hold for it
+    taken: frozenset[str]  # namespaces that already exist
+    quotas: bool = True  # whether the tenant's own quotas apply
     single: PodTemplate | None = None
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+        """Create the namespaces, quotas, PVCs and pods of copy *number*, and return the indices of the Pending pods."""
         names = {namespace: self._namespace(namespace, number) for namespace in self._namespaces()}
-        for namespace, own in names.items():  # whose pods were given the defaults of its LimitRanges
-            admission.limit_ranges.setdefault(own, admission.limit_ranges.get(namespace, []))
-            if self.quotas and recount.counting.real:
-                admission.quotas.setdefault(own, dict(admission.quotas.get(namespace, {})))
-        for quota in self.cluster.quotas if self.quotas and recount.counting.real else ():
+        has_quotas = self.quotas and recount.counting.real
+        for namespace, new_name in names.items():
+            # The pods already have the defaults of the original namespace's LimitRanges.
+            admission.limit_ranges.setdefault(new_name, admission.limit_ranges.get(namespace, []))
+            if has_quotas:
+                admission.quotas.setdefault(new_name, dict(admission.quotas.get(namespace, {})))
+        for quota in self.cluster.quotas if has_quotas else ():
             metadata = quota["metadata"]
-            space = names[metadata.get("namespace") or "default"]
-            admission.set_quota(space, metadata["name"], (quota.get("spec") or {}).get("hard") or {})
-        for claim in self.cluster.claims:
-            _create_claim(state, admission, replace(claim, namespace=names[claim.namespace], volume="", bound=False))
+            new_name = names[metadata.get("namespace") or "default"]
+            admission.set_quota(new_name, metadata["name"], (quota.get("spec") or {}).get("hard") or {})
+        for pvc in self.cluster.claims:
+            _create_claim(state, admission, replace(pvc, namespace=names[pvc.namespace], volume="", bound=False))
         rows = []
         for workload in self.cluster.workloads:
             rows += _pods_of(state, admission, _renamed(workload, names), recount, workload.key)
@@ -140,16 +150,16 @@ class Tenant:
         return rows
 
     def notes(self) -> Iterator[Note]:
-        """What is assumed of its namespaces that the cluster has already."""
+        """Yield the assumption made for each of the tenant's namespaces that already exists."""
         for name in sorted(self._namespaces() & self.taken):
             reason = "each copy has a new namespace with the same LimitRanges and unused quotas"
             yield Note(category=ASSUMED, subject=f"Namespace {name}", reason=reason)
 
     def at_peak(self) -> "Tenant":
-        """The same tenant with as many replicas as its autoscalers allow."""
-        most = {autoscaler.target: autoscaler.most for autoscaler in self.cluster.autoscalers}
+        """Return the tenant with every autoscaled workload at its HPA's maxReplicas."""
+        max_replicas = {hpa.target: hpa.most for hpa in self.cluster.autoscalers}
         workloads = tuple(
-            replace(workload, replicas=most.get(workload.full_key, workload.replicas))
+            replace(workload, replicas=max_replicas.get(workload.full_key, workload.replicas))
             if workload.replicas
             else workload
             for workload in self.cluster.workloads
@@ -157,23 +167,28 @@ class Tenant:
         return replace(self, cluster=replace(self.cluster, workloads=workloads))
 
     def _namespaces(self) -> set[str]:
-        named = {w.namespace for w in self.cluster.workloads} | {p.template.namespace for p in self.cluster.pods}
-        quotas = {q["metadata"].get("namespace") or "default" for q in self.cluster.quotas}
-        return named | quotas | {claim.namespace for claim in self.cluster.claims} | set(self.cluster.namespaces)
+        named = {workload.namespace for workload in self.cluster.workloads} | {
+            pod.template.namespace for pod in self.cluster.pods
+        }
+        quotas = {quota["metadata"].get("namespace") or "default" for quota in self.cluster.quotas}
+        return named | quotas | {pvc.namespace for pvc in self.cluster.claims} | set(self.cluster.namespaces)
 
     def _namespace(self, name: str, number: int) -> str:
+        """Return the name that the namespace *name* has in copy *number*."""
         return name if number == 1 and name not in self.taken else f"{name}-{number}"
 
 
-def _create_claim(state: ClusterState, admission: Admission, claim: Claim) -> None:
-    """*claim*, of the cluster's default class where it names none, unless it is there."""
-    if claim.key not in state.storage.claims:
-        default = next((c.name for c in state.cluster.storage_classes if c.default), None)
-        admission.create_claim(state, replace(claim, storage_class=claim.storage_class or default))
+def _create_claim(state: ClusterState, admission: Admission, pvc: Claim) -> None:
+    """Create *pvc* unless it exists, using the default StorageClass if it names none."""
+    if pvc.key not in state.storage.claims:
+        default = next(
+            (storage_class.name for storage_class in state.cluster.storage_classes if storage_class.default), None
+        )
+        admission.create_claim(state, replace(pvc, storage_class=pvc.storage_class or default))
 
 
 def _pods_of(state: ClusterState, admission: Admission, workload: Workload, recount: Recount, name: str) -> list[int]:
-    """New pods of a workload that is not in *state* yet, which count as those of *name*."""
+    """Add *workload* to *state*, create its pods and return their indices. They are measured as the workload *name*."""
     owner = state.own(Owner.of(workload))
     if workload.kind == "Deployment":
         owner = state.own(replica_set_of(state, owner, workload.template, 0.0, replicas=workload.replicas))
@@ -183,9 +198,12 @@ def _pods_of(state: ClusterState, admission: Admission, workload: Workload, reco
 
 
 def _create(state: ClusterState, admission: Admission, pod: NewPod, recount: Recount, workload: str) -> int:
-    """Create *pod*, which counts as one of ``namespace/workload``, and return its row; raises Refused."""
-    for claim in pod.claims:
-        admission.create_claim(state, claim)
+    """Create *pod* and its PVCs, and return its index. It is measured as *workload* (``namespace/name``).
+
+    Raises Refused if admission rejects it.
+    """
+    for pvc in pod.claims:
+        admission.create_claim(state, pvc)
     if pod.claims:
         bind_immediately(state)
     template = recount.template(state, admitted(state, pod.owner, pod.template), workload)
@@ -194,10 +212,13 @@ def _create(state: ClusterState, admission: Admission, pod: NewPod, recount: Rec
 
 
 def _with_volumes(state: ClusterState, admission: Admission, pod: int) -> int:
-    """*pod*, after the claims of its ephemeral volumes that wait for no consumer are bound; raises Refused."""
+    """Create the PVCs of the ephemeral volumes of *pod*, bind those with Immediate binding, and return *pod*.
+
+    Raises Refused if admission rejects a PVC.
+    """
     if state.templates[state.pod_template[pod]].ephemeral_claims:
-        if refused := admission.try_claims(state, pod, 0.0):
-            raise Refused(refused[1])
+        if rejected := admission.try_claims(state, pod, 0.0):
+            raise Refused(rejected[1])
         bind_immediately(state)
     return pod
 
@@ -208,17 +229,17 @@ def _renamed(workload: Workload, names: dict[str, str]) -> Workload:
 
 
 def _moved(template: PodTemplate, names: dict[str, str]) -> PodTemplate:
-    """*template* in its new namespace, with affinity terms that follow."""
+    """Return *template* with its namespace, and those in its affinity terms, renamed according to *names*."""
     return _moved_by(template, tuple(sorted(names.items())))
 
 
-@lru_cache(maxsize=1 << 12)  # each counting and each loss asks for the same copies; they share what is known of them
+@lru_cache(maxsize=1 << 12)  # every measure and failure needs the same copies, which then share cached results
 def _moved_by(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> PodTemplate:
     names = dict(renamed)
 
-    def follow(affinity: PodAffinity) -> PodAffinity:
+    def rename_namespaces(affinity: PodAffinity) -> PodAffinity:
         parts = (
-            tuple(replace(t, namespaces=tuple(names.get(n, n) for n in t.namespaces)) for t in terms)
+            tuple(replace(term, namespaces=tuple(names.get(name, name) for name in term.namespaces)) for term in terms)
             for terms in (affinity.required, affinity.preferred)
         )
         return PodAffinity(*parts)
@@ -226,6 +247,6 @@ def _moved_by(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> Po
     return replace(
         template,
         namespace=names[template.namespace],
-        pod_affinity=follow(template.pod_affinity),
-        pod_anti_affinity=follow(template.pod_anti_affinity),
+        pod_affinity=rename_namespaces(template.pod_affinity),
+        pod_anti_affinity=rename_namespaces(template.pod_anti_affinity),
     )

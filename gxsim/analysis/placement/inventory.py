@@ -1,4 +1,4 @@
-"""What a placed cluster consists of, as tables: nodes, workloads, pods, Services and volumes."""
+"""Tables that list the contents of a placed cluster: nodes, workloads, pods, Services and PVCs."""
 
 from collections import defaultdict
 from typing import Any
@@ -92,7 +92,7 @@ VOLUMES = TableSchema(
 
 
 def node_table(placed: Placed) -> Table:
-    """One row for each node."""
+    """Build the ``nodes`` table with the status, requests, free capacity and cost of each node."""
     state, rows = placed.state, []
     for index, (node, row) in enumerate(zip(state.nodes, placed.nodes().rows(), strict=True)):
         cost = cost_of([node])
@@ -115,7 +115,7 @@ def node_table(placed: Placed) -> Table:
 
 
 def pod_table(placed: Placed) -> Table:
-    """One row for each pod."""
+    """Build the ``pods`` table with the node, requests and usage of each pod."""
     state, usage = placed.state, PodUsage(placed.case.model.usage)
     pods = {state.pod_key(pod): pod for pod in np.flatnonzero(state.pod_exists).tolist()}
     return ALL_PODS.table(
@@ -125,10 +125,10 @@ def pod_table(placed: Placed) -> Table:
 
 
 def workload_table(placed: Placed) -> Table:
-    """One row for each workload, also for those without a pod."""
+    """Build the ``workloads`` table with totals over each workload's pods. Workloads without pods are included."""
     state, usage = placed.state, PodUsage(placed.case.model.usage)
-    tops = (owner for owner in state.owners if owner.parent == NO_OWNER and not owner.deleted)
-    replicas = {(owner.key, owner.kind): owner.replicas for owner in tops}
+    top_owners = (owner for owner in state.owners if owner.parent == NO_OWNER and not owner.deleted)
+    replicas = {(owner.key, owner.kind): owner.replicas for owner in top_owners}
     by_workload = defaultdict[tuple[str, str], list[int]](list, {key: [] for key in replicas})
     for pod in np.flatnonzero(state.pod_active).tolist():
         by_workload[workload_of(state, pod), kind_of(state, pod)].append(pod)
@@ -148,7 +148,7 @@ def workload_table(placed: Placed) -> Table:
 
 
 def service_table(placed: Placed) -> Table:
-    """One row for each Service."""
+    """Build the ``services`` table with the endpoints of each Service."""
     state, rows = placed.state, []
     for service in sorted(state.cluster.services, key=lambda service: service.key):
         pods = np.flatnonzero(selected(state, service) & state.pod_active).tolist()
@@ -166,22 +166,22 @@ def service_table(placed: Placed) -> Table:
 
 
 def volume_table(placed: Placed) -> Table:
-    """One row for each claim."""
+    """Build the ``volumes`` table with the PV and the pods of each PVC."""
     state, users, rows = placed.state, defaultdict[str, list[str]](list), []
     for pod in np.flatnonzero(state.pod_active).tolist():
         template = state.templates[state.pod_template[pod]]
         for key in template.claim_keys:
             users[key].append(state.pod_key(pod))
-    for key, claim in sorted(state.storage.claims.items()):
-        volume = state.storage.volumes.get(claim.volume)
+    for key, pvc in sorted(state.storage.claims.items()):
+        volume = state.storage.volumes.get(pvc.volume)
         nodes = volume_nodes(state, volume) if volume and volume.node_affinity else None
         rows.append(
             {
                 "claim": key,
-                "volume": claim.volume,
-                "storage_class": claim.storage_class or "",
-                "size_bytes": (volume or claim).size_bytes or None,
-                "access_modes": ", ".join(claim.access_modes),
+                "volume": pvc.volume,
+                "storage_class": pvc.storage_class or "",
+                "size_bytes": (volume or pvc).size_bytes or None,
+                "access_modes": ", ".join(pvc.access_modes),
                 "only_on": "" if nodes is None else ", ".join(state.nodes[node].name for node in nodes) or "no node",
                 "pods": ", ".join(users[key]),
             }
@@ -194,7 +194,10 @@ def _count_nodes(state: ClusterState, pods: list[int]) -> int:
 
 
 def _amounts(state: ClusterState, usage: PodUsage, pods: list[int]) -> dict[str, Any]:
-    """The columns ``AMOUNTS`` of *pods* together; those that do not run use nothing."""
+    """Return the total requests and usage of *pods* as ``AMOUNTS`` cells.
+
+    Usage is None unless known for all running pods.
+    """
     requests = state.template_requests[state.pod_template[pods]].sum(axis=0)
     entries = [usage.of_pod(state, pod) for pod in pods if state.pod_running[pod]]
     known = [entry for entry in entries if entry]

@@ -1,4 +1,4 @@
-"""Which pods of a placed cluster an operator can move by an eviction, and why each of the others stays."""
+"""Find the pods that an operator can move by eviction, and why each of the others must stay."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
@@ -27,9 +27,9 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 
 
 class Movable(NamedTuple):
-    """The *layout* of the pods that may move or are Pending, and their *rows* in the placed cluster.
+    """The ``layout`` of the movable and Pending pods, and their pod indices (``rows``) in the original state.
 
-    *staying* has the reason of each other pod by its row there, but for those that belong to their node.
+    ``staying`` maps each other pod's index to why it cannot move. DaemonSet and static pods are omitted.
     """
 
     layout: Layout
@@ -38,9 +38,9 @@ class Movable(NamedTuple):
 
 
 def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
-    """The pods at *start*; those of the workloads in *held* stay, for the reason that it gives.
+    """Split the pods of *start* into movable and immovable ones. Terminating pods are treated as deleted.
 
-    Pods that are being deleted are taken to be gone.
+    *held* maps further workloads that must not move to the reason.
     """
     state, profile = start.state, start.case.profile
     staying = _staying(state, _MoveBlockers(state, held or {}))
@@ -54,45 +54,52 @@ def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
         elif node == PENDING or not (pod in staying or belongs_to_node(state, pod)):
             row = pod if node == PENDING else recreate(trial, pod)
             nodes[row], rows[row] = node, pod
-    waiting = waiting_in(trial, profile)
-    groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in waiting.groups]
-    may_go = nodes_that_may_go(state, start.case.model, staying)
-    layout = Layout(waiting._replace(groups=groups), nodes, may_go)
+    problem = waiting_in(trial, profile)
+    groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in problem.groups]
+    removable = nodes_that_may_go(state, start.case.model, staying)
+    layout = Layout(problem._replace(groups=groups), nodes, removable)
     return Movable(layout, [rows[row] for row in layout.rows], staying)
 
 
-def _staying(state: ClusterState, reasons: "_MoveBlockers") -> dict[int, Reason]:
-    """Why pods stay, by their rows; also those that the required affinity of such a pod needs where they are."""
+def _staying(state: ClusterState, blockers: "_MoveBlockers") -> dict[int, Reason]:
+    """Return why each immovable pod must stay, by pod index.
+
+    A pod also stays if the required pod affinity of a staying pod depends on it.
+    """
     pods = np.flatnonzero(state.pod_active).tolist()
-    of_nodes = {pod for pod in pods if state.pod_node[pod] != PENDING and belongs_to_node(state, pod)}
-    staying = {pod: why for pod in pods if pod not in of_nodes and (why := reasons.of(pod))}
-    fixed = sorted(of_nodes | {pod for pod in staying if state.pod_node[pod] != PENDING})
-    for pod in fixed:  # which grows
+    node_pods = {pod for pod in pods if state.pod_node[pod] != PENDING and belongs_to_node(state, pod)}
+    staying = {pod: why for pod in pods if pod not in node_pods and (why := blockers.of(pod))}
+    fixed = sorted(node_pods | {pod for pod in staying if state.pod_node[pod] != PENDING})
+    for pod in fixed:  # grows during the loop
         for neighbours in _neighbours(state, pod):
-            if neighbours and not any(other in staying or other in of_nodes for other in neighbours):
+            if neighbours and not any(other in staying or other in node_pods for other in neighbours):
                 staying[neighbours[0]] = Reason(ReasonCode.REQUIRED_BY_AFFINITY, state.pod_key(pod))
                 fixed.append(neighbours[0])
     return staying
 
 
 def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
-    """For each term of the required affinity of *pod*, the other pods that meet it."""
-    own = state.templates[state.pod_template[pod]]
-    for term in own.pod_affinity.required:
+    """Yield, for each required pod affinity term of *pod*, the other pods in its topology domain that satisfy it."""
+    pod_template = state.templates[state.pod_template[pod]]
+    for term in pod_template.pod_affinity.required:
         codes = NodeTable(state).topology(term.topology_key).codes
         is_near = state.pod_active & (state.pod_node != PENDING) & (codes[state.pod_node] == codes[state.pod_node[pod]])
         near = ((other, state.templates[state.pod_template[other]]) for other in np.flatnonzero(is_near).tolist())
-        yield [other for other, template in near if other != pod and is_meant(state, term, own, template)]
+        yield [other for other, template in near if other != pod and is_meant(state, term, pod_template, template)]
 
 
 def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
-    """(nodes,) True for those that are Ready, no servers or entries, and without a claimed volume or *staying* pod."""
-    may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
-    may_go[sorted(control_plane_roles(state, model).nodes)] = False
-    may_go[[state.node_index[name] for name in entry_nodes(model) if name in state.node_index]] = False
-    may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
-    may_go[[node for one in state.storage.volumes.values() if one.claim for node in disk_nodes(state, one)]] = False
-    return may_go
+    """Return a mask of the nodes that could be removed once they are empty.
+
+    Such a node is Ready, is neither a control-plane node nor an entry point, and holds no bound local PV and none of
+    the *staying* pods.
+    """
+    removable: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
+    removable[sorted(control_plane_roles(state, model).nodes)] = False
+    removable[[state.node_index[name] for name in entry_nodes(model) if name in state.node_index]] = False
+    removable[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
+    removable[[node for pv in state.storage.volumes.values() if pv.claim for node in disk_nodes(state, pv)]] = False
+    return removable
 
 
 class _MoveBlockers:
@@ -105,7 +112,7 @@ class _MoveBlockers:
         self._users = Counter((template.namespace, name) for template in templates for name in template.lasting_claims)
 
     def of(self, pod: int) -> Reason | None:
-        """Return None if the pod can be moved or, if it is Pending, scheduled."""
+        """Return why *pod* cannot be moved or, if it is Pending, scheduled. Return None if it can."""
         state = self.state
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
         if node == PENDING:
@@ -126,8 +133,9 @@ class _MoveBlockers:
         return Reason(ReasonCode.MOVE_FAILED, details={"failure": failure}) if failure else None
 
     def _shared_pvc(self, template: PodTemplate) -> Reason | None:
+        """Return a reason if *template* shares a PVC with another pod and only one node can mount it."""
         for name in template.lasting_claims:
-            claim = self.state.storage.claims.get(f"{template.namespace}/{name}")
-            if claim and self._users[template.namespace, name] > 1 and is_exclusive(claim):
+            pvc = self.state.storage.claims.get(f"{template.namespace}/{name}")
+            if pvc and self._users[template.namespace, name] > 1 and is_exclusive(pvc):
                 return Reason(ReasonCode.SHARED_PVC, name)
         return None

@@ -1,4 +1,4 @@
-"""Where the pods of some manifests, or of a scenario, run when nothing has gone wrong yet."""
+"""Schedule the pods of manifests or a Scenario onto nodes, before any failure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -55,7 +55,7 @@ NODE_REQUESTS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Placed(Answer):
-    """A cluster with all its pods where the scheduler, or a given placement, puts them."""
+    """A cluster with its pods on the nodes that the scheduler, a snapshot or a Placement gives them."""
 
     case: Case
     state: ClusterState
@@ -67,27 +67,27 @@ class Placed(Answer):
 
     @property
     def waiting(self) -> int:
-        """Pods that are Pending, and pods that admission refused."""
+        """The number of pods that are Pending or rejected by admission."""
         return self.waiting_in("")
 
     @property
     def overfull(self) -> dict[str, str]:
-        """The nodes on which a written placement puts more than they have, each with what it lacks."""
+        """The nodes that a configured Placement overcommits, each with the resources that it lacks."""
         return overfull_nodes(self.case, self.state)
 
     def waiting_in(self, namespace: str) -> int:
-        """As ``waiting``, of one *namespace* if it is given."""
+        """Count the Pending or rejected pods in *namespace*, or in all namespaces if it is empty."""
         pending = np.flatnonzero(self.state.pod_active & (self.state.pod_node == PENDING)).tolist()
-        refused = (row["missing"] for row in self.refused().rows() if is_in_namespace(row["workload"], namespace))
-        return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + sum(refused)
+        rejected = (row["missing"] for row in self.refused().rows() if is_in_namespace(row["workload"], namespace))
+        return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + sum(rejected)
 
     @property
     def unattached(self) -> int:
-        """Pods that have a node and do not start, as another node has their volume."""
+        """The number of scheduled pods that cannot start because their volume is attached to another node."""
         return self.unattached_in("")
 
     def unattached_in(self, namespace: str) -> int:
-        """As ``unattached``, of one *namespace* if it is given."""
+        """Count the pods in *namespace* (all if empty) whose volume is attached to another node."""
         state = self.state
         bound = state.pod_active & (state.pod_node != PENDING)
         waiting = np.flatnonzero(bound & ~state.pod_running).tolist()
@@ -95,11 +95,14 @@ class Placed(Answer):
         return sum(holders.take(pod) is not None and is_in_namespace(state.pod_key(pod), namespace) for pod in waiting)
 
     def pods(self) -> Table:
-        """One row per pod: its node, or nothing and the scheduler's own sentence; Pending pods first."""
+        """Build a table of each pod with its node, or with the scheduler's message if it is Pending.
+
+        Pending pods are first.
+        """
         state = self.state
         rows = []
-        leaving = state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)
-        for pod in np.flatnonzero(state.pod_active | (leaving & (state.pod_node != PENDING))).tolist():
+        is_terminating = state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)
+        for pod in np.flatnonzero(state.pod_active | (is_terminating & (state.pod_node != PENDING))).tolist():
             node = int(state.pod_node[pod])
             rows.append(
                 {
@@ -108,15 +111,15 @@ class Placed(Answer):
                     "kind": kind_of(state, pod),
                     "node": state.nodes[node].name if node != PENDING else "",
                     "why": (pending_reason(self.framework.decide(pod)) or "") if node == PENDING else "",
-                    "terminating": bool(leaving[pod]),
+                    "terminating": bool(is_terminating[pod]),
                 }
             )
         return PODS_PLACED.table(sorted(rows, key=lambda row: (row["node"] != "", row["pod"])))
 
     def nodes(self) -> Table:
-        """One row per node: its pods and what they request of what it offers."""
+        """Build a table of each node with its pod count, requests and allocatable resources."""
         state = self.state
-        offered = capacity(state)
+        allocatable = capacity(state)
         bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
         pods = np.bincount(state.pod_node[bound], minlength=len(state.nodes))
         return NODE_REQUESTS.table(
@@ -124,24 +127,27 @@ class Placed(Answer):
                 "node": node.name,
                 "pods": int(pods[row]),
                 "requests_cpu_milli": int(state.requested[row, CPU]),
-                "allocatable_cpu_milli": int(offered[row, CPU]),
+                "allocatable_cpu_milli": int(allocatable[row, CPU]),
                 "requests_memory_bytes": int(state.requested[row, MEMORY]),
-                "allocatable_memory_bytes": int(offered[row, MEMORY]),
+                "allocatable_memory_bytes": int(allocatable[row, MEMORY]),
             }
             for row, node in enumerate(state.nodes)
         )
 
     def refused(self) -> Table:
-        """One row per workload that lacks pods because admission refused them, in the API server's words."""
+        """Build a table of the workloads whose pods admission rejected, with the API server's message."""
         return refused_pods(self.state)
 
     @property
     def beginning(self) -> Beginning:
-        """Where the pods come from, and what there is to say about the input."""
+        """The origin of the initial placement, with notes on the input."""
         return beginning(self.case, self.state)
 
     def unplaced(self, namespace: str = "") -> dict[str, int]:
-        """Workloads by kind that get no pods here, as they run to an end; those of one *namespace* if it is given."""
+        """Count the unfinished Jobs and the CronJobs by kind, in *namespace* if given.
+
+        ``place`` creates no pods for them.
+        """
         workloads = [workload for workload in self.state.cluster.workloads if namespace in ("", workload.namespace)]
         kinds = [workload.kind for workload in workloads if workload.kind in TO_AN_END and not workload.finished]
         return {kind: kinds.count(kind) for kind in sorted(set(kinds))}
@@ -158,13 +164,44 @@ def place(
     seed: int | None = None,
     strict: bool = False,
 ) -> Placed:
-    """Place every pod of *paths* on the nodes found there and on those that *node_shapes* add.
+    """Schedule every pod onto the cluster's nodes, as kube-scheduler would.
 
-    *paths* are manifests (files, folders, ``-``), or one scenario (a file or a bundled name), which starts as it says,
-    or a Case. ``case`` is another name of *paths*, *shapes* of *node_shapes*.
-    *scheduler* is a KubeSchedulerConfiguration file; *variables* replace ``${NAME}`` in manifests. Ties go to the first
-    node by name, or with *seed* to a random one as in the real scheduler, unless a scenario says how. *strict* refuses
-    an input of which something would be left out. Raises ScenarioError.
+    Pods that a snapshot or a Placement already puts on a node stay there.
+
+    Parameters
+    ----------
+    paths : path, list of paths or Case
+        Manifests (files, folders or ``-``), a snapshot, a Scenario (a file or a bundled name), or a loaded Case.
+        ``case`` is an alias.
+    shapes, node_shapes : str or sequence of str, optional
+        Node shapes or machine types to add to the input's nodes. The two are aliases.
+    scheduler : path, optional
+        A KubeSchedulerConfiguration file.
+    variables : mapping, optional
+        Values for ``${NAME}`` in manifests.
+    seed : int, optional
+        Break ties between nodes at random, as the real scheduler does. By default the first node by name wins, unless
+        the Scenario says otherwise.
+    strict : bool, default False
+        Raise an error instead of ignoring part of the input.
+
+    Returns
+    -------
+    Placed
+        The node of each pod, the requests on each node, and the pods that are Pending or rejected.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or has no node.
+
+    Examples
+    --------
+    >>> placed = gxsim.place("shop.yaml")
+    >>> placed.waiting
+    0
+    >>> list(placed.nodes().columns["pods"])
+    [2, 2, 1]
     """
     case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
     if not (case.cluster.nodes or case.removed.nodes):
@@ -174,9 +211,9 @@ def place(
 
 
 def place_case(case: Case) -> Placed:
-    """*case* when its clock starts: pods where the snapshot or the placement has them, else where the scheduler does.
+    """Build the initial placement of *case*: as in its snapshot or Placement, and otherwise by the scheduler.
 
-    Every command starts here, or from ``started`` with the same ties.
+    Every command starts from this placement, or builds its own with the same tie-breaking.
     """
     ties = tie_breaker(case, Streams(case.scenario.seed))
     state, framework = started(case, case.placement, ties)

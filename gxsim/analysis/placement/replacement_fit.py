@@ -1,4 +1,4 @@
-"""Whether a node takes the successor of a running pod, once that pod alone is gone."""
+"""Check whether the replacement of a running pod would fit on a node if only that pod were deleted."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,11 +16,11 @@ from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Reason
 
-KUBELET = "kubelet"  # in the place of a plugin, where the template names its node
+KUBELET = "kubelet"  # used as the plugin name when the template sets nodeName
 
 
 class NoPlace(NamedTuple):
-    """The *message* of scheduler or kubelet, and the *plugin* that refuses the node on which the pod runs now."""
+    """The scheduler's or kubelet's ``message``, and the ``plugin`` that rejects the pod's current node."""
 
     message: str
     plugin: str
@@ -28,48 +28,50 @@ class NoPlace(NamedTuple):
 
 
 class SuccessorPlaces:
-    """Tries successors in one copy of *state*, in which each pod is put back before the next is tried."""
+    """Tries to schedule replacement pods in one copy of a state. Each pod is restored before the next is tried."""
 
     def __init__(self, state: ClusterState, profile: Profile):
         self._state = trial_state(state)
         self._framework = Framework(self._state, profile)
 
     def without_room_in_place(self, pods: Sequence[int], template: PodTemplate) -> list[int]:
-        """Those of *pods*, of one owner, whose own node may not take a pod of *template* in their place.
+        """Return those of *pods* whose current node may not accept a replacement made from *template*.
 
-        The pin of a DaemonSet's pod is left out, so that one *template* stands for all nodes.
+        All *pods* have the same owner. The node affinity of a DaemonSet pod is ignored, so that one template serves for
+        all nodes.
         """
         state, owner = self._state, int(self._state.pod_owner[pods[0]])
         if template.ephemeral_volumes or template.node_name:
             return [*pods]
         if state.owners[owner].kind == "DaemonSet":
             template = replace(template, node_affinity=None)
-        successor = state.create("successor", template, owner=owner, draw_key=0)
-        fits = self._framework.fits_in_place_of(successor, pods)
-        state.delete(successor)
-        return [pod for pod, has_room in zip(pods, fits, strict=True) if not has_room]
+        replacement = state.create("successor", template, owner=owner, draw_key=0)
+        fits = self._framework.fits_in_place_of(replacement, pods)
+        state.delete(replacement)
+        return [pod for pod, does_fit in zip(pods, fits, strict=True) if not does_fit]
 
     def fitting(self, pod: int) -> NDArray[np.bool_]:
-        """(nodes,) True where one more pod like *pod* passes the filters."""
+        """Return a mask of the nodes on which one more pod like *pod* passes the scheduler's filters."""
         state = self._state
         template = replace(state.templates[state.pod_template[pod]], ephemeral_volumes=())
-        successor = state.create("successor", template, owner=int(state.pod_owner[pod]), draw_key=0)
-        fits = self._framework.feasible(successor).copy()
-        state.delete(successor)
+        replacement = state.create("successor", template, owner=int(state.pod_owner[pod]), draw_key=0)
+        fits = self._framework.feasible(replacement).copy()
+        state.delete(replacement)
         return fits
 
     def refusal(self, pod: int, template: PodTemplate) -> NoPlace | None:
-        """Why no node takes a pod of *template* after *pod*; None where one does, be it by preemption.
+        """Return why no node accepts a replacement of *pod* made from *template*, or None if one does, even by
+        preemption.
 
-        Each pod can be asked about once.
+        Call this at most once for each pod.
         """
         state = self._state
         node, owner, ordinal = (int(column[pod]) for column in (state.pod_node, state.pod_owner, state.pod_ordinal))
         state.delete(pod, keep_claims=True)
-        refusal = self._of_kubelet(template) if template.node_name else self._of_scheduler(pod, template)
-        before = state.templates[state.pod_template[pod]]
-        state.bind(state.create(state.pod_names[pod], before, owner=owner, ordinal=ordinal, draw_key=0), node)
-        return refusal
+        failure = self._of_kubelet(template) if template.node_name else self._of_scheduler(pod, template)
+        old_template = state.templates[state.pod_template[pod]]
+        state.bind(state.create(state.pod_names[pod], old_template, owner=owner, ordinal=ordinal, draw_key=0), node)
+        return failure
 
     def _of_kubelet(self, template: PodTemplate) -> NoPlace | None:
         node = self._state.node_index.get(template.node_name)
@@ -79,15 +81,19 @@ class SuccessorPlaces:
     def _of_scheduler(self, pod: int, template: PodTemplate) -> NoPlace | None:
         state = self._state
         name, owner = f"{state.pod_names[pod]}-successor", int(state.pod_owner[pod])
-        successor = state.create(name, template, owner=owner, draw_key=0)
+        replacement = state.create(name, template, owner=owner, draw_key=0)
         if template.ephemeral_volumes:
-            for claim in lacking_claims(state, successor):
-                state.storage.put_claim(claim)
+            for pvc in lacking_claims(state, replacement):
+                state.storage.put_claim(pvc)
             bind_immediately(state)
-        decision = self._framework.decide(successor)
-        state.delete(successor)
-        if decision.diagnosis is None or self._framework.preempt(successor, decision):
+        decision = self._framework.decide(replacement)
+        state.delete(replacement)
+        if decision.diagnosis is None or self._framework.preempt(replacement, decision):
             return None
-        own = decision.diagnosis.blocking.refusal(int(state.pod_node[pod]))
+        rejection = decision.diagnosis.blocking.refusal(int(state.pod_node[pod]))
         message = Reason.unschedulable(decision.diagnosis.fit_error).text(brief=True)
-        return NoPlace(message, own.plugin, own.violations[0].constraint) if own else NoPlace(message, "")
+        return (
+            NoPlace(message, rejection.plugin, rejection.violations[0].constraint)
+            if rejection
+            else NoPlace(message, "")
+        )

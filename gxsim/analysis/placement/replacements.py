@@ -1,4 +1,4 @@
-"""Running pods whose replacements admission would refuse, as after a stricter LimitRange."""
+"""Find running pods whose replacements admission would reject, for example after a stricter LimitRange."""
 
 from collections import Counter
 from collections.abc import Container, Iterator
@@ -33,7 +33,7 @@ REFUSED_REPLACEMENTS = TableSchema(
 
 
 class _Replacement(NamedTuple):
-    """A new pod of a *workload*: as its controller has *made* it, and as it is *stored* with what webhooks add."""
+    """A new pod of ``workload``, both as its controller creates it and as it is ``stored`` after mutating webhooks."""
 
     workload: str
     made: PodTemplate
@@ -41,41 +41,49 @@ class _Replacement(NamedTuple):
 
 
 def refused_replacements(state: ClusterState, *, but: Container[_Replacement] = ()) -> dict[int, Denial]:
-    """Why the replacement of a pod on a node is refused whatever is used of quotas, by the row of each such pod.
+    """Return, by pod index, why admission would reject the replacement of each scheduled pod.
 
-    Those in *but* are not judged.
+    Quota usage is ignored. Replacements in *skip* are not checked.
     """
     if not _has_policies(state):
         return {}
     admission = Admission(state)
     denials = {
         owner: denial
-        for owner, new in _replacements(state).items()
-        if new not in but
-        and (denial := admission.refusal(state, with_defaults(new.made, new.stored, admission.context), owner))
+        for owner, replacement in _replacements(state).items()
+        if replacement not in but
+        and (
+            denial := admission.refusal(
+                state, with_defaults(replacement.made, replacement.stored, admission.context), owner
+            )
+        )
     }
     pods = np.flatnonzero(_running(state) & np.isin(state.pod_owner, list(denials)))
     return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
 
 
 def refused_by_pod_security(state: ClusterState) -> dict[str, bool]:
-    """For each workload that lacks pods because admission refused them, whether Pod Security did."""
-    refused = {(row["kind"], row["workload"]) for row in refused_pods(state).rows()}
-    admission, answers = Admission(state), dict[str, bool]()
+    """Return, for each workload with rejected pods, whether Pod Security Admission rejected them."""
+    rejected = {(row["kind"], row["workload"]) for row in refused_pods(state).rows()}
+    admission, by_workload = Admission(state), dict[str, bool]()
     for row, owner in enumerate(state.owners):
-        if (owner.kind, owner.key) in refused:
+        if (owner.kind, owner.key) in rejected:
             denial, top = admission.refusal(state, admitted(state, row, owner.template), row), top_controller(owner)
-            answers[top.key] = denial is not None and denial.rule == POD_SECURITY
-    return answers
+            by_workload[top.key] = denial is not None and denial.rule == POD_SECURITY
+    return by_workload
 
 
 def newly_refused_replacements(old: ClusterState, new: ClusterState) -> Iterator[dict[str, Any]]:
-    """Rows of ``REFUSED_REPLACEMENTS`` for the workloads of *new* whose pods could be replaced in *old*."""
-    judged_alike = set(_replacements(old).values()) if _has_policies(new) and _policies(old) == _policies(new) else ()
-    refused = refused_replacements(new, but=judged_alike)
-    pods = Counter((_workload(new, pod), str(who_refuses(denial))) for pod, denial in refused.items())
-    known = {_workload(old, pod) for pod in (refused_replacements(old) if pods else ())}
-    return ({"workload": name, "pods": count, "why": why} for (name, why), count in pods.items() if name not in known)
+    """Yield a ``REFUSED_REPLACEMENTS`` row for each workload whose pods could be replaced in *old* but not in *new*."""
+    unchanged = set(_replacements(old).values()) if _has_policies(new) and _policies(old) == _policies(new) else ()
+    rejected = refused_replacements(new, but=unchanged)
+    pods = Counter((_workload(new, pod), str(who_refuses(denial))) for pod, denial in rejected.items())
+    already_rejected = {_workload(old, pod) for pod in (refused_replacements(old) if pods else ())}
+    return (
+        {"workload": name, "pods": count, "why": why}
+        for (name, why), count in pods.items()
+        if name not in already_rejected
+    )
 
 
 def _has_policies(state: ClusterState) -> bool:
@@ -83,7 +91,7 @@ def _has_policies(state: ClusterState) -> bool:
 
 
 def _policies(state: ClusterState) -> tuple[object, ...]:
-    """All that the refusal of a template depends on."""
+    """Return everything that admission of a pod template depends on, for comparing two states."""
     cluster, bounds = state.cluster, state.records.take(QuotaBounds).hard
     classes = [(priority_class.name, priority_class.manifest) for priority_class in cluster.priority_classes]
     levels = {name: (enforced_in(cluster, name), shown) for name, shown in cluster.pod_security.items()}
@@ -91,12 +99,12 @@ def _policies(state: ClusterState) -> tuple[object, ...]:
 
 
 def _running(state: ClusterState) -> NDArray[np.bool_]:
-    """(pods,) True for the pods on nodes that a controller replaces."""
+    """Return a mask of the scheduled pods that a controller would replace."""
     return state.pod_active & ~state.pod_static & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)
 
 
 def _replacements(state: ClusterState) -> dict[int, _Replacement]:
-    """What would replace the running pods, by the row of their owner."""
+    """Return the replacement pod that each owner of running pods would create, by owner index."""
     pods = np.flatnonzero(_running(state))
     replacements = {}
     for owner, pod in dict(zip(state.pod_owner[pods].tolist(), pods.tolist(), strict=True)).items():

@@ -1,4 +1,4 @@
-"""What a pod counts for: its requests, its limits, its usage, or the disk behind its claims."""
+"""Count pods against node capacity by different measures: requests, limits, usage or local volume size."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -22,9 +22,10 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 
 Amounts = Mapping[str, int]
-AmountsOf = Callable[[ClusterState, PodTemplate, str], Amounts]  # of a template, in ``namespace/workload``
+# the last argument is the workload as ``namespace/name``
+AmountsOf = Callable[[ClusterState, PodTemplate, str], Amounts]
 ByNode = Callable[[ClusterState], Mapping[int, Amounts]]
-ByPod = Callable[[ClusterState, Sequence[int]], Mapping[int, Amounts]]  # of the pods in these rows
+ByPod = Callable[[ClusterState, Sequence[int]], Mapping[int, Amounts]]  # takes and returns pod indices
 USAGE, VOLUMES = "usage", "volumes"
 
 
@@ -34,11 +35,20 @@ def _nothing(state: ClusterState, pods: Sequence[int] = ()) -> Mapping[int, Amou
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceMeasure:
-    """One way to count pods against what nodes offer; ``of_nodes`` is what no pod accounts for.
+    """One way to count pods against node capacity.
 
-    ``of_pods`` is how much more single pods count for than the ``amounts`` of their workload; it may be negative.
-    A ``real`` one is what the scheduler itself counts: quotas and requests hold as they are written. With
-    ``counts_pending``, pods that find no node by their requests take their room before anything further does.
+    Attributes
+    ----------
+    amounts : callable
+        The resources that one pod of a template and workload takes.
+    node_overhead : callable
+        The resources taken on each node that no pod accounts for.
+    pod_adjustments : callable
+        How much more individual pods take than ``amounts`` says. Values may be negative.
+    is_enforced : bool
+        Whether this is what the scheduler and ResourceQuotas count, that is, the configured requests.
+    counts_pending : bool
+        Whether pods that are Pending by their requests are placed by this measure before any new pod.
     """
 
     name: str
@@ -49,39 +59,41 @@ class ResourceMeasure:
     counts_pending: bool = False
 
     def beside_amounts(self, state: ClusterState) -> Mapping[int, Amounts]:
-        """What is taken of each node beside the ``amounts`` of its pods."""
+        """Return, by node index, the resources taken beyond the ``amounts`` of its pods: overhead plus adjustments."""
         taken = defaultdict[int, Counter[str]](Counter)
-        for node, own in self.of_nodes(state).items():
-            taken[node].update(own)
-        for pod, more in self.of_pods(state, _bound(state).tolist()).items():
-            taken[int(state.pod_node[pod])].update(more)
+        for node, overhead in self.of_nodes(state).items():
+            taken[node].update(overhead)
+        for pod, adjustment in self.of_pods(state, _bound(state).tolist()).items():
+            taken[int(state.pod_node[pod])].update(adjustment)
         return taken
 
 
 def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
-    """Requests as the scheduler counts them; what stands in for an absent limit or usage is the request."""
-    known = PodUsage(model.usage)
+    """Return the measures requests, limits, usage and volumes. A missing limit or usage falls back to the request."""
+    pod_usage = PodUsage(model.usage)
 
     def usage(state: ClusterState, template: PodTemplate, workload: str) -> Amounts:
-        entry = known.of_workload(state, workload)
+        entry = pod_usage.of_workload(state, workload)
         return {**_without_disk(template.requests), **(_used(entry) if entry else {})}
 
-    def hosts(state: ClusterState) -> Mapping[int, Amounts]:
+    def host_overhead(state: ClusterState) -> Mapping[int, Amounts]:
         used = enumerate(host_usage(state, model.host_usage).tolist())
         return {node: {"cpu": cpu, "memory": memory} for node, (cpu, memory) in used if cpu or memory}
 
-    def measured(state: ClusterState, pods: Sequence[int]) -> Mapping[int, Amounts]:
+    def measured_adjustments(state: ClusterState, pods: Sequence[int]) -> Mapping[int, Amounts]:
         by_pod = {}
         for pod in pods if state.cluster.measured.pods else ():
-            if entry := known.of_pod(state, pod):
-                usual = usage(state, state.templates[state.pod_template[pod]], workload_of(state, pod))
-                by_pod[pod] = {name: amount - usual.get(name, 0) for name, amount in _used(entry).items()}
+            if entry := pod_usage.of_pod(state, pod):
+                workload_amounts = usage(state, state.templates[state.pod_template[pod]], workload_of(state, pod))
+                by_pod[pod] = {name: amount - workload_amounts.get(name, 0) for name, amount in _used(entry).items()}
         return by_pod
 
     return (
         REQUESTS,
         ResourceMeasure(name="limits", amounts=_limits, of_nodes=_nothing),
-        ResourceMeasure(name=USAGE, amounts=usage, of_nodes=hosts, of_pods=measured, counts_pending=True),
+        ResourceMeasure(
+            name=USAGE, amounts=usage, of_nodes=host_overhead, of_pods=measured_adjustments, counts_pending=True
+        ),
         ResourceMeasure(name=VOLUMES, amounts=_disk, of_nodes=_unclaimed_disk),
     )
 
@@ -91,7 +103,7 @@ def _used(entry: Usage) -> dict[str, int]:
 
 
 def _without_disk(amounts: Amounts) -> Amounts:
-    """CPU, memory, and extended resources, of which a pod has as many as it requests, used or not."""
+    """Return *amounts* without ephemeral storage. Extended resources stay, because a pod holds them even if unused."""
     return {name: amount for name, amount in amounts.items() if name != "ephemeral-storage"}
 
 
@@ -100,23 +112,23 @@ def _limits(state: ClusterState, template: PodTemplate, workload: str) -> Amount
 
 
 def _disk(state: ClusterState, template: PodTemplate, workload: str) -> Amounts:
-    """Ephemeral storage, and the claims whose volumes are on the disk of one node."""
+    """Return the local disk that a pod takes: its ephemeral storage request plus its PVCs on single-node volumes."""
     total = template.requests.get("ephemeral-storage", 0)
     for key in template.claim_keys:
-        claim = state.storage.claims.get(key)
-        if claim is None:
+        pvc = state.storage.claims.get(key)
+        if pvc is None:
             continue
-        volume = state.storage.volumes.get(claim.volume)
+        volume = state.storage.volumes.get(pvc.volume)
         if volume is None and any(
-            storage_class.name == claim.storage_class for storage_class in state.cluster.storage_classes
+            storage_class.name == pvc.storage_class for storage_class in state.cluster.storage_classes
         ):
-            volume = provisioned_volume(state, claim, 0)
-        total += claim.size_bytes if volume is not None and len(disk_nodes(state, volume)) == 1 else 0
+            volume = provisioned_volume(state, pvc, 0)
+        total += pvc.size_bytes if volume is not None and len(disk_nodes(state, volume)) == 1 else 0
     return {"ephemeral-storage": total} if total else {}
 
 
 def _unclaimed_disk(state: ClusterState) -> Mapping[int, Amounts]:
-    """The size of the volumes on each node that no pod uses."""
+    """Return, by node index, the size of the local PVs that no pod uses."""
     templates = [state.templates[index] for index in np.unique(state.pod_template[_holds_resources(state)]).tolist()]
     used = {key for template in templates for key in template.claim_keys}
     unclaimed_bytes = Counter[int]()
@@ -128,12 +140,12 @@ def _unclaimed_disk(state: ClusterState) -> Mapping[int, Amounts]:
 
 
 def _holds_resources(state: ClusterState) -> NDArray[np.bool_]:
-    """(pods,) True where a pod exists and is not over: bound ones hold what they request, terminating ones too."""
+    """Return a mask of the pods that exist and have not finished. Terminating pods still hold their requests."""
     return state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
 
 
 def _bound(state: ClusterState) -> NDArray[np.intp]:
-    """The rows of the pods that take something of a node."""
+    """Return the indices of the pods that hold resources on a node."""
     return np.flatnonzero(_holds_resources(state) & (state.pod_node != PENDING))
 
 
@@ -143,14 +155,14 @@ REQUESTS = ResourceMeasure(
 
 
 class Recount:
-    """Templates with other amounts in place of their requests; one for each template and workload, made once."""
+    """Rewrites pod templates so that they request what they take by a measure. Results are cached."""
 
-    def __init__(self, counting: ResourceMeasure):
-        self.counting = counting
+    def __init__(self, measure: ResourceMeasure):
+        self.counting = measure
         self._made: dict[tuple[PodTemplate, str], PodTemplate] = {}
 
     def template(self, state: ClusterState, template: PodTemplate, workload: str) -> PodTemplate:
-        """*template* as if it requested what it counts for, as a pod of ``namespace/workload``."""
+        """Return *template* with its requests replaced by its amounts as a pod of *workload* (``namespace/name``)."""
         if self.counting.real:
             return template
         key = (template, workload)
@@ -161,153 +173,162 @@ class Recount:
         return self._made[key]
 
     def state(self, state: ClusterState) -> ClusterState:
-        """A copy of *state* in which every pod is where it was and requests what it counts for.
+        """Return a copy of *state* in which every pod stays on its node and requests its amounts by the measure.
 
-        What a node takes by itself it does not offer. Pods that are over are left out.
+        Node overhead is subtracted from allocatable. Finished pods are omitted.
         """
         if self.counting.real:
             return trial_state(state)
-        own = self.counting.beside_amounts(state)
-        nodes = tuple(_without_own_usage(node, own.get(row, {})) for row, node in enumerate(state.nodes))
-        twin = emptied(state, replace(state.cluster, nodes=nodes))
-        populate(twin, state, partial(self.template, state))
-        return twin
+        extra = self.counting.beside_amounts(state)
+        nodes = tuple(_without_own_usage(node, extra.get(row, {})) for row, node in enumerate(state.nodes))
+        clone = emptied(state, replace(state.cluster, nodes=nodes))
+        populate(clone, state, partial(self.template, state))
+        return clone
 
 
-def _without_own_usage(node: Node, own: Amounts) -> Node:
-    return replace(node, allocatable={name: amount - own.get(name, 0) for name, amount in node.allocatable.items()})
+def _without_own_usage(node: Node, amounts: Amounts) -> Node:
+    return replace(node, allocatable={name: amount - amounts.get(name, 0) for name, amount in node.allocatable.items()})
 
 
 def populate(
-    twin: ClusterState, state: ClusterState, template_of: Callable[[PodTemplate, str], PodTemplate], *, first: int = 0
+    clone: ClusterState, state: ClusterState, rewrite: Callable[[PodTemplate, str], PodTemplate], *, first: int = 0
 ) -> None:
-    """Give *twin* the pods of *state* that are not over, each on its node, with the template *template_of* says.
+    """Copy the unfinished pods of *state* into *clone*, each on its node, starting at the pod index *first*.
 
-    Pods before the row *first* are left out.
+    *rewrite* maps a pod's template and workload to its new template.
     """
     pods = first + np.flatnonzero(_holds_resources(state)[first:])
-    rows: dict[tuple[int, int, int], int] = {}  # of *twin*, by template and owner, or by the pod where it has none
+    rows: dict[tuple[int, int, int], int] = {}  # template indices in the clone, by template and owner (or pod, if bare)
     templates = []
     for pod, index, owner in zip(
         pods.tolist(), state.pod_template[pods].tolist(), state.pod_owner[pods].tolist(), strict=True
     ):
         key = (index, owner, pod if owner == NO_OWNER else -1)
         if key not in rows:
-            rows[key] = twin.template(template_of(state.templates[index], workload_of(state, pod)))
+            rows[key] = clone.template(rewrite(state.templates[index], workload_of(state, pod)))
         templates.append(rows[key])
-    twin.create_like(state, pods, templates)
+    clone.create_like(state, pods, templates)
 
 
 def emptied(state: ClusterState, cluster: Cluster) -> ClusterState:
-    """The nodes, owners, claims and volumes of *state* as they are now, without pods.
+    """Return a state with the current nodes, owners, PVCs and PVs of *state*, but without pods.
 
-    *cluster* is that of *state*, perhaps with other amounts, or with more nodes behind the others.
+    *cluster* is the cluster of *state*, possibly with other allocatable resources or with more nodes appended.
     """
-    twin = ClusterState(cluster)
+    clone = ClusterState(cluster)
     for node in range(len(state.nodes)):
-        _copy_marks(twin, state, node)
+        _copy_marks(clone, state, node)
     for owner in state.owners:
-        twin.own(owner.copy())
-    twin.records.take(AdmittedPods).workloads.update(state.records.take(AdmittedPods).workloads)
-    for key in twin.storage.claims.keys() - state.storage.claims.keys():
-        twin.storage.delete_claim(key)
-    for claim in state.storage.claims.values():
-        twin.storage.put_claim(claim)
-    for name in twin.storage.volumes.keys() - state.storage.volumes.keys():
-        twin.storage.delete_volume(name)
+        clone.own(owner.copy())
+    clone.records.take(AdmittedPods).workloads.update(state.records.take(AdmittedPods).workloads)
+    for key in clone.storage.claims.keys() - state.storage.claims.keys():
+        clone.storage.delete_claim(key)
+    for pvc in state.storage.claims.values():
+        clone.storage.put_claim(pvc)
+    for name in clone.storage.volumes.keys() - state.storage.volumes.keys():
+        clone.storage.delete_volume(name)
     for volume in state.storage.volumes.values():
-        twin.storage.put_volume(volume)
-    return twin
+        clone.storage.put_volume(volume)
+    return clone
 
 
-def _copy_marks(twin: ClusterState, state: ClusterState, node: int) -> None:
-    """Let *node* be deleted, cordoned and tainted in *twin* as it is in *state*."""
+def _copy_marks(clone: ClusterState, state: ClusterState, node: int) -> None:
+    """Give *node* in *clone* the same deletion, cordon and taints as in *state*."""
     if not state.node_exists[node]:
-        twin.remove_node(node)
-    if state.unschedulable[node] != twin.unschedulable[node]:
-        (twin.cordon if state.unschedulable[node] else twin.uncordon)(node)
+        clone.remove_node(node)
+    if state.unschedulable[node] != clone.unschedulable[node]:
+        (clone.cordon if state.unschedulable[node] else clone.uncordon)(node)
     for taint in state.taints[node]:
-        if taint not in twin.taints[node]:
-            twin.taint(node, taint)
-    for taint in set(twin.taints[node]) - set(state.taints[node]):
-        twin.untaint(node, taint.key, taint.effect)
+        if taint not in clone.taints[node]:
+            clone.taint(node, taint)
+    for taint in set(clone.taints[node]) - set(state.taints[node]):
+        clone.untaint(node, taint.key, taint.effect)
 
 
-def free(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
-    """(nodes, resources) what each node offers less what its pods and the node itself count for; may be negative."""
-    return Counted(state, counting).free
+def free(state: ClusterState, measure: ResourceMeasure) -> NDArray[np.int64]:
+    """Return the free capacity by *measure*, with shape (nodes, resources). It is negative on an overcommitted node."""
+    return Counted(state, measure).free
 
 
 def with_pending_bound(
-    state: ClusterState, counting: ResourceMeasure, profile: Profile, lost: Collection[int] = ()
+    state: ClusterState, measure: ResourceMeasure, profile: Profile, failed_nodes: Collection[int] = ()
 ) -> ClusterState:
-    """*state* with its Pending pods where the scheduler puts them by *counting*, as far as they then fit."""
-    if not (waiting := state.pending_pods()):
+    """Return *state* with its Pending pods scheduled by *measure* instead of by requests, as far as they fit.
+
+    No pod goes to one of *failed_nodes*.
+    """
+    if not (pending := state.pending_pods()):
         return state
-    trial, result, recount = trial_state(state), trial_state(state), Recount(counting)
-    for node, own in counting.of_nodes(state).items():
-        trial.allocatable[node] = np.maximum(state.allocatable[node] - state.vector(own), 0)
-    trial.requested[:] = trial.allocatable - free(state, counting)  # scores go by what is counted, too
+    trial, result, recount = trial_state(state), trial_state(state), Recount(measure)
+    for node, overhead in measure.of_nodes(state).items():
+        trial.allocatable[node] = np.maximum(state.allocatable[node] - state.vector(overhead), 0)
+    trial.requested[:] = trial.allocatable - free(state, measure)  # node scores follow the measure too
     trial.scored_requested[:] = trial.requested[:, [CPU, MEMORY]]
-    trial.allocatable[[*lost]] = 0
-    twins = {}
-    for pod in waiting:
+    trial.allocatable[[*failed_nodes]] = 0
+    originals = {}
+    for pod in pending:
         template = recount.template(state, state.templates[state.pod_template[pod]], workload_of(state, pod))
-        twins[trial.create(state.pod_names[pod], template, owner=int(state.pod_owner[pod]))] = pod
-    for decision in place(trial, twins, profile=replace(profile, preemption=False)):
+        originals[trial.create(state.pod_names[pod], template, owner=int(state.pod_owner[pod]))] = pod
+    for decision in place(trial, originals, profile=replace(profile, preemption=False)):
         if decision.scheduled:
-            result.bind(twins[decision.pod], decision.node)
+            result.bind(originals[decision.pod], decision.node)
     return result
 
 
-def _by_template(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
-    """(templates, resources) what a pod of each template counts for, as one of the workload of its first bound pod."""
+def _by_template(state: ClusterState, measure: ResourceMeasure) -> NDArray[np.int64]:
+    """Return the amounts of one pod of each template by *measure*, with shape (templates, resources).
+
+    A template is measured as the workload of its first bound pod. Templates without a bound pod get zeros.
+    """
     bound, amounts = _bound(state), np.zeros_like(state.template_requests)
     indices, firsts = np.unique(state.pod_template[bound], return_index=True)
     for index, pod in zip(indices.tolist(), bound[firsts].tolist(), strict=True):
         template = state.templates[index]
-        amounts[index] = state.requests_of(template, counting.amounts(state, template, workload_of(state, pod)))
+        amounts[index] = state.requests_of(template, measure.amounts(state, template, workload_of(state, pod)))
     return amounts
 
 
 class Moves(NamedTuple):
-    """The rows of the pods that a loss takes from their nodes, and of the ``new`` ones that it gives to nodes."""
+    """The indices of the pods that a node failure ``deleted``, and of their ``new`` replacements that got a node."""
 
     gone: NDArray[np.intp]
     new: NDArray[np.intp]
 
 
-def moves_of(state: ClusterState, loss: Rescheduling) -> Moves | None:
-    """What *loss* does to *state*; None unless each pod that it deletes ran and is made anew, with the same volumes."""
-    after, rows = loss.state, len(state.pod_names)
-    gone = np.flatnonzero(state.pod_exists & ~after.pod_exists[:rows])
+def moves_of(state: ClusterState, rescheduled: Rescheduling) -> Moves | None:
+    """Return the pods that moved between *state* and the *rescheduled* state after a node failure.
+
+    Return None unless every deleted pod was active on a node and was recreated, and all volumes are unchanged.
+    """
+    after, rows = rescheduled.state, len(state.pod_names)
+    deleted = np.flatnonzero(state.pod_exists & ~after.pod_exists[:rows])
     new = rows + np.flatnonzero(after.pod_exists[rows:])
-    is_same = sorted(state.pod_template[gone].tolist()) == sorted(after.pod_template[new].tolist())
-    ran = state.pod_active[gone] & (state.pod_node[gone] != PENDING)
+    is_same = sorted(state.pod_template[deleted].tolist()) == sorted(after.pod_template[new].tolist())
+    ran = state.pod_active[deleted] & (state.pod_node[deleted] != PENDING)
     if not (is_same and ran.all() and after.storage.revision == state.storage.revision):
         return None
-    return Moves(gone, new[after.pod_node[new] != PENDING])
+    return Moves(deleted, new[after.pod_node[new] != PENDING])
 
 
 class Counted:
-    """*state* by one *counting*, from which that after a loss follows: only the pods that go and come are counted.
+    """A state counted by one measure, which is updated incrementally after a node failure.
 
-    All are counted anew where the loss has no *moves*: it leaves other pods than before, or other claims or volumes.
+    Only the pods that move are recounted. If *moves* is None, pods or volumes changed too, and everything is recounted.
     """
 
-    def __init__(self, state: ClusterState, counting: ResourceMeasure):
-        self.state, self.counting, self.recount = state, counting, Recount(counting)
+    def __init__(self, state: ClusterState, measure: ResourceMeasure):
+        self.state, self.counting, self.recount = state, measure, Recount(measure)
 
     @cached_property
     def free(self) -> NDArray[np.int64]:
-        """(nodes, resources) what each node offers less what its pods and the node itself count for."""
+        """The free capacity by the measure, with shape (nodes, resources)."""
         state = self.state
         if self.counting.real:
             return state.allocatable - state.requested
         free_amounts, bound = state.allocatable.copy(order="K"), _bound(state)
         np.subtract.at(free_amounts, state.pod_node[bound], self._of_pods(state, bound))
-        for node, own in self.counting.of_nodes(state).items():
-            free_amounts[node] -= state.vector(own)
+        for node, overhead in self.counting.of_nodes(state).items():
+            free_amounts[node] -= state.vector(overhead)
         return free_amounts
 
     @cached_property
@@ -318,9 +339,9 @@ class Counted:
     def _twin(self) -> ClusterState:
         return self.recount.state(self.state)
 
-    def free_after(self, loss: Rescheduling, moves: Moves | None) -> NDArray[np.int64]:
-        """``free`` of the state of *loss*."""
-        before, after = self.state, loss.state
+    def free_after(self, rescheduled: Rescheduling, moves: Moves | None) -> NDArray[np.int64]:
+        """Return the free capacity, with shape (nodes, resources), once a failure's pods are *rescheduled*."""
+        before, after = self.state, rescheduled.state
         if self.counting.real or moves is None:
             return free(after, self.counting)
         free_amounts = self.free.copy(order="K")
@@ -328,27 +349,32 @@ class Counted:
         np.subtract.at(free_amounts, after.pod_node[moves.new], self._of_pods(after, moves.new))
         return free_amounts
 
-    def state_after(self, loss: Rescheduling, moves: Moves | None) -> ClusterState:
-        """``Recount.state`` of the state of *loss*, but for the rows of its pods."""
-        before, after = self.state, loss.state
+    def state_after(self, rescheduled: Rescheduling, moves: Moves | None) -> ClusterState:
+        """Return the *rescheduled* state with rewritten requests, like ``RequestRewriter.state`` except for pod
+        indices.
+        """
+        before, after = self.state, rescheduled.state
         if self.counting.real or moves is None:
             return self.recount.state(after)
-        twin = trial_state(self._twin)
+        clone = trial_state(self._twin)
         for row in np.flatnonzero(~after.pod_exists[np.flatnonzero(_holds_resources(before))]).tolist():
-            twin.delete(row, keep_claims=True)
-        populate(twin, after, partial(self.recount.template, after), first=len(before.pod_names))
-        for node in loss.nodes:
-            _copy_marks(twin, after, node)
+            clone.delete(row, keep_claims=True)
+        populate(clone, after, partial(self.recount.template, after), first=len(before.pod_names))
+        for node in rescheduled.nodes:
+            _copy_marks(clone, after, node)
         for sign, state, pods in ((1, before, moves.gone), (-1, after, moves.new)):
-            for pod, more in self.counting.of_pods(state, pods.tolist()).items():
+            for pod, adjustment in self.counting.of_pods(state, pods.tolist()).items():
                 node = int(state.pod_node[pod])
-                offered = {name: amount for name, amount in more.items() if name in state.nodes[node].allocatable}
-                twin.allocatable[node] += sign * twin.vector(offered)
-        return twin
+                offered = {name: amount for name, amount in adjustment.items() if name in state.nodes[node].allocatable}
+                clone.allocatable[node] += sign * clone.vector(offered)
+        return clone
 
     def _of_pods(self, state: ClusterState, pods: NDArray[np.intp]) -> NDArray[np.int64]:
-        """(pods, resources) what *pods*, ascending rows of *state*, count for; their templates are bound here."""
+        """Return the amounts of *pods*, with shape (pods, resources).
+
+        *pods* are ascending indices into *state*. Their templates must have a bound pod in the original state.
+        """
         amounts = self._of_templates[state.pod_template[pods]]
-        for pod, more in self.counting.of_pods(state, pods.tolist()).items():
-            amounts[pods.searchsorted(pod)] += state.vector(more)
+        for pod, adjustment in self.counting.of_pods(state, pods.tolist()).items():
+            amounts[pods.searchsorted(pod)] += state.vector(adjustment)
         return amounts

@@ -1,4 +1,4 @@
-"""The pods that could not be created again, as tables and in words."""
+"""Report the pods that could not be recreated, as tables and as text."""
 
 from gxsim.analysis.connectivity.one_connection import Written
 from gxsim.analysis.placement.admission_denials import field_name, refusal_with_place, with_place
@@ -43,7 +43,7 @@ RESTART_UNKNOWN = TableSchema(
 
 
 def not_restartable(case: Case, state: ClusterState, restarts: Restarts, namespace: str = "") -> Table:
-    """The table ``not_restartable`` of *namespace*, or of all."""
+    """Build the ``not_restartable`` table, restricted to *namespace* if it is given."""
     pods = sorted(
         (pod for pod in restarts.obstacles if is_in_namespace(state.pod_key(pod), namespace)), key=state.pod_key
     )
@@ -64,7 +64,7 @@ def not_restartable(case: Case, state: ClusterState, restarts: Restarts, namespa
 
 
 def restart_unknown(state: ClusterState, restarts: Restarts, namespace: str = "") -> Table:
-    """The table ``restart_unknown`` of *namespace*, or of all."""
+    """Build the ``restart_unknown`` table, restricted to *namespace* if it is given."""
     names = {state.pod_key(pod): pod for pod in restarts.unknown}
     return RESTART_UNKNOWN.table(
         {"pod": name, "workload": workload_of(state, pod), "kind": unknown.kind, "needs": unknown.subject}
@@ -75,24 +75,24 @@ def restart_unknown(state: ClusterState, restarts: Restarts, namespace: str = ""
 
 
 def field_of(place: Place) -> str:
-    """``spec.hard of ResourceQuota shop/team``."""
+    """Format a field with its object, such as ``spec.hard of ResourceQuota shop/team``."""
     subject = f"{place.key[0]} {'/'.join(filter(None, place.key[1:]))}"
     return f"{field_name(place.path)} of {subject}" if place.path else subject
 
 
 def why_stopped(written: Written, obstacle: Obstacle) -> str:
-    """``quota team refuses new pods (spec.hard in quota.yaml:7)``."""
+    """Describe *obstacle* with its source, as in ``quota team rejects new pods (spec.hard in quota.yaml:7)``."""
     if obstacle.denial:
         return refusal_with_place(written, obstacle.denial, obstacle.place)
     return with_place(written, obstacle.reason, obstacle.place)
 
 
 def never_replaced(case: Case, state: ClusterState, restarts: Restarts, namespace: str = "") -> dict[str, str]:
-    """What stops the successors of ready pods, by the name of each such workload with replicas."""
+    """Return why the Ready pods of each replicated workload could not be replaced, by ``namespace/name``."""
     first: dict[str, Obstacle] = {}
     for pod, obstacle in sorted(restarts.obstacles.items()):
-        kind, own, name = workload_key(state, pod)
-        if obstacle.stops and state.pod_ready[pod] and kind in WITH_REPLICAS and namespace in ("", own):
-            first.setdefault(f"{own}/{name}", obstacle)
+        kind, workload_namespace, name = workload_key(state, pod)
+        if obstacle.stops and state.pod_ready[pod] and kind in WITH_REPLICAS and namespace in ("", workload_namespace):
+            first.setdefault(f"{workload_namespace}/{name}", obstacle)
     written = Written(case)
     return {name: why_stopped(written, obstacle) for name, obstacle in sorted(first.items())}

@@ -1,4 +1,4 @@
-"""Which running pods could not be created again now, each judged as if it alone were deleted."""
+"""Check whether each running pod could be recreated if it alone were deleted now."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,9 +16,8 @@ from gxsim.analysis.rbac.pod_groups import Place
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.pod_references import is_missing, lacking_objects, missing_configuration
 from gxsim.kube.apiserver.pod_security_enforcement import runtime_class
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.kube.controllers.admission.admission import Admission, Refused, unanswered
 from gxsim.kube.controllers.admission.pod_control import NewPod
-from gxsim.kube.controllers.admission.webhook_calls import unanswered
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
 from gxsim.kube.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, root_of
 from gxsim.kube.state.selection import one_off_pods, selected
@@ -32,7 +31,8 @@ from gxsim.model.k8s.rbac import Key
 from gxsim.simulation.bootstrap.snapshot import has_no_status
 from gxsim.simulation.results.pod_reasons import volume_blocker
 
-CONTROLLER, ADMISSION, SCHEDULER, VOLUME = "controller", "admission", "scheduler", "volume"  # stages, with KUBELET
+# the stages of a restart, along with KUBELET
+CONTROLLER, ADMISSION, SCHEDULER, VOLUME = "controller", "admission", "scheduler", "volume"
 CLAIM = "PersistentVolumeClaim"
 VOLUME_PLUGINS = ("VolumeBinding", "VolumeZone", "VolumeRestrictions", "NodeVolumeLimits")
 NODE_FIELDS = {"NodeUnschedulable": "unschedulable", "TaintToleration": "taints"}  # by the plugin that reads them
@@ -48,10 +48,10 @@ POD_FIELDS = {
 
 @dataclass(frozen=True, slots=True)
 class Obstacle:
-    """What the successor of a pod meets at a *stage*: the *reason*, and the field at *place* that decides it.
+    """A problem that a replacement pod meets at one ``stage``, with the ``place`` of the field that causes it.
 
-    It *stops* the successor, or else is worth a warning. *denial* is that of admission, and *constraint* the
-    scheduler's objection to a volume.
+    If ``stops`` is False, it is only a warning. ``denial`` is set for admission, and ``constraint`` for a volume that
+    the scheduler rejects.
     """
 
     stage: str
@@ -63,7 +63,7 @@ class Obstacle:
 
 
 class Unknown(NamedTuple):
-    """What a successor needs and the input does not show: the *kind* of it, and its *subject* in words."""
+    """Something that a replacement pod needs but the input does not show: its ``kind`` and a description."""
 
     kind: str
     subject: str
@@ -71,7 +71,7 @@ class Unknown(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Restarts:
-    """The first obstacle, and what is unknown, by the rows of those of the *running* pods that have any."""
+    """The result of checking the ``running`` pods: the first obstacle and the unknown requirements, by pod index."""
 
     running: Sequence[int] = ()
     obstacles: dict[int, Obstacle] = field(default_factory=dict)
@@ -81,29 +81,34 @@ class Restarts:
 def judge_restarts(
     case: Case, state: ClusterState, pods: Iterable[int] | None = None, *, of_placement: bool = False
 ) -> Restarts:
-    """Judge those of *pods*, None for all, that run in the input; *state* is that at the start, and stays as it is.
+    """Check whether *pods* (by default all) could be recreated. *state* is the initial state and is not modified.
 
-    Pods that gxsim made for manifests have just passed admission and scheduler, and those of a lost node do not run.
-    Nor does a Pod that no server returned, such as the file of a static pod. With *of_placement*, the pods that a
-    Placement puts on nodes count as running: they have passed no scheduler.
+    Only pods that the snapshot shows as running are checked. Pods that gxsim created from manifests have just passed
+    admission and scheduling. Pods on a failed node and Pod manifests that no API server returned, such as a static
+    pod's file, are not running. *include_placement* adds the pods that a Placement puts on nodes, because they have not
+    passed the scheduler.
     """
-    shown, runs = state.cluster.pods, state.pod_active & (state.pod_phase == PHASE_RUNNING)
-    rows = range(len(shown)) if pods is None else sorted(pod for pod in pods if pod < len(shown))
-    running = [pod for pod in rows if runs[pod] and shown[pod].node_name and not state.node_down[state.pod_node[pod]]]
-    running = [pod for pod in running if not _is_only_written(shown[pod])]
+    snapshot_pods, is_running = state.cluster.pods, state.pod_active & (state.pod_phase == PHASE_RUNNING)
+    rows = range(len(snapshot_pods)) if pods is None else sorted(pod for pod in pods if pod < len(snapshot_pods))
+    running = [
+        pod
+        for pod in rows
+        if is_running[pod] and snapshot_pods[pod].node_name and not state.node_down[state.pod_node[pod]]
+    ]
+    running = [pod for pod in running if not _is_only_written(snapshot_pods[pod])]
     if of_placement:
-        given = runs & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_owner != NO_OWNER)
+        given = is_running & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_owner != NO_OWNER)
         running += [pod for pod in np.flatnonzero(given).tolist() if not state.node_down[state.pod_node[pod]]]
     return _Judge(case, state, Restarts(running)).judge() if running else Restarts()
 
 
 def _is_only_written(pod: Pod) -> bool:
-    """Whether *pod* is a manifest, which gxsim may have started beside a snapshot."""
+    """Return True if *pod* comes from a manifest, not from an API server, even if gxsim has started it."""
     return not pod.uid and (has_no_status(pod) or (pod.placed and pod.owner is None))
 
 
 def workload_key(state: ClusterState, pod: int) -> Key:
-    """Kind, namespace and name of the workload of *pod*; its own for a bare one."""
+    """Return the kind, namespace and name of the workload of *pod*, or of the pod itself if it is bare."""
     root = root_of(state, pod)
     return _pod_key(state, pod) if root == NO_OWNER else state.owners[root].full_key
 
@@ -113,71 +118,88 @@ def _pod_key(state: ClusterState, pod: int) -> Key:
 
 
 class _Judge:
+    """Takes each pod's replacement through controller, admission, scheduler and kubelet, and records the results."""
+
     def __init__(self, case: Case, state: ClusterState, restarts: Restarts):
         self.state, self.cluster, self.restarts = state, state.cluster, restarts
         self.admission, self.places = Admission(state), SuccessorPlaces(state, case.profile)
         self.scheduler_name = case.profile.scheduler_name
-        self.claims = {claim.key for claim in state.cluster.claims if not claim.assumed}
+        self.claims = {pvc.key for pvc in state.cluster.claims if not pvc.assumed}
         self.pods_of = defaultdict[int, list[int]](list)
         for pod in np.flatnonzero(state.pod_exists).tolist():
             self.pods_of[state.pod_owner.item(pod)].append(pod)
 
     def judge(self) -> Restarts:
-        """Judge together the pods whose successors are alike: those of one owner, unless that is a StatefulSet."""
-        state, alike = self.state, defaultdict[tuple[int, int], list[int]](list)
+        """Check all running pods.
+
+        Pods of one owner have identical replacements and are checked together, except in a StatefulSet.
+        """
+        state, groups = self.state, defaultdict[tuple[int, int], list[int]](list)
         for pod in self.restarts.running:
             owner, ordinal = state.pod_owner.item(pod), state.pod_ordinal.item(pod)
             if owner == NO_OWNER:
                 self._judge_bare(pod)
             elif state.owners[owner].kind != "StatefulSet":
-                alike[owner, -1].append(pod)
-            elif ordinal in state.owners[owner].ordinals:  # no other is meant to come back
-                alike[owner, ordinal].append(pod)
-        for pods in alike.values():
+                groups[owner, -1].append(pod)
+            elif ordinal in state.owners[owner].ordinals:  # other ordinals are not recreated
+                groups[owner, ordinal].append(pod)
+        for pods in groups.values():
             self._judge_alike(pods)
         return self.restarts
 
     def _judge_bare(self, pod: int) -> None:
-        """A kubelet starts a static pod from its file, and a pod that does its work once is not missed."""
+        """Record a warning for a bare pod, unless it is a static pod or a one-off pod that needs no replacement."""
         if not (self.state.pod_static[pod] or self._one_off[pod]):
             place = Place(_pod_key(self.state, pod), ("metadata", "ownerReferences"))
             self.restarts.obstacles[pod] = Obstacle(CONTROLLER, "no controller replaces a bare pod", place, stops=False)
 
     def _judge_alike(self, pods: list[int]) -> None:
-        """Admission, scheduler and kubelet in turn; a pod keeps the first obstacle that stops it."""
+        """Check *pods*, which have identical replacements, against admission, scheduler and kubelet in that order.
+
+        Each pod keeps the first obstacle that stops it.
+        """
         obstacles, key = self.restarts.obstacles, workload_key(self.state, pods[0])
-        new = self._successor(pods[0])
-        stored = self.admission.stored(self.state, new.template, new.owner)
-        obstacles |= self._refused(pods, new, stored, key)
+        replacement = self._successor(pods[0])
+        stored = self.admission.stored(self.state, replacement.template, replacement.owner)
+        obstacles |= self._refused(pods, replacement, stored, key)
         admitted = [pod for pod in pods if pod not in obstacles]
-        doubts = self._placement_doubts(stored)
-        doubts += [Unknown("new volume", f"a volume for the new PVC {claim.key}") for claim in new.claims]
-        if admitted and not doubts:
+        unknowns = self._placement_doubts(stored)
+        unknowns += [Unknown("new volume", f"a volume for the new PVC {pvc.key}") for pvc in replacement.claims]
+        if admitted and not unknowns:
             unplaced = dict(self._unplaced(admitted, stored, key))
-            if self.cluster.pods_of_absent_nodes and any(one.stage == SCHEDULER for one in unplaced.values()):
-                doubts.append(Unknown("Node", "a node; none of the input fits, and it lacks others"))
-                unplaced = {pod: one for pod, one in unplaced.items() if one.stage != SCHEDULER}
+            if self.cluster.pods_of_absent_nodes and any(obstacle.stage == SCHEDULER for obstacle in unplaced.values()):
+                unknowns.append(Unknown("Node", "a node; none of the input fits, and it lacks others"))
+                unplaced = {pod: obstacle for pod, obstacle in unplaced.items() if obstacle.stage != SCHEDULER}
             obstacles |= unplaced
-        if last := self._at_start(stored, key, pods[0]) or self._warning(stored, key, pods[0]):
+        if final_obstacle := self._at_start(stored, key, pods[0]) or self._warning(stored, key, pods[0]):
             for pod in admitted:
-                if pod not in obstacles or (last.stops and not obstacles[pod].stops):
-                    obstacles[pod] = last
-        is_written = self.state.pod_origin[pods[0]] == ORIGIN_PLACEMENT  # what manifests lack is taken to exist
-        if unknown := [*dict.fromkeys((*(() if is_written else self._unknown_objects(stored)), *doubts))]:
+                if pod not in obstacles or (final_obstacle.stops and not obstacles[pod].stops):
+                    obstacles[pod] = final_obstacle
+        # Objects that are missing from manifests are assumed to exist.
+        is_from_manifest = self.state.pod_origin[pods[0]] == ORIGIN_PLACEMENT
+        missing = () if is_from_manifest else self._unknown_objects(stored)
+        if unknown := [*dict.fromkeys((*missing, *unknowns))]:
             self.restarts.unknown.update(dict.fromkeys(pods, unknown))
 
     def _successor(self, pod: int) -> NewPod:
+        """Return the pod that the controller would create to replace *pod*."""
         owner = self.state.pod_owner.item(pod)
         others = self.pods_of[owner]
-        if self.state.owners[owner].current_template is not None:  # the revision depends on the pods that are left
+        if self.state.owners[owner].current_template is not None:  # the revision depends on the remaining pods
             others = [other for other in others if other != pod]
         return next_pod(self.state, owner, self.state.pod_ordinal.item(pod), others)
 
     # ---- admission ----------------------------------------------------------------------------------------------
 
-    def _refused(self, pods: list[int], new: NewPod, stored: PodTemplate, key: Key) -> Iterator[tuple[int, Obstacle]]:
+    def _refused(
+        self, pods: list[int], replacement: NewPod, stored: PodTemplate, key: Key
+    ) -> Iterator[tuple[int, Obstacle]]:
+        """Yield each of *pods* whose *replacement* admission would reject, with the obstacle.
+
+        *stored* is the replacement's template after mutating admission, and *key* identifies the workload.
+        """
         state, by_template = self.state, dict[int, Denial | None]()
-        of_claims, shown = self._refused_claim(new), shown_denial(state, new.owner)
+        pvc_denial, observed_denial = self._refused_claim(replacement), shown_denial(state, replacement.owner)
         webhooks = [
             (webhook, ready)
             for webhook in self.cluster.webhooks
@@ -188,18 +210,19 @@ class _Judge:
         for pod in pods:
             if (template := state.pod_template.item(pod)) not in by_template:
                 by_template[template] = self.admission.refusal_in_place_of(state, pod, stored)
-            calls = (unanswered(webhook, has_endpoint=False) for webhook, ready in webhooks if ready <= {pod})
-            if denial := of_claims or by_template[template] or next(calls, None) or shown:
+            webhook_denials = (unanswered(webhook, has_endpoint=False) for webhook, ready in webhooks if ready <= {pod})
+            if denial := pvc_denial or by_template[template] or next(webhook_denials, None) or observed_denial:
                 if denial not in places:
                     places[denial] = denied_field(self.cluster, denial, key, stored)
                 yield pod, Obstacle(ADMISSION, denial.problem, places[denial], denial=denial)
 
-    def _refused_claim(self, new: NewPod) -> Denial | None:
+    def _refused_claim(self, replacement: NewPod) -> Denial | None:
+        """Return why admission would reject a new PVC of *replacement*, or None."""
         try:
-            for claim in new.claims:
-                self.admission.check_claim(self.state, claim)
-        except Refused as refusal:
-            return refusal.denial
+            for pvc in replacement.claims:
+                self.admission.check_claim(self.state, pvc)
+        except Refused as rejection:
+            return rejection.denial
         return None
 
     @cached_property
@@ -213,19 +236,26 @@ class _Judge:
     # ---- scheduler and volumes ----------------------------------------------------------------------------------
 
     def _unplaced(self, pods: list[int], stored: PodTemplate, key: Key) -> Iterator[tuple[int, Obstacle]]:
+        """Yield each of *pods* whose replacement, made from the template *stored*, would fit on no node, with the
+        obstacle.
+        """
         is_daemon = self.state.owners[self.state.pod_owner[pods[0]]].kind == "DaemonSet"
         for pod in self.places.without_room_in_place(pods, stored):
-            own = replace(stored, node_affinity=self._successor(pod).template.node_affinity) if is_daemon else stored
-            if refusal := self.places.refusal(pod, own):
-                yield pod, self._without_place(pod, own, key, refusal)
+            template = (
+                replace(stored, node_affinity=self._successor(pod).template.node_affinity) if is_daemon else stored
+            )
+            if failure := self.places.refusal(pod, template):
+                yield pod, self._without_place(pod, template, key, failure)
 
-    def _without_place(self, pod: int, stored: PodTemplate, key: Key, refusal: NoPlace) -> Obstacle:
-        """The obstacle of *refusal*; the field is that which keeps the successor from the node of *pod*."""
-        message, plugin = refusal.message, refusal.plugin
+    def _without_place(self, pod: int, stored: PodTemplate, key: Key, failure: NoPlace) -> Obstacle:
+        """Convert a scheduling *failure* into an obstacle that points to the field which rules out the current node of
+        *pod*.
+        """
+        message, plugin = failure.message, failure.plugin
         place = in_template(key, POD_FIELDS.get(plugin, "nodeSelector" if stored.node_selector else "affinity"))
         if plugin in VOLUME_PLUGINS:
             return self._without_volume(stored, message) or Obstacle(
-                VOLUME, message, place, constraint=refusal.constraint
+                VOLUME, message, place, constraint=failure.constraint
             )
         if plugin in NODE_FIELDS:
             place = Place(("Node", "", self.state.nodes[self.state.pod_node[pod]].name), ("spec", NODE_FIELDS[plugin]))
@@ -234,31 +264,33 @@ class _Judge:
         return Obstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
 
     def _without_volume(self, stored: PodTemplate, message: str) -> Obstacle | None:
-        """The obstacle of a claim that is lost or being deleted, which is the object to look at."""
-        claims = map(self.state.storage.claims.get, stored.claim_keys)
-        claim = next((claim for claim in claims if claim and (claim.lost or claim.deleting)), None)
-        if claim is None:
+        """Return an obstacle for a PVC of *stored* that is Lost or being deleted, or None if there is none."""
+        pvcs = map(self.state.storage.claims.get, stored.claim_keys)
+        pvc = next((pvc for pvc in pvcs if pvc and (pvc.lost or pvc.deleting)), None)
+        if pvc is None:
             return None
-        path = ("spec", "volumeName") if claim.lost else ("metadata", "deletionTimestamp")
-        return Obstacle(VOLUME, message, Place((CLAIM, claim.namespace, claim.name), path))
+        path = ("spec", "volumeName") if pvc.lost else ("metadata", "deletionTimestamp")
+        return Obstacle(VOLUME, message, Place((CLAIM, pvc.namespace, pvc.name), path))
 
     # ---- kubelet ------------------------------------------------------------------------------------------------
 
     def _at_start(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:
-        """Why the containers do not start or get ready; not by what the running *pod* has, too, and disproves."""
+        """Return why the replacement's containers would not start or become Ready, or None.
+
+        A suspected readiness problem is ignored if the running *pod* has it too, because that pod disproves it.
+        """
         if missing := missing_configuration(self.cluster, stored):
             return Obstacle(KUBELET, missing.message, in_template(key, *reference_path(stored, missing)))
-        if (why := stored.why_never_ready) and why != self.state.templates[
-            self.state.pod_template[pod]
-        ].why_never_ready:
+        why = stored.why_never_ready
+        if why and why != self.state.templates[self.state.pod_template[pod]].why_never_ready:
             return Obstacle(KUBELET, why, in_template(key, "containers"))
         return None
 
     def _warning(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:
-        """What lets the successor start, but without its data, or only where its image needs no credentials."""
+        """Return a warning if the replacement would start with an empty PVC or without its image pull secret."""
         namespace, owner = stored.namespace, self.state.owners[self.state.pod_owner[pod]]
-        own = (f"{claim.name}-{self.state.pod_names[pod]}" for claim in owner.workload.claim_templates)
-        for name in own if self.cluster.lists(CLAIM, namespace) else ():
+        pvc_names = (f"{pvc.name}-{self.state.pod_names[pod]}" for pvc in owner.workload.claim_templates)
+        for name in pvc_names if self.cluster.lists(CLAIM, namespace) else ():
             if f"{namespace}/{name}" not in self.claims:
                 reason = f'persistentvolumeclaim "{name}" not found; the StatefulSet creates an empty one'
                 return Obstacle(VOLUME, reason, Place(key, ("spec", "volumeClaimTemplates")), stops=False)
@@ -269,12 +301,15 @@ class _Judge:
                 return Obstacle(KUBELET, reason, in_template(key, "imagePullSecrets", index), stops=False)
         return None
 
-    # ---- what the input does not show ---------------------------------------------------------------------------
+    # ---- objects missing from the input -------------------------------------------------------------------------
 
     def _unknown_objects(self, stored: PodTemplate) -> Iterator[Unknown]:
+        """Yield the objects that *stored* refers to and whose existence the input neither confirms nor rules out."""
         cluster, namespace = self.cluster, stored.namespace
-        lacking = (one for one in lacking_objects(cluster, stored) if not is_missing(cluster, one))
-        yield from (Unknown(one.kind, one.subject) for one in lacking)
+        unconfirmed = (
+            reference for reference in lacking_objects(cluster, stored) if not is_missing(cluster, reference)
+        )
+        yield from (Unknown(reference.kind, reference.subject) for reference in unconfirmed)
         if not cluster.lists(CLAIM, namespace):
             keys = (f"{namespace}/{name}" for name in stored.lasting_claims)
             yield from (Unknown(CLAIM, f"{CLAIM} {key}") for key in keys if key not in self.claims)
@@ -285,10 +320,11 @@ class _Judge:
             yield Unknown("RuntimeClass", f"RuntimeClass {name}")
 
     def _placement_doubts(self, stored: PodTemplate) -> list[Unknown]:
-        """What else than kube-scheduler decides whether the successor gets a node."""
-        gates = [Unknown("scheduling gate", f"scheduling gate {gate}") for gate in stored.scheduling_gates]
-        is_other = stored.scheduler_name != self.scheduler_name
-        return [*gates, *[Unknown("scheduler", f"scheduler {stored.scheduler_name}")] * is_other]
+        """Return the scheduling gates and custom scheduler that make it unknown whether the replacement gets a node."""
+        unknowns = [Unknown("scheduling gate", f"scheduling gate {gate}") for gate in stored.scheduling_gates]
+        if stored.scheduler_name != self.scheduler_name:
+            unknowns.append(Unknown("scheduler", f"scheduler {stored.scheduler_name}"))
+        return unknowns
 
     @cached_property
     def _one_off(self) -> NDArray[np.bool_]:

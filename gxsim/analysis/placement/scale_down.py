@@ -1,8 +1,7 @@
-"""What keeps the cluster autoscaler from removing a node that could be emptied.
+"""Find what prevents the Cluster Autoscaler from removing a node that could be emptied.
 
-The rules are those of cluster-autoscaler's FAQ, "What types of pods can prevent CA from removing a node?"
-(github.com/kubernetes/autoscaler cluster-autoscaler/FAQ.md), with its flags as they are by default. Of Karpenter only
-its annotation counts.
+The rules are from its FAQ, "What types of pods can prevent CA from removing a node?" (github.com/kubernetes/autoscaler
+cluster-autoscaler/FAQ.md), with default flags. For Karpenter, only its annotation is checked.
 """
 
 from collections import Counter
@@ -20,10 +19,10 @@ from gxsim.util.units import counted
 # PodSafeToEvictKey and SafeToEvictLocalVolumesKey in cluster-autoscaler/utils/drain/drain.go.
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 SAFE_VOLUMES = f"{SAFE}-local-volumes"
-# Of nodes: ScaleDownDisabledKey in cluster-autoscaler/core/scaledown/eligibility/eligibility.go.
+# On nodes: ScaleDownDisabledKey in cluster-autoscaler/core/scaledown/eligibility/eligibility.go.
 SCALE_DOWN_DISABLED = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
-# Of nodes and pods, those of DaemonSets too: DoNotDisruptAnnotationKey in karpenter pkg/apis/v1/labels.go, and
-# IsDisruptable in pkg/utils/pod/scheduling.go. Only "true" counts here, not the duration that a pod may have instead.
+# On nodes and pods, including DaemonSet pods: DoNotDisruptAnnotationKey in karpenter pkg/apis/v1/labels.go, and
+# IsDisruptable in pkg/utils/pod/scheduling.go. Only "true" is recognised here, not a duration.
 DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"
 SYSTEM = "kube-system"
 LOCAL = "with an emptyDir or hostPath"
@@ -33,18 +32,22 @@ UNGUARDED = f"of {SYSTEM} without a PDB"
 
 
 def keeps_node(state: ClusterState, node: int) -> str:
-    """Which annotations and pods keep *node* from being removed although it could be emptied; empty where none do.
+    """Describe the annotations and pods that block the scale-down of *node*, or return an empty string.
 
-    Bare pods, and those that fit nowhere else or that a budget holds, keep it from being emptied at all.
+    Bare pods, pods that fit nowhere else and pods that a PDB protects are not listed. They prevent emptying the node in
+    the first place.
     """
-    here = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+    node_pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     annotations = state.nodes[node].annotations
-    own = [f"its annotation {key}" for key in (SCALE_DOWN_DISABLED, DO_NOT_DISRUPT) if annotations.get(key) == "true"]
-    pods = Counter(reason for pod in here for reason in _reasons(state, pod))
-    return ", ".join((*own, *(f"{counted(count, 'pod')} {reason}" for reason, count in pods.items())))
+    node_blockers = [
+        f"its annotation {key}" for key in (SCALE_DOWN_DISABLED, DO_NOT_DISRUPT) if annotations.get(key) == "true"
+    ]
+    pods = Counter(reason for pod in node_pods for reason in _reasons(state, pod))
+    return ", ".join((*node_blockers, *(f"{counted(count, 'pod')} {reason}" for reason, count in pods.items())))
 
 
 def _reasons(state: ClusterState, pod: int) -> Iterator[str]:
+    """Yield each reason why *pod* blocks the scale-down of its node."""
     template = state.templates[state.pod_template[pod]]
     if template.annotations.get(DO_NOT_DISRUPT) == "true":
         yield UNDISRUPTED
@@ -61,7 +64,7 @@ def _reasons(state: ClusterState, pod: int) -> Iterator[str]:
 
 
 def has_local_volume(template: PodTemplate) -> bool:
-    """Whether *template* has a volume on the node's disk whose contents may matter."""
+    """Return True if *template* has a hostPath or disk-backed emptyDir that is not annotated as safe to evict."""
     safe = template.annotations.get(SAFE_VOLUMES, "").split(",")
     return any(
         "hostPath" in volume or (volume.get("emptyDir") or {}).get("medium", "") != IN_MEMORY

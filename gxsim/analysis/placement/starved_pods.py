@@ -1,4 +1,4 @@
-"""Pods that have a node and still lack something there: their volume, or the CPU that they use."""
+"""Find scheduled pods that a change leaves without their volume or without enough CPU."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -15,13 +15,14 @@ from gxsim.util.units import human_cpu, listed
 
 
 def without_volume(before: Start, after: Start) -> str:
-    """That more pods cannot attach their volume *after* a change; empty: no more do."""
+    """Describe the workloads with more Multi-Attach errors *after* a change than *before*. Empty if there are none."""
     if names := sorted(_unattached(after.state) - _unattached(before.state)):
         return f"a new pod of {listed(names, 2)} does not become Ready because its volume is attached to another node"
     return ""
 
 
 def _unattached(state: ClusterState) -> Counter[str]:
+    """Count, by workload, the scheduled pods whose volume is attached to another node."""
     pods, holders = _bound(state).tolist(), VolumeHolders(state, ())
     return Counter(workload_of(state, pod) for pod in pods if holders.take(pod) is not None)
 
@@ -38,12 +39,12 @@ def find_cpu_shortages(
         yield f"the pods use {human_cpu(new.used.sum())} CPU, and the nodes have {human_cpu(new.offered.sum())}"
     if names := new.slowed_workloads - old.slowed_workloads:
         node = next(after.pod_node[pod] for pod in new.slowed_pods if workload_of(after, pod) in names)
-        used, offered = human_cpu(new.used[node]), human_cpu(new.offered[node])
-        yield f"the pods on {after.nodes[node].name} use {used} CPU, and it has {offered}"
+        used, allocatable = human_cpu(new.used[node]), human_cpu(new.offered[node])
+        yield f"the pods on {after.nodes[node].name} use {used} CPU, and it has {allocatable}"
 
 
 class _CpuUse:
-    """The millicores that pods are known to use on each Ready node, and those that it offers them."""
+    """Known CPU usage and allocatable CPU of each Ready node, in millicores."""
 
     def __init__(self, state: ClusterState, model: Model, only_nodes: Sequence[int] | None):
         is_up, pods = state.node_exists & (state.node_ready == READY), _bound(state)

@@ -59,22 +59,22 @@ def new_node(state: ClusterState, pod: int) -> Reason | None:
 
 
 def gets_own_node(state: ClusterState, pod: int) -> bool:
-    """Whether Fargate starts a node for *pod*, as it does for each of its pods and for no other."""
+    """Return True if *pod* runs on Fargate, which starts a dedicated node for each pod."""
     return state.templates[state.pod_template[pod]].scheduler_name == FARGATE_SCHEDULER
 
 
 def limiting_reason(groups: Iterable[tuple[Iterable[Violation], int]]) -> Reason | None:
     """Summarise the violations of groups of nodes, the most common first."""
-    counts = sorted(count_violations(groups), key=lambda item: -item[1])
+    counts = sorted(count_violations(groups), key=lambda entry: -entry[1])
     return Reason(ReasonCode.LIMITED_BY_NODES, details={"counts": tuple(counts)}) if counts else None
 
 
 def why_no_node_fits(state: ClusterState, profile: Profile, pod: int, failed_nodes: Collection[str]) -> Reason:
     """Group the nodes that have not failed by the constraint that really keeps the pod off them."""
     groups = defaultdict[Reason, list[str]](list)
-    for node, refusal in Framework(state, profile).decide(pod).blockers.items():
+    for node, rejection in Framework(state, profile).decide(pod).blockers.items():
         if node not in failed_nodes:
-            groups[_node_reason(refusal)].append(node)
+            groups[_node_reason(rejection)].append(node)
     code = ReasonCode.NO_NODE_FITS if groups else ReasonCode.NO_NODES
     if {reason.code for reason in groups} == {ReasonCode.NODES_NOT_SELECTED}:
         code = ReasonCode.SELECTOR_MATCHES_NO_NODE
@@ -82,17 +82,18 @@ def why_no_node_fits(state: ClusterState, profile: Profile, pod: int, failed_nod
     return Reason(code, details={"noun": "other node" if failed_nodes else "node", "reasons": reasons})
 
 
-def _node_reason(refusal: Refusal) -> Reason:
-    constraint, names = refusal.violations[0]
+def _node_reason(rejection: Refusal) -> Reason:
+    """Convert the scheduler's *rejection* of one node into a reason by which nodes can be grouped."""
+    constraint, names = rejection.violations[0]
     if constraint is Constraint.TAINT:
         key, value = names
         if key in CONDITION_TAINT_CODES:
             return Reason(CONDITION_TAINT_CODES[key])
         return Reason(ReasonCode.NODES_TAINTED, f"{key}={value}" if value else key)
-    if refusal.is_capacity_shortage and (resources := [name for name in refusal.lacking if name != "pods"]):
+    if rejection.is_capacity_shortage and (resources := [name for name in rejection.lacking if name != "pods"]):
         return Reason(ReasonCode.NODES_LACK_RESOURCES, listed(resources))
     if constraint in CONSTRAINT_CODES:
         return Reason(CONSTRAINT_CODES[constraint])
     return Reason(
-        ReasonCode.NODES_VIOLATE_RULE, ", ".join(violation.text(subject="") for violation in refusal.violations)
+        ReasonCode.NODES_VIOLATE_RULE, ", ".join(violation.text(subject="") for violation in rejection.violations)
     )

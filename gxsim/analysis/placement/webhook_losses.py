@@ -1,4 +1,4 @@
-"""Which losses of nodes take a webhook for good, so that new pods are refused; the dependency graph decides."""
+"""Find node failures that take down an admission webhook permanently, so that new pods are rejected."""
 
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
@@ -21,7 +21,7 @@ from gxsim.simulation.dependencies.states import FAILS, failing_without
 
 
 class WebhookLosses:
-    """Asks the part of the graph of *state* that webhooks need whether copies of *increment* are still admitted."""
+    """Uses the dependency graph to check whether copies of an increment are still admitted after a node failure."""
 
     def __init__(self, state: ClusterState, model: Model, increment: Increment, profile: Profile):
         self._state, self._profile = state, profile
@@ -31,56 +31,60 @@ class WebhookLosses:
         self._pods = {workload: _pods_of(state, workload, rows) for workload, rows in self._graph.workloads.items()}
 
     def candidates(self, size: int) -> Iterator[Nodes]:
-        """Losses of *size* nodes that take all pods of a workload which a webhook needs."""
-        there = np.flatnonzero(self._state.node_exists).tolist()
+        """Yield sets of *size* nodes whose failure takes down all pods of a workload that a webhook depends on."""
+        all_nodes = np.flatnonzero(self._state.node_exists).tolist()
         for nodes in map(self._nodes_of, self._pods):
             if 0 < len(nodes) <= size:
-                yield tuple(sorted([*nodes, *[node for node in there if node not in nodes][: size - len(nodes)]]))
+                yield tuple(sorted([*nodes, *[node for node in all_nodes if node not in nodes][: size - len(nodes)]]))
 
-    def cause(self, lost: Nodes) -> str:
-        """Which webhook refuses the copies for good without the nodes *lost*; empty where none does."""
-        gone = {workload for workload in self._pods if self._nodes_of(workload).issubset(lost)}
-        if not self._refusing(self._failing(lost, gone), self._templates):
+    def cause(self, failed_nodes: Nodes) -> str:
+        """Describe the webhook that permanently rejects the copies after *failed_nodes* fail, or return an empty
+        string.
+        """
+        down_workloads = {workload for workload in self._pods if self._nodes_of(workload).issubset(failed_nodes)}
+        if not self._refusing(self._failing(failed_nodes, down_workloads), self._templates):
             return ""
-        refusing = self._refusing(self._failing_for_good(lost, gone), self._templates)
-        if not refusing:
+        rejecting = self._refusing(self._failing_for_good(failed_nodes, down_workloads), self._templates)
+        if not rejecting:
             return ""
-        return f"webhook {refusing[0].name} rejects new pods: its Service {refusing[0].service} stays down"
+        return f"webhook {rejecting[0].name} rejects new pods: its Service {rejecting[0].service} stays down"
 
-    def _failing_for_good(self, lost: Nodes, gone: set[Vertex]) -> list[Webhook]:
-        """The webhooks that fail once those workloads of *gone* are back that have a node and are admitted."""
+    def _failing_for_good(self, failed_nodes: Nodes, down_workloads: set[Vertex]) -> list[Webhook]:
+        """Return the webhooks that stay down once all workloads that can be rescheduled and admitted are back."""
         state = self._state
-        moved = {pod for pod, _ in simulate_rescheduling(state, lost, self._profile).moved}
+        moved = {pod for pod, _ in simulate_rescheduling(state, failed_nodes, self._profile).moved}
         while True:
-            failing = self._failing(lost, gone)
-            back = {
+            failing = self._failing(failed_nodes, down_workloads)
+            recovered = {
                 workload
-                for workload in gone
+                for workload in down_workloads
                 for pod in moved.intersection(self._pods[workload])
                 if not self._refusing(failing, [state.templates[state.pod_template[pod]]])
             }
-            if not back:
+            if not recovered:
                 return failing
-            gone = gone - back
+            down_workloads = down_workloads - recovered
 
-    def _failing(self, lost: Nodes, gone: Collection[Vertex]) -> list[Webhook]:
-        """The webhooks whose Service fails without the nodes *lost* and the workloads *gone*."""
-        nodes = [Vertex(NODE, "", self._state.nodes[node].name) for node in lost]
-        failing = failing_without(self._graph, [*nodes, *gone])
+    def _failing(self, failed_nodes: Nodes, down_workloads: Collection[Vertex]) -> list[Webhook]:
+        """Return the webhooks whose Service is down without *failed_nodes* and *down_workloads*."""
+        nodes = [Vertex(NODE, "", self._state.nodes[node].name) for node in failed_nodes]
+        failing = failing_without(self._graph, [*nodes, *down_workloads])
         return [hook for hook in self._state.cluster.webhooks if failing.get(service_vertex(hook.service)) == FAILS]
 
     def _refusing(self, failing: Iterable[Webhook], templates: Collection[PodTemplate]) -> list[Webhook]:
-        """Those of the *failing* webhooks that are called for a pod of one of *templates*."""
+        """Return those *failing* webhooks that apply to a pod of one of *templates*."""
         namespaces = self._state.cluster.namespaces
-        return [hook for hook in failing if any(hook.matches(t.namespace, t.labels, namespaces) for t in templates)]
+        return [
+            hook for hook in failing if any(hook.matches(pod.namespace, pod.labels, namespaces) for pod in templates)
+        ]
 
     def _nodes_of(self, workload: Vertex) -> set[int]:
-        """The nodes that are up and have a pod of *workload*."""
+        """Return the indices of the running nodes that host a pod of *workload*."""
         return {node for node in self._state.pod_node[self._pods[workload]].tolist() if not self._state.node_down[node]}
 
 
 def _pods_of(state: ClusterState, workload: Vertex, owners: tuple[int, ...]) -> list[int]:
-    """The pods of *workload* that have a node; without *owners* it is a pod itself."""
+    """Return the indices of the scheduled pods of *workload*. If it has no *owners*, it is a bare pod."""
     bound = state.pod_active & (state.pod_node != PENDING)
     if owners:
         return np.flatnonzero(bound & np.isin(roots(state), owners)).tolist()
@@ -88,7 +92,9 @@ def _pods_of(state: ClusterState, workload: Vertex, owners: tuple[int, ...]) -> 
 
 
 def _templates_of(state: ClusterState, increment: Increment) -> list[PodTemplate]:
-    """The templates of the pods of one copy; none where admission refuses it in any case."""
+    """Return the pod templates of one copy of *increment*, or an empty list if admission rejects it regardless of
+    quota.
+    """
     trial = state.copy()
     admission = Admission(trial)
     admission.quotas.clear()
