@@ -1,7 +1,8 @@
-"""How many pods of each group go to each node, by one variable for each: exact, and for small clusters only.
+"""An exact integer program that assigns pod groups to nodes, for small clusters.
 
-It has requests, node filters, attach limits, host ports, pod affinity, anti-affinity and spread. Where the order of the
-pods decides, it allows more than the scheduler: what it refuses is impossible, and what it finds has to be tried.
+It models requests, node filters, attach limits, host ports, pod affinity, anti-affinity and topology spread. Where the
+order of pods matters, it allows more than the scheduler does. Infeasibility is therefore a proof, but a solution still
+has to be checked against the scheduler.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
@@ -19,13 +20,16 @@ from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_ports import collide
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread, SpreadRule
 
-MOST_VARIABLES, MOST_BRANCHES = 300, 200  # chosen: some tenths of a second
+MOST_VARIABLES, MOST_BRANCHES = 300, 200  # chosen to keep a solve below about a second
 Nodes = tuple[int, ...]
 
 
-def assignment(waiting: Waiting) -> Shares | bool:
-    """The pods of each group on each node; False where no placement exists, True where that stays open."""
-    if (units := merged(waiting, MOST_VARIABLES)) is None:
+def assignment(problem: Waiting) -> Shares | bool:
+    """Solve for the number of pods of each group on each node.
+
+    Return False if no placement exists, and True if the problem is too large or the solver is inconclusive.
+    """
+    if (units := merged(problem, MOST_VARIABLES)) is None:
         return True
     model = Assignment(units[0])
     solution = model.program.solve(MOST_BRANCHES)
@@ -34,69 +38,80 @@ def assignment(waiting: Waiting) -> Shares | bool:
     return Shares(units[1], model.counts(solution.values))
 
 
-def merged(waiting: Waiting, most_variables: int) -> tuple[Waiting, list[int]] | None:
-    """*waiting* with one group for those that no rule tells apart, and the row of each there; None for too many."""
-    ruled = [group for group in waiting.groups if group.has_rules]
-    if len(ruled) * np.count_nonzero(waiting.state.node_exists) > most_variables:
+def merged(problem: Waiting, max_variables: int) -> tuple[Waiting, list[int]] | None:
+    """Merge the pod groups that no constraint distinguishes.
+
+    Return the smaller problem and the new index of each original group, or None if it needs more than *max_variables*.
+    """
+    constrained = [group for group in problem.groups if group.has_rules]
+    if len(constrained) * np.count_nonzero(problem.state.node_exists) > max_variables:
         return None
     rows, units = list[int](), dict[Hashable, tuple[int, Group]]()
-    for number, group in enumerate(waiting.groups):
-        is_apart = group.has_rules or any(is_about(waiting, other, group) for other in ruled)
-        key = number if is_apart else (group.requests.tobytes(), group.allowed.tobytes())
+    for number, group in enumerate(problem.groups):
+        is_distinct = group.has_rules or any(is_about(problem, other, group) for other in constrained)
+        key = number if is_distinct else (group.requests.tobytes(), group.allowed.tobytes())
         row, unit = units.setdefault(key, (len(units), group._replace(pods=[])))
         unit.pods.extend(group.pods)
         rows.append(row)
-    if sum(np.count_nonzero(unit.allowed) for _, unit in units.values()) > most_variables:
+    if sum(np.count_nonzero(unit.allowed) for _, unit in units.values()) > max_variables:
         return None
-    return waiting._replace(groups=[unit for _, unit in units.values()]), rows
+    return problem._replace(groups=[unit for _, unit in units.values()]), rows
 
 
-def is_about(waiting: Waiting, ruled: Group, other: Group) -> bool:
-    """Whether a rule of the group *ruled* may count the pods of *other*."""
-    own, template = ruled.template, other.template
-    terms = (*own.pod_affinity.required, *own.pod_anti_affinity.required)
-    selectors = (rule.selector for rule in own.topology_spread_constraints if own.namespace == template.namespace)
+def is_about(problem: Waiting, constrained: Group, other: Group) -> bool:
+    """Return True if an affinity, anti-affinity or spread constraint of *constrained* may select pods of *other*."""
+    source, template = constrained.template, other.template
+    terms = (*source.pod_affinity.required, *source.pod_anti_affinity.required)
+    selectors = (rule.selector for rule in source.topology_spread_constraints if source.namespace == template.namespace)
     is_spread = any(selector and selector.matches(template.labels) for selector in selectors)
-    return is_spread or any(waiting.means(term, own, template) for term in terms)
+    return is_spread or any(problem.means(term, source, template) for term in terms)
 
 
 class Assignment:
-    """The ``program`` for *waiting*; ``pods`` (groups, nodes) are its variables, −1 where a group is not allowed.
+    """The integer program for a packing problem.
 
-    With the pods that are *present* (groups, nodes), these may stay, and what they break of a rule may stay broken;
-    only they need a node, and the others get one if it *takes_pending*. With *cordons* some nodes may get one.
+    ``pods`` has shape (groups, nodes) and holds the variable for each pod count, or -1 where the group is not allowed.
+
+    *present* gives the current counts in the same shape. Those pods may stay where they are, even if that violates a
+    constraint, and must keep a node. Pending pods are only placed if *takes_pending*. With *cordons*, some nodes may be
+    cordoned.
     """
 
     def __init__(
-        self, waiting: Waiting, present: Ints | None = None, *, takes_pending: bool = True, cordons: bool = False
+        self, problem: Waiting, present: Ints | None = None, *, takes_pending: bool = True, cordons: bool = False
     ):
-        self.waiting, self.groups, self.program = waiting, waiting.groups, Program()
-        self.pods = np.full((len(self.groups), len(waiting.free)), -1)
+        self.waiting, self.groups, self.program = problem, problem.groups, Program()
+        self.pods = np.full((len(self.groups), len(problem.free)), -1)
         self._present = np.zeros_like(self.pods) if present is None else present
-        self._nodes, self._has = NodeTable(waiting.state), dict[tuple[int, Nodes], int]()
+        self._nodes, self._has = NodeTable(problem.state), dict[tuple[int, Nodes], int]()
         for row, group in enumerate(self.groups):
-            asked, here = np.flatnonzero(group.requests), self._present[row]
-            for node in np.flatnonzero(group.allowed | (here > 0)).tolist():
-                most = (waiting.free[node, asked] // group.requests[asked]).min(initial=len(group.pods))
-                self.pods[row, node] = self.program.variable(int(most if group.allowed[node] else here[node]))
-            least = len(group.pods) if present is None else int(here.sum())
+            requested, current = np.flatnonzero(group.requests), self._present[row]
+            for node in np.flatnonzero(group.allowed | (current > 0)).tolist():
+                max_pods = (problem.free[node, requested] // group.requests[requested]).min(initial=len(group.pods))
+                self.pods[row, node] = self.program.variable(int(max_pods if group.allowed[node] else current[node]))
+            min_pods = len(group.pods) if present is None else int(current.sum())
             self.program.row(
-                self.sum([row], range(len(here))), least=least, most=len(group.pods) if takes_pending else least
+                self.sum([row], range(len(current))),
+                least=min_pods,
+                most=len(group.pods) if takes_pending else min_pods,
             )
         self._requests = np.array([group.requests for group in self.groups])
-        for node in range(len(waiting.free)):
+        for node in range(len(problem.free)):
             self.fill(node)
-        framework = Framework(waiting.state, waiting.profile)
+        framework = Framework(problem.state, problem.profile)
         for row, group in enumerate(self.groups):
             self._keep_apart(row)
             self._keep_near(row)
             spread = framework.prepared(group.pods[0], PodTopologySpread.name)
             for constraint in spread.hard if spread else ():
-                if not (cordons and constraint.rule.node_taints_policy == "Honor"):  # a cordon takes its domain away
+                if not (cordons and constraint.rule.node_taints_policy == "Honor"):  # a cordon may remove a domain
                     self._spread(row, constraint)
 
     def fill(self, node: int, is_kept: int | None = None) -> None:
-        """Let the pods on *node* fit it; with the variable *is_kept* it has none where that is 0."""
+        """Add the capacity constraints of *node*.
+
+        If the binary variable *is_kept* is given and 0, the node must be empty.
+        """
         free, kept = self.waiting.free[node], [] if is_kept is None else [(is_kept, -1.0)]
         for resource in np.flatnonzero(free).tolist():
             terms = self.weighted(node, self._requests[:, resource] / free[resource])
@@ -106,83 +121,108 @@ class Assignment:
             self.program.row([*self.sum(range(len(self.groups)), [node]), (is_kept, -pods)], most=0)
 
     def weighted(self, node: int, factors: Floats) -> list[tuple[int, float]]:
-        """The pods on *node*, with *factors* (groups,)."""
-        there = self.pods[:, node] >= 0
-        return [*zip(self.pods[there, node].tolist(), factors[there].tolist(), strict=True)]
+        """Return the linear terms for the pod counts on *node*, each multiplied by its group's entry in *factors*."""
+        is_allowed = self.pods[:, node] >= 0
+        return [*zip(self.pods[is_allowed, node].tolist(), factors[is_allowed].tolist(), strict=True)]
 
     def sum(self, rows: Sequence[int], nodes: Sequence[int], factor: float = 1) -> list[tuple[int, float]]:
-        """The pods of the groups in *rows* on *nodes*, each with *factor*."""
+        """Return the linear terms for the pod counts of the groups *rows* on *nodes*, each multiplied by *factor*."""
         return [(index, factor) for index in self.pods[np.ix_(rows, nodes)].ravel().tolist() if index >= 0]
 
     def counts(self, values: Floats) -> Ints:
-        """(groups, nodes) the pods of a solution."""
+        """Extract the pod counts, with shape (groups, nodes), from the solver's variable *values*."""
         return np.where(self.pods >= 0, np.rint(values[self.pods]), 0).astype(np.int64)
 
     def _now(self, rows: Sequence[int], nodes: Sequence[int]) -> int:
-        """How many of the pods of the groups in *rows* are present on *nodes*."""
+        """Count the pods of the groups *rows* that currently run on *nodes*."""
         return int(self._present[np.ix_(rows, nodes)].sum())
 
     def _is_on(self, row: int, nodes: Nodes) -> int:
-        """A variable that is 1 where *nodes* have a pod of the group in *row*."""
+        """Return a binary variable that must be 1 if any of *nodes* has a pod of the group *row*."""
         if (row, nodes) not in self._has:
-            self._has[row, nodes] = has = self.program.variable(1)
-            self.program.row([*self.sum([row], nodes), (has, -len(self.groups[row].pods))], most=0)
+            self._has[row, nodes] = indicator = self.program.variable(1)
+            self.program.row([*self.sum([row], nodes), (indicator, -len(self.groups[row].pods))], most=0)
         return self._has[row, nodes]
 
     def _domains(self, codes: NDArray[np.intp]) -> Iterator[Nodes]:
+        """Yield the existing nodes of each topology domain. *codes* gives each node's domain, or -1 for none."""
         codes = np.where(self.waiting.state.node_exists, codes, -1)
         return (tuple(np.flatnonzero(codes == code).tolist()) for code in np.unique(codes[codes >= 0]))
 
     def _keep_apart(self, row: int) -> None:
-        own = self.groups[row].template
+        """Add the required anti-affinity and host port constraints of the group *row*."""
+        source = self.groups[row].template
         for other, template in enumerate(group.template for group in self.groups):
-            terms = (term for term in own.pod_anti_affinity.required if self.waiting.means(term, own, template))
+            terms = (term for term in source.pod_anti_affinity.required if self.waiting.means(term, source, template))
             topologies = [self._nodes.topology(term.topology_key).codes for term in terms]
-            if any(collide(*ports) for ports in product(own.host_ports, template.host_ports)):
+            if any(collide(*ports) for ports in product(source.host_ports, template.host_ports)):
                 topologies.append(self._nodes.rows)
             for nodes in (nodes for codes in topologies for nodes in self._domains(codes)):
-                both = [(self._is_on(one, nodes), 1.0) for one in (row, other) if row != other]
-                now = sum(self._now([one], nodes) > 0 for one in (row, other)) if both else self._now([row], nodes)
-                self.program.row(both or self.sum([row], nodes), most=max(1, now))
+                if row == other:
+                    self.program.row(self.sum([row], nodes), most=max(1, self._now([row], nodes)))
+                else:
+                    indicators = [(self._is_on(group, nodes), 1.0) for group in (row, other)]
+                    present = sum(self._now([group], nodes) > 0 for group in (row, other))
+                    self.program.row(indicators, most=max(1, present))
 
     def _keep_near(self, row: int) -> None:
-        own, state = self.groups[row].template, self.waiting.state
-        if not (terms := own.pod_affinity.required):
+        """Add the required pod affinity constraints of the group *row*."""
+        source, state = self.groups[row].template, self.waiting.state
+        if not (terms := source.pod_affinity.required):
             return
-        is_meant = [all(self.waiting.means(term, own, other) for term in terms) for other in state.templates]
-        meant = [other for other, group in enumerate(self.groups) if is_meant[state.pod_template[group.pods[0]]]]
-        beside = set(state.pod_node[state.pod_exists & np.array(is_meant)[state.pod_template]].tolist()) - {-1}
-        others = [other for other in meant if other != row]
+        is_selected = [all(self.waiting.means(term, source, other) for term in terms) for other in state.templates]
+        selected = [other for other, group in enumerate(self.groups) if is_selected[state.pod_template[group.pods[0]]]]
+        satisfying_nodes = set(
+            state.pod_node[state.pod_exists & np.array(is_selected)[state.pod_template]].tolist()
+        ) - {-1}
+        others = [other for other in selected if other != row]
         for codes in (self._nodes.topology(term.topology_key).codes for term in terms):
             self._keep_off(row, np.flatnonzero(codes < 0).tolist())
-            alone, alone_now = list[int](), 0  # domains in which its first pod is the first of all that it means
-            for nodes in (nodes for nodes in self._domains(codes) if beside.isdisjoint(nodes)):
-                alone_now += (is_alone_now := self._now([row], nodes) > 0 and not self._now(others, nodes))
-                alone.append(first := self.program.variable(int(is_alone_now or (row in meant and not beside))))
-                self.program.row([*self.sum(others, nodes), (first, 1), (self._is_on(row, nodes), -1)], least=0)
-            self.program.row([(first, 1) for first in alone], most=max(1, alone_now))
+            # The first pod that matches its own affinity may start a domain without a partner.
+            seeds, current_seeds = list[int](), 0
+            for nodes in (nodes for nodes in self._domains(codes) if satisfying_nodes.isdisjoint(nodes)):
+                is_current_seed = self._now([row], nodes) > 0 and not self._now(others, nodes)
+                current_seeds += is_current_seed
+                seed = self.program.variable(int(is_current_seed or (row in selected and not satisfying_nodes)))
+                seeds.append(seed)
+                self.program.row([*self.sum(others, nodes), (seed, 1), (self._is_on(row, nodes), -1)], least=0)
+            self.program.row([(seed, 1) for seed in seeds], most=max(1, current_seeds))
 
     def _keep_off(self, row: int, nodes: Sequence[int]) -> None:
+        """Forbid additional pods of the group *row* on *nodes*."""
         for node in nodes:
             self.program.row(self.sum([row], [node]), most=self._now([row], [node]))
 
     def _spread(self, row: int, constraint: SpreadRule) -> None:
-        """When its last pod comes to a domain, that has all of the group, and no other has more than in the end."""
-        own, layout, selector = self.groups[row].template, constraint.layout, constraint.selector
+        """Add a relaxation of one hard topology spread *constraint* of the group *row*.
+
+        When the group's last pod enters a domain, that domain already has the group's other pods, and no other domain
+        has more pods than at the end. The skew at that moment must not exceed maxSkew.
+        """
+        source, layout, selector = self.groups[row].template, constraint.layout, constraint.selector
         self._keep_off(row, np.flatnonzero(layout.topology.codes < 0).tolist())
         if not (selector and selector.requirements):
             return
-        alike = ((other, group.template) for other, group in enumerate(self.groups))
-        counted = [other for other, one in alike if one.namespace == own.namespace and selector.matches(one.labels)]
+        templates = ((other, group.template) for other, group in enumerate(self.groups))
+        counted = [
+            other
+            for other, template in templates
+            if template.namespace == source.namespace and selector.matches(template.labels)
+        ]
         domains = [*self._domains(layout.codes)]
         staying = [int(constraint.counts[layout.codes[nodes[0]]]) for nodes in domains]
         has_enough = len(domains) >= (constraint.rule.min_domains or 1)
-        fewest = self.program.variable(len(self.waiting.state.pod_names) * has_enough)
-        counts_now = (there + self._now(counted, nodes) for nodes, there in zip(domains, staying, strict=True))
-        fewest_now = min(counts_now, default=0) * has_enough
-        for nodes, there in zip(domains, staying, strict=True):
-            now = self._now([row], nodes)
-            skew = max(constraint.rule.max_skew, now * constraint.matches_itself + there * (now > 0) - fewest_now)
-            self.program.row([*self.sum(counted, nodes, -1), (fewest, 1)], most=there)
-            pods = self.sum([row] * constraint.matches_itself, nodes)
-            self.program.row([*pods, (self._is_on(row, nodes), there), (fewest, -1)], most=skew)
+        # With fewer than minDomains domains, the global minimum counts as 0.
+        min_count = self.program.variable(len(self.waiting.state.pod_names) if has_enough else 0)
+        current_counts = (
+            fixed_pods + self._now(counted, nodes) for nodes, fixed_pods in zip(domains, staying, strict=True)
+        )
+        current_min = min(current_counts, default=0) if has_enough else 0
+        for nodes, fixed_pods in zip(domains, staying, strict=True):
+            present = self._now([row], nodes)
+            skew = max(
+                constraint.rule.max_skew, present * constraint.matches_itself + fixed_pods * (present > 0) - current_min
+            )
+            self.program.row([*self.sum(counted, nodes, -1), (min_count, 1)], most=fixed_pods)
+            pods = self.sum([row] if constraint.matches_itself else [], nodes)
+            self.program.row([*pods, (self._is_on(row, nodes), fixed_pods), (min_count, -1)], most=skew)

@@ -1,4 +1,4 @@
-"""The pods that wait for a node, in groups that the scheduler treats alike."""
+"""Describe a packing problem: the Pending pods, in groups that the scheduler treats alike, and the free capacity."""
 
 from collections import Counter
 from collections.abc import Hashable
@@ -18,11 +18,13 @@ from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
-NO_LIMIT = 2**30  # of the volumes of a driver on a node
+NO_LIMIT = 2**30  # for a node without an attach limit for a CSI driver
 
 
 class Group(NamedTuple):
-    """The rows of *pods* like *template*, with *requests* (resources,); one alone fits where *allowed* (nodes,)."""
+    """Interchangeable pods: their indices, ``template`` and ``requests`` vector, and a mask of the nodes that accept
+    one.
+    """
 
     pods: list[int]
     template: PodTemplate
@@ -31,74 +33,94 @@ class Group(NamedTuple):
 
     @property
     def has_rules(self) -> bool:
-        """Whether other pods can keep these off a node that has room."""
-        own = self.template
-        return bool(self.has_spread or own.host_ports or own.pod_affinity.required or own.pod_anti_affinity.required)
+        """Whether affinity, anti-affinity, spread or host ports can rule out a node that has capacity."""
+        template = self.template
+        return bool(
+            self.has_spread
+            or template.host_ports
+            or template.pod_affinity.required
+            or template.pod_anti_affinity.required
+        )
 
     @property
     def is_local(self) -> bool:
-        """Whether only the pods of a node itself can keep these off it, and none are needed there."""
-        own = self.template
-        keys = {term.topology_key for term in own.pod_anti_affinity.required}
-        return keys <= {HOSTNAME} and not self.has_spread and not own.pod_affinity.required
+        """Whether the group's constraints only exclude pods on the same node, and require no other pod."""
+        template = self.template
+        keys = {term.topology_key for term in template.pod_anti_affinity.required}
+        return keys <= {HOSTNAME} and not self.has_spread and not template.pod_affinity.required
 
     @property
     def has_spread(self) -> bool:
-        """Whether these have a spread constraint that must hold."""
+        """Whether the group has a DoNotSchedule topology spread constraint."""
         return any(rule.when_unsatisfiable == "DoNotSchedule" for rule in self.template.topology_spread_constraints)
 
 
 class Waiting(NamedTuple):
-    """The *groups* of a *state*, and what is *free* (nodes, resources), at last of the volumes of CSI drivers."""
+    """The Pending pod ``groups`` of a ``state``, and the ``free`` capacity with shape (nodes, resources).
+
+    The last columns of ``free`` and of each group's requests count volume attachments per CSI driver.
+    """
 
     state: ClusterState
     profile: Profile
     groups: list[Group]
     free: NDArray[np.int64]
 
-    def means(self, term: PodAffinityTerm, own: PodTemplate, other: PodTemplate) -> bool:
-        """Whether the *term* of pods like *own* is about those like *other*."""
-        return is_meant(self.state, term, own, other)
+    def means(self, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
+        """Return True if the affinity *term* of the template *source* selects pods of *other*."""
+        return is_meant(self.state, term, source, other)
 
     def is_alone(self, group: Group, key: str = HOSTNAME) -> bool:
-        """Whether no two pods of *group* share a node, or a domain of *key*."""
-        own = group.template
-        terms = (term for term in own.pod_anti_affinity.required if term.topology_key == key)
-        return (bool(own.host_ports) and key == HOSTNAME) or any(self.means(term, own, own) for term in terms)
+        """Return True if no two pods of *group* can share a domain of the topology *key* (by default a node)."""
+        template = group.template
+        terms = (term for term in template.pod_anti_affinity.required if term.topology_key == key)
+        return (bool(template.host_ports) and key == HOSTNAME) or any(
+            self.means(term, template, template) for term in terms
+        )
 
 
-def is_meant(state: ClusterState, term: PodAffinityTerm, own: PodTemplate, other: PodTemplate) -> bool:
-    """Whether the *term* of pods like *own* is about those like *other* in *state*."""
+def is_meant(state: ClusterState, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
+    """Return True if the affinity *term* of the template *source* selects pods of *other*, by namespace and labels."""
     labels = state.cluster.namespaces.get(other.namespace, {})
-    return term.covers(other.namespace, labels) and term.selects(own.labels, other.labels)
+    return term.covers(other.namespace, labels) and term.selects(source.labels, other.labels)
 
 
 def waiting_in(state: ClusterState, profile: Profile) -> Waiting:
-    """The Pending pods of *state*; where they are allowed is what the scheduler's own filters say."""
+    """Build the packing problem for the Pending pods of *state*. The scheduler's filters decide the allowed nodes."""
     pods = state.pending_pods()
     filters = [name for name in filters_of(profile) if name != PodTopologySpread.name]
-    plain = Framework(state, replace(profile, filters=tuple(filters)))
-    near = Framework(state, replace(profile, filters=tuple(name for name in filters if name != InterPodAffinity.name)))
+    without_spread = Framework(state, replace(profile, filters=tuple(filters)))
+    without_affinity = Framework(
+        state, replace(profile, filters=tuple(name for name in filters if name != InterPodAffinity.name))
+    )
     limits = {csi.name: csi.limits for csi in state.cluster.csi_nodes}
-    drivers = sorted({driver for own in limits.values() for driver in own})
-    claimed = Counter((one.namespace, name) for pod in pods for one in [_template(state, pod)] for name in one.claims)
-    groups, known = dict[Hashable, Group](), dict[tuple[int, int], Group]()
+    drivers = sorted({driver for node_limits in limits.values() for driver in node_limits})
+    pvc_users = Counter(
+        (pod_template.namespace, name)
+        for pod in pods
+        for pod_template in [_template(state, pod)]
+        for name in pod_template.claims
+    )
+    groups, cache = dict[Hashable, Group](), dict[tuple[int, int], Group]()
     for pod in pods:
         template, owner = _template(state, pod), int(state.pod_owner[pod])
-        if (alike := (int(state.pod_template[pod]), owner)) not in known:
-            framework = near if template.pod_affinity.required else plain  # whose neighbours are yet to come
+        if (cache_key := (int(state.pod_template[pod]), owner)) not in cache:
+            framework = (
+                without_affinity if template.pod_affinity.required else without_spread
+            )  # its partners are not placed yet
             requests = np.zeros(len(state.resources) + len(drivers), np.int64)
             counted = [*(framework.prepared(pod, NodeResourcesFit.name) or ())]
-            requests[counted] = state.template_requests[alike[0], counted]
-            if all(claimed[template.namespace, name] == 1 for name in template.claims):  # else attached once for all
+            requests[counted] = state.template_requests[cache_key[0], counted]
+            # a shared PVC is attached only once
+            if all(pvc_users[template.namespace, name] == 1 for name in template.claims):
                 attached = Counter(driver for driver, _ in framework.prepared(pod, NodeVolumeLimits.name) or ())
                 requests[len(state.resources) :] = [attached[driver] for driver in drivers]
             allowed = framework.feasible(pod).copy()
-            who = owner if owner != NO_OWNER else (template.namespace, frozenset(template.labels.items()))
+            identity = owner if owner != NO_OWNER else (template.namespace, frozenset(template.labels.items()))
             rules = template.pod_affinity, template.pod_anti_affinity, template.topology_spread_constraints
-            key = who, rules, template.host_ports, requests.tobytes(), allowed.tobytes()
-            known[alike] = groups.setdefault(key, Group([], template, requests, allowed))
-        known[alike].pods.append(pod)
+            key = identity, rules, template.host_ports, requests.tobytes(), allowed.tobytes()
+            cache[cache_key] = groups.setdefault(key, Group([], template, requests, allowed))
+        cache[cache_key].pods.append(pod)
     volumes = [[limits.get(node.name, {}).get(driver, NO_LIMIT) for driver in drivers] for node in state.nodes]
     free = np.hstack([np.maximum(state.allocatable - state.requested, 0), np.array(volumes, np.int64)])
     return Waiting(state, profile, [*groups.values()], free * state.node_exists[:, None])

@@ -1,7 +1,7 @@
-"""Whether nodes of a few kinds can hold pods of a few sizes, by the fillings of single nodes (patterns).
+"""Check whether nodes of a few kinds can hold pods of a few sizes, using patterns: ways to fill a single node.
 
 The method is the column generation of Gilmore and Gomory, "A Linear Programming Approach to the Cutting-Stock Problem"
-(1961). It knows requests and which kinds a pod is allowed on, and nothing of rules between pods.
+(1961). It models requests and the kinds on which a pod is allowed, but no constraints between pods.
 """
 
 from collections.abc import Iterator, Sequence
@@ -15,40 +15,47 @@ from gxsim.analysis.binpacking.program import Program
 Ints = NDArray[np.int64]
 Floats = NDArray[np.float64]
 TOLERANCE = 1e-5  # in nodes
-MOST_ROUNDS, MOST_EXACT_ROUNDS = 300, 12  # of new patterns, and of those in which the solver looks for the best
-MOST_SETS = 32  # of kinds to which pods are confined, for which sums are compared
-FIRST_PODS = 4  # with which the quick search for a pattern begins, one after the other
+MOST_ROUNDS, MOST_EXACT_ROUNDS = 300, 12  # rounds of column generation, and those with exact pricing
+MOST_SETS = 32  # subsets of kinds for which resource totals are compared
+FIRST_PODS = 4  # different first pods from which a greedy pattern is built
 
 
 class Cut(NamedTuple):
-    """Nodes that hold all pods have *weights* (kinds,) that add up to *least*."""
+    """A linear inequality that every sufficient mix satisfies: ``weights @ counts >= minimum``."""
 
     weights: Floats
     least: float
 
     def is_broken_by(self, counts: Ints) -> bool:
-        """Whether *counts* (kinds,) of nodes are too few."""
+        """Return True if the node *counts* per kind violate the inequality."""
         return bool(self.weights @ counts < self.least - TOLERANCE * self.weights.max(initial=0))
 
 
 class Pattern(NamedTuple):
-    """The *pods* (sizes,) that one node of a *kind* takes."""
+    """One way to fill a node of a ``kind``: the number of ``pods`` of each size."""
 
     kind: int
     pods: Ints
 
 
 class Patterns:
-    """Pods with *requests* (sizes, resources), *allowed* (sizes, kinds) on nodes with *free* (kinds, resources)."""
+    """Column generation for one set of pod sizes and node kinds.
+
+    *requests* has shape (sizes, resources), *allowed* (sizes, kinds) and *free* (kinds, resources).
+    """
 
     def __init__(self, requests: Ints, allowed: NDArray[np.bool_], free: Ints):
         self.requests, self.allowed, self.free = requests, allowed, free
-        times = np.where(requests[:, None] > 0, free[None] // np.maximum(requests, 1)[:, None], np.iinfo(np.int32).max)
-        self._most = times.min(axis=2) * allowed  # (sizes, kinds) of one size on a node
+        copies = np.where(requests[:, None] > 0, free[None] // np.maximum(requests, 1)[:, None], np.iinfo(np.int32).max)
+        self._most = copies.min(axis=2) * allowed  # shape (sizes, kinds)
         self._known: list[Pattern] = []
 
     def sums(self, demand: Ints) -> Iterator[Cut]:
-        """That each resource suffices for the *demand* (sizes,): in all, and on the kinds that some pods need."""
+        """Yield cuts that require enough of each resource for *demand*, the number of pods of each size.
+
+        There are cuts for all kinds together, for each subset of kinds to which some pods are confined, and for each
+        size.
+        """
         sets = [np.ones(len(self.free), bool), *np.unique(self.allowed[demand > 0], axis=0)[:MOST_SETS]]
         for kinds in sets:
             confined = ~(self.allowed & ~kinds).any(axis=1)
@@ -60,7 +67,11 @@ class Patterns:
             yield Cut(np.minimum(self._most[size], demand[size]).astype(float), float(demand[size]))
 
     def cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
-        """A cut that *counts* (kinds,) of nodes break; else how often to use which pattern for most of the *demand*."""
+        """Solve the linear relaxation of packing *demand* (pods per size) onto *counts* (nodes per kind).
+
+        Return a violated cut if the nodes are proven too few. Otherwise return the patterns that cover as much of the
+        demand as possible, each with its fractional number of uses.
+        """
         program, sizes = Program(), len(demand)
         for _ in demand:
             program.row((), least=0)
@@ -78,47 +89,60 @@ class Patterns:
             if solution.values[0] > 1 - 1e-9:
                 break
             values, worth = np.maximum(solution.duals[:sizes], 0), -solution.duals[sizes:] + TOLERANCE
-            found = (one for kind in np.flatnonzero(counts).tolist() for one in self._good(kind, values, demand))
-            if not (new := [one for one in found if one.pods @ values > worth[one.kind]]):
+            greedy = (
+                pattern for kind in np.flatnonzero(counts).tolist() for pattern in self._good(kind, values, demand)
+            )
+            if not (new := [pattern for pattern in greedy if pattern.pods @ values > worth[pattern.kind]]):
                 best = [self._best(kind, values, demand) for kind in range(len(counts))]
                 cut = Cut(np.array([bound for _, bound in best]), float(values @ demand))
                 if cut.is_broken_by(counts):
                     return cut
-                new = [one for one, _ in best if counts[one.kind] and one.pods @ values > worth[one.kind]]
+                new = [
+                    pattern
+                    for pattern, _ in best
+                    if counts[pattern.kind] and pattern.pods @ values > worth[pattern.kind]
+                ]
                 if not new or (exact_rounds := exact_rounds + 1) > MOST_EXACT_ROUNDS:
                     break
             self._known += new
         assert solution.values is not None
-        return [(one, times) for one, times in zip(used, solution.values[1:].tolist(), strict=True) if times > 1e-9]
+        return [
+            (pattern, uses) for pattern, uses in zip(used, solution.values[1:].tolist(), strict=True) if uses > 1e-9
+        ]
 
     def fillings(self, cover: Sequence[tuple[Pattern, float]], demand: Ints, kinds: Ints) -> Ints:
-        """(sizes, nodes) as much of the *demand* as was fitted on nodes of these *kinds* (nodes,).
+        """Round *cover* to pod counts with shape (sizes, nodes), for nodes of the given *kinds*.
 
-        The patterns of *cover* are used a whole number of times; what they leave goes to the fullest node with room.
+        Some *demand* may not fit.
+
+        Each pattern is used a whole number of times. Remaining pods go to the fullest node that has capacity.
         """
-        pods, is_open = np.zeros((len(demand), len(kinds)), np.int64), np.ones(len(kinds), bool)
-        for pattern, times in cover:
-            nodes = np.flatnonzero(is_open & (kinds == pattern.kind))[: int(times + 1e-6)]
-            pods[:, nodes], is_open[nodes] = pattern.pods[:, None], False
+        pods, is_empty = np.zeros((len(demand), len(kinds)), np.int64), np.ones(len(kinds), bool)
+        for pattern, uses in cover:
+            nodes = np.flatnonzero(is_empty & (kinds == pattern.kind))[: int(uses + 1e-6)]
+            pods[:, nodes], is_empty[nodes] = pattern.pods[:, None], False
         pods = np.diff(np.minimum(pods.cumsum(axis=1), demand[:, None]), axis=1, prepend=0)
-        left, offered = self.free[kinds] - pods.T @ self.requests, np.maximum(self.free[kinds], 1)
-        largest_first = np.argsort(-(self.requests / offered.sum(axis=0)).sum(axis=1), kind="stable")
+        spare, capacity = self.free[kinds] - pods.T @ self.requests, np.maximum(self.free[kinds], 1)
+        largest_first = np.argsort(-(self.requests / capacity.sum(axis=0)).sum(axis=1), kind="stable")
         for size in largest_first.tolist():
             for _ in range(demand[size] - pods[size].sum()):
-                after = left - self.requests[size]
+                after = spare - self.requests[size]
                 if not (fits := (after >= 0).all(axis=1) & self.allowed[size, kinds]).any():
                     break
-                node = np.where(fits, ((after / offered) ** 2).sum(axis=1), np.inf).argmin()
-                pods[size, node], left[node] = pods[size, node] + 1, after[node]
+                node = np.where(fits, ((after / capacity) ** 2).sum(axis=1), np.inf).argmin()
+                pods[size, node], spare[node] = pods[size, node] + 1, after[node]
         return pods
 
     def _plain(self, demand: Ints) -> Iterator[Pattern]:
-        """The patterns with pods of one size."""
+        """Yield the patterns that fill a node with pods of a single size."""
         for size, kind in np.argwhere(self._most * demand[:, None]).tolist():
             yield Pattern(kind, (np.arange(len(demand)) == size) * min(self._most[size, kind], demand[size]))
 
     def _good(self, kind: int, values: Floats, demand: Ints) -> Iterator[Pattern]:
-        """Patterns of much value: each further pod has the most for the shares that it takes of what is left."""
+        """Yield greedy patterns for *kind*, given the dual *values* of the sizes.
+
+        Each step adds the pod with the highest value relative to its share of the remaining capacity.
+        """
         sizes = np.flatnonzero((values > 0) & (self._most[:, kind] > 0))
         requests, values = self.requests[sizes], values[sizes]
 
@@ -127,26 +151,29 @@ class Patterns:
             return np.asarray(fits * values / (requests @ (1 / np.maximum(left, 1)) + 1e-12), float)
 
         for first in np.argsort(-gains(self.free[kind], np.zeros(len(sizes), np.int64)), kind="stable")[:FIRST_PODS]:
-            left, pods, size = self.free[kind].copy(), np.zeros(len(sizes), np.int64), int(first)
+            spare, pods, size = self.free[kind].copy(), np.zeros(len(sizes), np.int64), int(first)
             while size >= 0:
-                left -= requests[size]
+                spare -= requests[size]
                 pods[size] += 1
-                size = int(gain.argmax()) if (gain := gains(left, pods)).any() else -1
+                size = int(gain.argmax()) if (gain := gains(spare, pods)).any() else -1
             yield Pattern(kind, np.bincount(sizes, pods, len(demand)).astype(np.int64))
 
     def _best(self, kind: int, values: Floats, demand: Ints) -> tuple[Pattern, float]:
-        """The pattern of most value that the solver finds, and a value that none exceeds."""
-        most, program = np.minimum(self._most[:, kind], demand) * (values > 0), Program()
-        if not most.any():
-            return Pattern(kind, most), 0.0
+        """Solve the knapsack problem for *kind* with the dual *values*.
+
+        Return the best pattern found and an upper bound on its value.
+        """
+        max_pods, program = np.minimum(self._most[:, kind], demand) * (values > 0), Program()
+        if not max_pods.any():
+            return Pattern(kind, max_pods), 0.0
         for size, value in enumerate(values.tolist()):
-            program.variable(int(most[size]), cost=-value)
-        for resource in np.flatnonzero(most @ self.requests > self.free[kind]):
+            program.variable(int(max_pods[size]), cost=-value)
+        for resource in np.flatnonzero(max_pods @ self.requests > self.free[kind]):
             program.row(
-                enumerate((self.requests[:, resource] * (most > 0) / self.free[kind, resource]).tolist()), most=1
+                enumerate((self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]).tolist()), most=1
             )
         solution = program.solve(200)
-        ceiling = float(values @ most)  # holds without the solver
+        ceiling = float(values @ max_pods)  # valid even if the solver fails
         if solution.values is None:
-            return Pattern(kind, np.zeros_like(most)), ceiling
+            return Pattern(kind, np.zeros_like(max_pods)), ceiling
         return Pattern(kind, np.rint(solution.values).astype(np.int64)), min(ceiling, -solution.bound)

@@ -1,4 +1,4 @@
-"""Linear programs with whole numbers, solved by HiGHS; the same program always gives the same solution."""
+"""A small, deterministic wrapper around HiGHS for linear and mixed-integer programs."""
 
 from collections.abc import Iterable
 from enum import Enum, auto
@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 INFINITE = highspy.kHighsInf
-Terms = Iterable[tuple[int, float]]  # variables with their factors, each variable once
-# Limits are numbers of branches, never seconds, which would differ from run to run.
+Terms = Iterable[tuple[int, float]]  # (variable, coefficient) pairs, each variable at most once
+# Limits count branch-and-bound nodes, because a time limit would give different results from run to run.
 _OPTIONS = {"output_flag": False, "threads": 1, "mip_rel_gap": 0.0, "mip_feasibility_tolerance": 1e-9}
 
 
@@ -23,10 +23,10 @@ class Status(Enum):
 
 
 class Solution(NamedTuple):
-    """The best *values* (variables,) found, if any. Missing values prove nothing: check the *status*.
+    """The best variable ``values`` found, if any. Missing values prove nothing, so check ``status``.
 
-    No solution costs less than *bound*, which is inf for an infeasible program and -inf if nothing is known.
-    *duals* (rows,) are those of a program without integer variables.
+    ``bound`` is a lower bound on the cost: inf for an infeasible program, and -inf if nothing is known. ``duals`` has
+    one entry per constraint and is only meaningful without integer variables.
     """
 
     status: Status
@@ -36,7 +36,7 @@ class Solution(NamedTuple):
 
 
 class Program:
-    """Variables from 0 up and rows over them; their costs are minimised. It may grow between two solutions."""
+    """A minimisation problem over non-negative variables. Variables and constraints may be added between solves."""
 
     def __init__(self) -> None:
         self._highs = highspy.Highs()  # type: ignore[no-untyped-call, unused-ignore]
@@ -45,7 +45,10 @@ class Program:
         self._has_whole = False
 
     def variable(self, most: float = INFINITE, *, cost: float = 0.0, whole: bool = True, rows: Terms = ()) -> int:
-        """A new variable, with its factors in the *rows* that are there."""
+        """Add a variable from 0 to *upper* and return its index.
+
+        *rows* gives its coefficients in existing constraints.
+        """
         index = self._highs.getNumCol()
         self._highs.addCol(cost, 0.0, most, *_sparse(rows))
         if whole:
@@ -54,12 +57,12 @@ class Program:
         return index
 
     def row(self, terms: Terms, *, least: float = -INFINITE, most: float = INFINITE) -> int:
-        """Keep the sum of *terms* within bounds; returns the number of the row."""
+        """Add the constraint that the sum of *terms* lies between *lower* and *upper*, and return its index."""
         self._highs.addRow(least, most, *_sparse(terms))
         return self._highs.getNumRow() - 1
 
     def minimise(self, variables: Iterable[int]) -> None:
-        """Let each of *variables* cost 1."""
+        """Set the cost of each of *variables* to 1, so that their sum is minimised."""
         for index in variables:
             self._highs.changeColCost(index, 1.0)
 
@@ -91,6 +94,7 @@ class Program:
 
 
 def _sparse(terms: Terms) -> tuple[int, NDArray[np.int32], NDArray[np.float64]]:
+    """Convert *terms* to HiGHS's sparse format: the number of non-zeros, their indices and their coefficients."""
     pairs = [(index, factor) for index, factor in terms if factor]
     indexes, factors = np.array([pair[0] for pair in pairs], np.int32), np.array([pair[1] for pair in pairs], float)
     return len(pairs), indexes, factors

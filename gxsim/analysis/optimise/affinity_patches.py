@@ -1,4 +1,7 @@
-"""A placement as patches of node affinity, and what the simulated scheduler makes of them."""
+"""Express a placement as node affinity patches, and check what the simulated scheduler makes of them.
+
+The result can be worse than the placement, because affinity names nodes but not how many pods each gets.
+"""
 
 from collections import Counter, defaultdict
 from dataclasses import replace
@@ -26,11 +29,12 @@ TERMS = (
 
 
 class Patches(NamedTuple):
-    """Strategic merge *patches*, with which the scheduler reaches *figure*; None: pods get stuck by them.
+    """Strategic merge ``patches`` and the metric (``figure``) that the scheduler reaches with them, or None if pods get
+    stuck.
 
-    They are *rolled_out* where the input says where its pods run; else all pods are placed anew. *gaps_s* has the
-    Services that the rollout leaves without a ready endpoint, and for how long. They *confine* pods to their nodes, or
-    only keep them off those that are emptied.
+    If the input says where its pods run, the patches are ``rolled_out``, and ``gaps_s`` has the downtime of each
+    interrupted Service. Otherwise all pods are placed again. If ``confine`` is True, the patches restrict pods to their
+    nodes. Otherwise they only keep pods off the emptied nodes.
     """
 
     patches: list[dict[str, Any]]
@@ -41,7 +45,10 @@ class Patches(NamedTuple):
 
 
 def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints, *, confine: bool) -> Patches:
-    """The patches that *confine* each workload of *pods* to its nodes at *places*, or keep it off the emptied ones."""
+    """Build and test the patches for the placement *places* of *pods*, measured by *goal*.
+
+    With *confine*, each workload is restricted to its nodes. Otherwise it is only kept off the emptied nodes.
+    """
     case, layout = placed.case, pods.layout
     is_running = case.placement is not None or any(pod.node_name for pod in case.cluster.pods)
     nodes, moving = placed.state.pod_node.astype(np.int64), np.array(pods.rows, np.intp)
@@ -59,21 +66,24 @@ def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints, *, confi
     revision = first.edited([Edit.from_patches("patches", changes)])
     if not is_running:
         cluster = edited_cluster(case.cluster, first.documents, revision.documents, model=case.model)
-        anew = place_case(replace(case, cluster=cluster))
-        return Patches(patches, _figure(anew.state, placed.state, pods, goal), confine=confine)
+        replaced = place_case(replace(case, cluster=cluster))
+        return Patches(patches, _figure(replaced.state, placed.state, pods, goal), confine=confine)
     gaps_s = tuple((gap.name, gap.downtime_s) for gap in revision.rolled_out.interrupted)
     is_stuck = any(row["stuck"] for row in revision.rolled_out.unready)
-    figure = None if is_stuck else _figure(revision.placed.state, placed.state, pods, goal)
-    return Patches(patches, figure, True, gaps_s, confine)
+    metric = None if is_stuck else _figure(revision.placed.state, placed.state, pods, goal)
+    return Patches(patches, metric, True, gaps_s, confine)
 
 
 def _hosts(state: ClusterState, nodes: Ints, pods: Ints) -> dict[Key, list[str]]:
-    """The host names of the workloads of *pods*, if all pods of *state* are on *nodes* (pods,)."""
+    """Return the hostnames used by each workload that owns one of *pods*.
+
+    *nodes* gives the node of every pod in *state*.
+    """
     root, names = roots(state), defaultdict[Key, set[str]](set)
-    is_meant = state.pod_active & (nodes != PENDING) & (root != NO_OWNER) & np.isin(root, root[pods])
-    for pod in np.flatnonzero(is_meant).tolist():
+    is_selected = state.pod_active & (nodes != PENDING) & (root != NO_OWNER) & np.isin(root, root[pods])
+    for pod in np.flatnonzero(is_selected).tolist():
         names[state.owners[root[pod]].full_key].add(_host(state.nodes[nodes[pod]]))
-    return {key: sorted(own) for key, own in names.items() if key[0] in PATCHED_KINDS}
+    return {key: sorted(hostnames) for key, hostnames in names.items() if key[0] in PATCHED_KINDS}
 
 
 def _host(node: Node) -> str:
@@ -81,7 +91,10 @@ def _host(node: Node) -> str:
 
 
 def _terms(manifest: Any, operator: str, hosts: list[str]) -> list[dict[str, Any]]:
-    """The terms of the node affinity of *manifest*, each with a rule on *hosts*; a patch replaces the whole list."""
+    """Return the required node affinity terms of *manifest*, each extended by an *operator* expression on *hosts*.
+
+    All terms are returned because a patch replaces the whole list.
+    """
     for name in TERMS:
         manifest = (manifest or {}).get(name)
     confined = {"key": HOSTNAME, "operator": operator, "values": hosts}
@@ -91,12 +104,15 @@ def _terms(manifest: Any, operator: str, hosts: list[str]) -> list[dict[str, Any
 
 
 def _nested(path: tuple[str, ...], value: Any) -> dict[str, Any]:
+    """Wrap *value* in nested dictionaries, one for each key in *path*."""
     return {path[0]: _nested(path[1:], value) if path[1:] else value}
 
 
 def _figure(state: ClusterState, before: ClusterState, pods: Movable, goal: str) -> int | None:
-    """That of *goal* in *state*; None where a workload has more Pending pods than *before*, or fewer pods."""
-    pending = [Counter(workload_of(one, pod) for pod in one.pending_pods()) for one in (before, state)]
+    """Return the metric of *goal* in *state*, or None if it has fewer pods than *before* or a workload has more
+    Pending.
+    """
+    pending = [Counter(workload_of(side, pod) for pod in side.pending_pods()) for side in (before, state)]
     if pending[1] - pending[0] or state.pod_active.sum() < before.pod_active.sum():
         return None
     layout = pods.layout

@@ -1,4 +1,4 @@
-"""How far a placement is at most from the best one of the same pods: figures of ``gxsim bench``."""
+"""Bound the gap between a placement and the optimal one, for ``gxsim bench``."""
 
 import numpy as np
 
@@ -13,15 +13,20 @@ from gxsim.kube.state import PENDING
 
 
 def distance_to_best(placed: Placed) -> dict[str, float]:
-    """``quality.DISTANCE_FIGURES`` of *placed*; unlike ``optimise`` it does not ask whether a pod may be evicted."""
-    state, free = placed.state, unbound(placed.case)
+    """Return the ``OPTIMALITY_METRICS`` of *placed*. Unlike ``optimise``, this ignores whether a pod may be evicted."""
+    state, unbound_state = placed.state, unbound(placed.case)
     nodes = {state.pod_key(pod): int(state.pod_node[pod]) for pod in np.flatnonzero(state.pod_active).tolist()}
-    for pod in free.pending_pods():
-        if free.pod_key(pod) not in nodes or free.templates[free.pod_template[pod]].scheduling_gates:
-            free.delete(pod)
-    bound = np.flatnonzero(free.pod_active & (free.pod_node != PENDING)).tolist()
-    may_go = nodes_that_may_go(free, placed.case.model, (pod for pod in bound if not belongs_to_node(free, pod)))
-    places = {pod: nodes[free.pod_key(pod)] for pod in free.pending_pods()}
-    layout = Layout(waiting_in(free, placed.case.profile), places, may_go)
-    figures = {"nodes_above_best": NODES, "pending_above_best": PENDING_PODS}
-    return {name: layout.figure(goal, layout.places) - bound_of(layout, goal) for name, goal in figures.items()}
+    for pod in unbound_state.pending_pods():
+        if (
+            unbound_state.pod_key(pod) not in nodes
+            or unbound_state.templates[unbound_state.pod_template[pod]].scheduling_gates
+        ):
+            unbound_state.delete(pod)
+    bound = np.flatnonzero(unbound_state.pod_active & (unbound_state.pod_node != PENDING)).tolist()
+    removable = nodes_that_may_go(
+        unbound_state, placed.case.model, (pod for pod in bound if not belongs_to_node(unbound_state, pod))
+    )
+    places = {pod: nodes[unbound_state.pod_key(pod)] for pod in unbound_state.pending_pods()}
+    layout = Layout(waiting_in(unbound_state, placed.case.profile), places, removable)
+    goals = {"nodes_above_best": NODES, "pending_above_best": PENDING_PODS}
+    return {name: layout.figure(goal, layout.places) - bound_of(layout, goal) for name, goal in goals.items()}

@@ -1,4 +1,4 @@
-"""Few moves that better a placement of any size, found greedily; ``binpacking.best_places`` is exact for small ones."""
+"""Greedily find a few moves that improve a placement of any size. ``binpacking.exact_placement`` solves small ones."""
 
 from collections.abc import Callable, Iterator
 
@@ -11,31 +11,39 @@ from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.state import CPU, MEMORY, PENDING
 
-# Chosen, so that the work is in proportion to the pods:
-MOST_FAILURES = 16  # in a row, of nodes to empty or of groups of Pending pods, after which no more are tried
-MOST_TRIED = 6  # nodes on which room is made for one pod, and pods that are to leave the fullest node
+# These limits keep the work proportional to the number of pods.
+MOST_FAILURES = 16  # of nodes to empty or groups of Pending pods to place
+MOST_TRIED = 6  # nodes on which to free capacity for a pod, and pods to move off the fullest node
 
 
 class MoveSearch:
-    """Moves pods of *layout*; none leaves a domain in which the affinity or the spread of others needs it."""
+    """Greedy search for pod moves.
+
+    No pod leaves a topology domain in which another pod's affinity or spread needs it.
+    """
 
     def __init__(self, layout: Layout):
         self.layout, self.mover = layout, Mover(layout)
         self._nodes = NodeTable(self.mover.state)
 
     def targets(self, goal: str, bound: int, progress: Callable[[int], None]) -> dict[int, int]:
-        """The new node of each pod that moves, in their order; *progress* gets the figure, which ends at *bound*."""
+        """Search until the metric of *goal* reaches *bound* or stops improving.
+
+        Return each moved pod's new node, in order.
+
+        *progress* is called with the metric before each step.
+        """
         layout, mover = self.layout, self.mover
-        steps = self._emptying() if goal == NODES else self._levelling() if goal == LOAD else self._filling()
-        while (figure := layout.figure(goal, mover.places, mover.used)) > bound and next(steps, False):
-            progress(figure)
+        steps = {NODES: self._emptying, LOAD: self._levelling}.get(goal, self._filling)()
+        while (metric := layout.figure(goal, mover.places, mover.used)) > bound and next(steps, False):
+            progress(metric)
         last = {move.pod: number for number, move in enumerate(mover.moves)}
         return {pod: int(mover.places[pod]) for pod in sorted(last, key=last.__getitem__)}
 
-    # ---- the goals: each yields True after a step ---------------------------------------------------------------
+    # ---- one generator per goal, which yields True after each improvement ---------------------------------------
 
     def _emptying(self) -> Iterator[bool]:
-        """Empty one node after the other, first those with few and small pods."""
+        """Empty nodes one at a time, starting with those that have few and small pods."""
         layout, mover, failures = self.layout, self.mover, 0
         places, nodes = layout.places + 1, len(layout.may_go) + 1
         pods, sizes = np.bincount(places, minlength=nodes)[1:], np.bincount(places, layout.sizes, nodes)[1:]
@@ -56,34 +64,35 @@ class MoveSearch:
                 return
 
     def _filling(self) -> Iterator[bool]:
-        """Make room for one Pending pod after the other, the smallest first."""
-        layout, refused, failures = self.layout, set[int](), 0
+        """Free up capacity for the Pending pods one at a time, the smallest first."""
+        layout, failed_groups, failures = self.layout, set[int](), 0
         for pod in sorted(np.flatnonzero(layout.places == PENDING).tolist(), key=layout.sizes.__getitem__):
-            if layout.group[pod] in refused or not self.mover.allowed(pod).any():
+            if layout.group[pod] in failed_groups or not self.mover.allowed(pod).any():
                 continue
             if self._to_fullest(pod) or self._in_place_of_others(pod, also_larger=True):
                 failures = 0
                 yield True
                 continue
-            refused.add(layout.group[pod])
+            failed_groups.add(layout.group[pod])
             if (failures := failures + 1) >= MOST_FAILURES:
                 return
 
     def _levelling(self) -> Iterator[bool]:
-        """Move the pod of the fullest node that levels it best with another one, or in place of smaller pods."""
+        """Repeatedly move the pod that best relieves the fullest node, displacing smaller pods if necessary."""
         layout, mover = self.layout, self.mover
         for _ in range(len(layout.rows)):
             loads = layout.loads(mover.used)
             node, column = map(int, np.unravel_index(loads.argmax(), loads.shape))
             pods = [pod for pod in self._pods_on(node) if layout.requests[pod, (CPU, MEMORY)[column]]]
-            after, fuller = dict[int, Floats](), dict[int, float]()  # the load of each target; that of the fuller node
+            # By pod: each node's load if it gets the pod, and the higher load of source and best target.
+            target_loads, peak_load = dict[int, Floats](), dict[int, float]()
             for pod in pods:
                 shares = 100 * layout.requests[pod, [CPU, MEMORY]] / layout.offered
-                after[pod] = np.maximum(*(loads + shares).T)
-                least = after[pod][mover.allowed(pod)].min(initial=np.inf)
-                fuller[pod] = max(least, (loads[node] - shares[node]).max())
-            pods.sort(key=fuller.__getitem__)
-            if not any(self._move(pod, after[pod], after[pod] < loads.max() - ROUNDING) for pod in pods):
+                target_loads[pod] = np.maximum(*(loads + shares).T)
+                min_load = target_loads[pod][mover.allowed(pod)].min(initial=np.inf)
+                peak_load[pod] = max(min_load, (loads[node] - shares[node]).max())
+            pods.sort(key=peak_load.__getitem__)
+            if not any(self._move(pod, target_loads[pod], target_loads[pod] < loads.max() - ROUNDING) for pod in pods):
                 mover.free = layout.free_below(loads.max())
                 if not any(self._in_place_of_others(pod) for pod in pods[:MOST_TRIED]):
                     return
@@ -92,19 +101,25 @@ class MoveSearch:
     # ---- one pod ------------------------------------------------------------------------------------------------
 
     def _pods_on(self, node: int) -> list[int]:
-        """The largest first."""
+        """Return the movable pods on *node*, the largest first."""
         return sorted(np.flatnonzero(self.mover.places == node).tolist(), key=lambda pod: -self.layout.sizes[pod])
 
     def _to_fullest(self, pod: int, among: Mask | None = None) -> bool:
-        """Move *pod* to the node that it fills best, rather to one without a pod of its group."""
+        """Move *pod* to the best-fitting node in the mask *among*, preferring one without a pod of its group.
+
+        Return False if no node accepts it.
+        """
         layout, mover = self.layout, self.mover
-        left = (layout.waiting.free - mover.used - layout.requests[pod])[:, [CPU, MEMORY]] / layout.offered
-        costs, others = left[:, 0] ** 2 + left[:, 1] ** 2, mover.places[layout.group == layout.group[pod]]
+        spare = (layout.waiting.free - mover.used - layout.requests[pod])[:, [CPU, MEMORY]] / layout.offered
+        costs, others = spare[:, 0] ** 2 + spare[:, 1] ** 2, mover.places[layout.group == layout.group[pod]]
         costs[others[others != PENDING]] += 2
         return self._move(pod, costs, among)
 
     def _move(self, pod: int, costs: Floats, among: Mask | None) -> bool:
-        """Move *pod* to the node with the least *costs* (nodes,) *among* those given."""
+        """Move *pod* to the feasible node in the mask *among* with the lowest *costs*.
+
+        Return False if there is none.
+        """
         mover, source = self.mover, int(self.mover.places[pod])
         if among is not None and not (among & mover.with_room(pod)).any():
             return False
@@ -116,7 +131,10 @@ class MoveSearch:
         return mover.move(pod, cheapest)
 
     def _in_domains(self, pod: int, source: int) -> Mask | bool:
-        """(nodes,) where *pod*, which has just left *source*, leaves no rule broken behind it."""
+        """Return a mask of the nodes that *pod* can move to from *source* without breaking an affinity or spread there.
+
+        Return True if every node is allowed.
+        """
         if source == PENDING:
             return True
         mover, group = self.mover, int(self.layout.group[pod])
@@ -127,20 +145,23 @@ class MoveSearch:
             if layout.codes[source] >= 0 and counts[:-1].max() - counts[layout.codes[source]] > rule.max_skew:
                 keys.add(rule.topology_key)
         codes = [self._nodes.topology(key).codes for key in keys]
-        return np.asarray(np.all([own == own[source] for own in codes], axis=0)) if codes else True
+        return np.asarray(np.all([domains == domains[source] for domains in codes], axis=0)) if codes else True
 
     def _in_place_of_others(self, pod: int, *, also_larger: bool = False) -> bool:
-        """Move *pod* to a node that smaller pods leave for it, or *also_larger* ones."""
+        """Move *pod* to a node after moving smaller pods off it (any pods if *also_larger*).
+
+        Return False if that fails.
+        """
         layout, mover = self.layout, self.mover
         lacking = mover.used + layout.requests[pod] - mover.free
         shares = (np.maximum(lacking, 0) / np.maximum(layout.waiting.free, 1)).sum(axis=1)
         allowed = np.flatnonzero(mover.allowed(pod))
         for node in allowed[np.argsort(shares[allowed], kind="stable")[:MOST_TRIED]].tolist():
-            before, is_it = len(mover.moves), np.arange(len(shares)) == node
-            others = [one for one in self._pods_on(node) if also_larger or layout.sizes[one] < layout.sizes[pod]]
-            enough = [one for one in others[::-1] if (layout.requests[one] >= lacking[node]).all()]
+            before, is_target = len(mover.moves), np.arange(len(shares)) == node
+            others = [other for other in self._pods_on(node) if also_larger or layout.sizes[other] < layout.sizes[pod]]
+            enough = [other for other in others[::-1] if (layout.requests[other] >= lacking[node]).all()]
             for other in dict.fromkeys((*enough, *others)):
-                if self._to_fullest(other) and self._to_fullest(pod, is_it):
+                if self._to_fullest(other) and self._to_fullest(pod, is_target):
                     return True
             mover.undo(before)
         return False

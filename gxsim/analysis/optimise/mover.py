@@ -1,4 +1,4 @@
-"""Moves pods one at a time, each only to where the scheduler's own filters let it; no clock runs."""
+"""Move pods one at a time, checking each move against the scheduler's filters, without simulating time."""
 
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
@@ -15,12 +15,12 @@ from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.state import PENDING
 
 Mask = NDArray[np.bool_]
-Choice = Callable[[Mask], int]  # of one of the nodes that take a pod; PENDING: of none
-MOST_DETOURS = 20  # moves to a node on which the pod does not stay, as others wait for each other's room; chosen
+Choice = Callable[[Mask], int]  # picks one of the feasible nodes, or PENDING for none
+MOST_DETOURS = 20  # temporary moves that break a deadlock between pods that need each other's capacity
 
 
 class Move(NamedTuple):
-    """A *pod* of a Layout leaves the node *source*, and its successor goes to *target*."""
+    """The eviction of a layout's ``pod`` from the node ``source``, with its replacement going to ``target``."""
 
     pod: int
     source: int
@@ -28,9 +28,10 @@ class Move(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """The *moves* that lead to *places* (pods,) with that *figure*, once the nodes *closed* are cordoned for good.
+    """A sequence of ``moves``, the resulting node of each pod (``places``), and the goal's ``metric`` there.
 
-    Where it *is_steered*, each move has all nodes but its target cordoned; else the scheduler chooses these itself.
+    The nodes in ``cordoned`` stay cordoned throughout. If ``is_steered``, all nodes except the target are also cordoned
+    during each move. Otherwise the scheduler picks the targets by itself.
     """
 
     moves: list[Move]
@@ -41,14 +42,15 @@ class Plan(NamedTuple):
 
 
 def only(node: int) -> Choice:
-    """The choice of *node*."""
+    """Return a chooser that always picks *node*."""
     return lambda _: node
 
 
 class Mover:
-    """The cluster of *layout* after the ``moves`` so far, with ``places`` (pods,) and ``used`` (nodes, resources).
+    """A mutable copy of a layout's cluster that records ``moves``. It starts at *places*, or at the current placement.
 
-    It begins at *places*, if they are given. ``free`` is what the nodes have for these pods; a search may lower it.
+    ``places`` has the node of each movable pod. ``used`` and ``free`` have shape (nodes, resources) and hold those
+    pods' requests and the capacity available to them. A search may lower ``free``.
     """
 
     def __init__(self, layout: Layout, places: Ints | None = None):
@@ -68,28 +70,31 @@ class Mover:
             self.state.taint(node, CORDON)
 
     def reopen(self, node: int) -> None:
-        """Take back ``close``."""
+        """Undo ``cordon``. A node that was cordoned in the input stays so."""
         self.closed[node] = False
         if not self.layout.waiting.state.unschedulable[node]:
             self.state.uncordon(node)
             self.state.untaint(node, CORDON.key, CORDON.effect)
 
     def allowed(self, pod: int) -> Mask:
-        """(nodes,) the other open nodes that would take *pod* if they had no pods that may move."""
+        """Return a mask of the other uncordoned nodes that would accept *pod* if they had no movable pods."""
         allowed = self.layout.waiting.groups[self.layout.group[pod]].allowed & ~self.closed
         if self.places[pod] != PENDING:
             allowed[self.places[pod]] = False
         return allowed
 
     def with_room(self, pod: int) -> Mask:
-        """(nodes,) those of ``allowed`` that have room for *pod* now."""
+        """Return a mask of the allowed nodes that currently have capacity for *pod*."""
         nodes, free, requests = self.allowed(pod), self.free, self.layout.requests[pod]
         for resource in requests.nonzero()[0].tolist():
             nodes &= self.used[:, resource] + requests[resource] <= free[:, resource]
         return nodes
 
     def move(self, pod: int, choose: Choice) -> bool:
-        """Evict *pod* and bind its successor to the node that *choose* names; False, and no move, without any."""
+        """Evict *pod* and bind its replacement to the node that *choose* picks.
+
+        If that fails, change nothing and return False.
+        """
         source, nodes = int(self.places[pod]), self.with_room(pod)
         if not nodes.any():
             return False
@@ -100,48 +105,53 @@ class Mover:
             self.put(pod, source, is_back=True)
             return False
         self.put(pod, target)
-        self.moves += [Move(pod, source, target)] * (source != PENDING)
+        if source != PENDING:
+            self.moves.append(Move(pod, source, target))
         return True
 
     def undo(self, moves: int) -> None:
-        """Take back all but the first *moves*."""
+        """Revert all moves after the first *moves* ones."""
         while len(self.moves) > moves:
             pod, source, _ = self.moves.pop()
             self.lift(pod)
             self.put(pod, source, is_back=True)
 
     def lift(self, pod: int) -> None:
-        """Let a Pending pod take the place of *pod*."""
+        """Evict *pod*, leaving its replacement Pending."""
         if self.places[pod] != PENDING:
             self.used[self.places[pod]] -= self.layout.requests[pod]
             self.rows[pod], self.places[pod] = recreate(self.state, self.rows[pod]), PENDING
 
     def put(self, pod: int, node: int, *, is_back: bool = False) -> None:
-        """Bind *pod*, which is Pending, to *node*; where it *is_back* there, no volume is sought for it."""
+        """Bind the Pending *pod* to *node*. If it returns to its old node (*is_back*), volume binding is skipped."""
         if node != PENDING:
             (self.state.bind if is_back else self.framework.bind)(self.rows[pod], node)
             self.used[node] += self.layout.requests[pod]
             self.places[pod] = node
 
     def scheduled(self, pod: int) -> Choice:
-        """The choice that the scheduler makes for *pod*."""
+        """Return a chooser that picks the node which the scheduler would pick for *pod*."""
         return lambda _: self.framework.decide(self.rows[pod]).node
 
     def place_pending(self) -> None:
-        """Let the scheduler place the Pending pods that fit now."""
-        pods, refused = {self.rows[pod]: pod for pod in np.flatnonzero(self.places == PENDING).tolist()}, set[int]()
+        """Schedule the Pending pods that fit now, in queue order."""
+        pods, failed_groups = (
+            {self.rows[pod]: pod for pod in np.flatnonzero(self.places == PENDING).tolist()},
+            set[int](),
+        )
         for pod in (pods[row] for row in sorted_queue(self.state, pods)) if pods else ():
-            if (group := self.layout.group[pod]) not in refused and not self.move(pod, self.scheduled(pod)):
-                refused.add(group)
+            if (group := self.layout.group[pod]) not in failed_groups and not self.move(pod, self.scheduled(pod)):
+                failed_groups.add(group)
 
 
 def plan_to(
     layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True, is_whole: bool = False
 ) -> Plan:
-    """The moves of pods to their *targets* in an order that works, as far as they lower the figure of *goal*.
+    """Order the moves of pods to their *targets* feasibly, and return the prefix with the best metric for *goal*.
 
-    Pending pods get a node from the scheduler as soon as one has room. Unless it *is_steered*, all others do, too.
-    A plan that *is_whole* has all moves or none, as a part of them may leave pods apart that belong together.
+    Pending pods are scheduled as soon as they fit. Unless *is_steered*, the scheduler also picks the node of each moved
+    pod. With *is_whole*, the plan has all moves or none, because a part of them could separate pods that belong
+    together.
     """
     mover, places = Mover(layout), layout.places.copy()
     places[[*targets]] = [*targets.values()]
@@ -149,15 +159,15 @@ def plan_to(
         mover.close(node)
 
     def plan() -> Plan:
-        figure = layout.figure(goal, mover.places, mover.used)
-        closed = np.flatnonzero(mover.closed & layout.emptied(mover.places)).tolist()
-        return Plan([*mover.moves], mover.places.copy(), figure, closed, is_steered)
+        metric = layout.figure(goal, mover.places, mover.used)
+        cordoned = np.flatnonzero(mover.closed & layout.emptied(mover.places)).tolist()
+        return Plan([*mover.moves], mover.places.copy(), metric, cordoned, is_steered)
 
     mover.place_pending()
-    first = best = plan()
+    initial = best = plan()
     detours = set[int]()
 
-    def is_moved(pod: int, choose: Choice) -> bool:
+    def try_move(pod: int, choose: Choice) -> bool:
         nonlocal best
         if is_done := mover.move(pod, choose):
             mover.place_pending()
@@ -168,27 +178,27 @@ def plan_to(
     def to_target(pod: int) -> Choice:
         return only(targets[pod]) if is_steered else mover.scheduled(pod)
 
-    left = [pod for pod, node in targets.items() if layout.places[pod] not in (PENDING, node)]
-    while left:
-        before, left = left, [pod for pod in left if not is_moved(pod, to_target(pod))]
-        if len(left) == len(before):
-            others = (pod for pod in left if is_steered and pod not in detours and len(detours) < MOST_DETOURS)
-            if (pod := next((pod for pod in others if is_moved(pod, mover.scheduled(pod))), None)) is None:
+    remaining = [pod for pod, node in targets.items() if layout.places[pod] not in (PENDING, node)]
+    while remaining:
+        attempted, remaining = remaining, [pod for pod in remaining if not try_move(pod, to_target(pod))]
+        if len(remaining) == len(attempted):
+            others = (pod for pod in remaining if is_steered and pod not in detours and len(detours) < MOST_DETOURS)
+            if (pod := next((pod for pod in others if try_move(pod, mover.scheduled(pod))), None)) is None:
                 break
             detours.add(pod)
-            left = [pod for pod in left if mover.places[pod] != targets[pod]]
+            remaining = [pod for pod in remaining if mover.places[pod] != targets[pod]]
     if is_whole:
-        return first if left else plan()
+        return initial if remaining else plan()
     return best
 
 
 def passes_filters(layout: Layout, places: Ints) -> bool:
-    """Whether the filters let all pods reach *places* in some order, if they may be evicted at the same time."""
-    mover, left = Mover(layout), np.flatnonzero(places != layout.places).tolist()
-    for pod in left:
+    """Return True if all pods can reach *places* in some order, provided that they may all be evicted at once."""
+    mover, remaining = Mover(layout), np.flatnonzero(places != layout.places).tolist()
+    for pod in remaining:
         mover.lift(pod)
-    while left:
-        before, left = left, [pod for pod in left if not mover.move(pod, only(int(places[pod])))]
-        if len(left) == len(before):
+    while remaining:
+        attempted, remaining = remaining, [pod for pod in remaining if not mover.move(pod, only(int(places[pod])))]
+        if len(remaining) == len(attempted):
             return False
     return True

@@ -1,4 +1,4 @@
-"""How far the placement is from the best one, and which moves lead there: the function behind ``gxsim optimise``."""
+"""Compare a placement with the optimal one, and plan the evictions that improve it."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -38,7 +38,7 @@ from gxsim.model.k8s.node import HOSTNAME
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
-MOST_PLANS = 4  # that are played, each without the workloads at which those before have failed; chosen
+MOST_PLANS = 4  # simulated; each pins the workloads whose move failed in an earlier one
 GIVEN_BY = ("gxsim optimise",)
 GOALS_TABLE = TableSchema(
     "goals",
@@ -113,7 +113,7 @@ BEST_PLACEMENT = TableSchema(
 
 
 class WorstLoss(NamedTuple):
-    """The loss of *node* leaves so many pods *pending*; the worst one without the moves left *before*."""
+    """The worst single-node failure after the moves: its ``node``, its ``pending`` pods, and the count ``before``."""
 
     node: str
     pending: int
@@ -122,11 +122,22 @@ class WorstLoss(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Optimised(Answer):
-    """``goals`` has all goals; the other tables are of the moves for ``goal``, which take ``took_s`` as far as played.
+    """The result of ``optimise``.
 
-    If they ``are_steered``, each has all nodes but its target cordoned. ``failure`` is why they end early on the clock.
-    ``together`` are the workloads that end with several pods all on one node, and were not so before. ``worst_loss`` is
-    given where the loss of one node leaves more pods Pending after the moves, without the emptied nodes.
+    Attributes
+    ----------
+    goals : Table
+        Current, reached and optimal value of every goal. The other tables describe the moves for ``goal``.
+    took_s : float
+        Duration of the simulated moves.
+    are_steered : bool
+        Whether all nodes except the target must be cordoned during each move.
+    failure : str
+        Why the moves stop early in the simulation, or empty.
+    together : tuple of str
+        Workloads whose pods all end up on one node and were spread before.
+    worst_loss : WorstFailure or None
+        Set if, without the emptied nodes, one node failure leaves more pods Pending than before the moves.
     """
 
     goals: Table
@@ -144,8 +155,8 @@ class Optimised(Answer):
     worst_loss: WorstLoss | None = None
     overuse: Overuse | None = None  # after the moves
     has_spread_over_nodes: bool = False
-    has_affinity: bool = False  # whether pods require others beside them
-    patches: Patches | None = None  # where they were asked for
+    has_affinity: bool = False  # whether any pod has a required pod affinity
+    patches: Patches | None = None  # only with ``patches=True``
 
 
 @collector_paused()
@@ -159,11 +170,39 @@ def optimise(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Optimised:
-    """The placement of *paths* against the best one: in nodes that are used, Pending pods, and the fullest node.
+    """Compare the placement with the optimal one, and list the evictions that improve it.
 
-    *goal* is ``nodes``, ``pending`` or ``load``, for which the moves are listed and played; without one, the first of
-    pending, nodes and load that moves make better. *patches* also tries the best placement as node affinity.
-    The other arguments are as for ``place``. Raises ScenarioError.
+    Each goal is optimised on its own. Emptying nodes leaves no capacity for a failure; use ``size`` for that.
+
+    Parameters
+    ----------
+    paths : path, list of paths or Case
+        Manifests, a snapshot or a loaded Case.
+    goal : {"pending", "nodes", "load"}, optional
+        What the moves should minimise: Pending pods, nodes in use, or the requested percentage of the fullest node.
+        Defaults to the first of these that moves can improve.
+    patches : bool, default False
+        Also express the best placement as node affinity patches, and test them.
+    node_shapes, scheduler, variables, strict : optional
+        See ``place``.
+
+    Returns
+    -------
+    Optimised
+        The value and lower bound of each goal, the moves, and the disruption that they cause.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or has no pods, or the goal is unknown.
+
+    Examples
+    --------
+    >>> result = gxsim.optimise("shop.yaml", goal="nodes")
+    >>> [(row["now"], row["reached"]) for row in result.goals.rows() if row["goal"] == "nodes"]
+    [(3, 2)]
+    >>> len(result.planned_moves)
+    1
     """
     if goal and goal not in GOALS:
         raise ScenarioError(Argument("goal", goal), f"no such goal; {unknown_name(goal, GOALS)}")
@@ -173,13 +212,14 @@ def optimise(
     start, held, bounds = Start(placed.case, state=placed.state), dict[str, str](), dict[str, int]()
     for _ in range(MOST_PLANS):
         pods = movable(start, held)
-        optima = {one: optimum(pods.layout, one) for one in GOALS}
-        bounds = bounds or {one: found.bound for one, found in optima.items()}  # another order may move what is held
-        optima = {one: found._replace(bound=min(found.bound, bounds[one])) for one, found in optima.items()}
+        optima = {name: optimum(pods.layout, name) for name in GOALS}
+        # another order might move the pinned pods
+        bounds = bounds or {name: result.bound for name, result in optima.items()}
+        optima = {name: result._replace(bound=min(result.bound, bounds[name])) for name, result in optima.items()}
         chosen = goal or _first_with_gain(optima)
         plan = optima[chosen].plan
         run = played(start, plan, pods.rows) if plan.moves else Played()
-        if run.failure and not plan.is_steered:  # a pod that is still ending counts for the scheduler
+        if run.failure and not plan.is_steered:  # the scheduler still counts Terminating pods
             run = played(start, plan := plan._replace(is_steered=True), pods.rows)
         if not run.failure:
             break
@@ -189,26 +229,37 @@ def optimise(
     return replace(answer, patches=_patches(placed, pods, optima[chosen])) if patches else answer
 
 
-def _patches(placed: Placed, pods: Movable, found: Optimum) -> Patches:
-    """The first that reach the best placement, else those that gain most; none without a gain."""
+def _patches(placed: Placed, pods: Movable, result: Optimum) -> Patches:
+    """Return the first patches that reach the best placement, or else the best ones.
+
+    Without an improvement, return none.
+    """
     best = None
-    places = [found.places, *[found.plan.places] * (found.best < found.plan.figure < found.now)]
-    for confine, own in product((False, True) if found.goal == NODES else (True,), places * (found.best < found.now)):
-        tried = patches_for(placed, pods, found.goal, own, confine=confine)
-        best = min(best or tried, tried, key=lambda one: inf if one.figure is None else one.figure)
-        if best.figure == found.best:
+    placements = []
+    if result.best < result.now:
+        placements.append(result.places)
+    if result.best < result.plan.figure < result.now:
+        placements.append(result.plan.places)
+    for confine, places in product((False, True) if result.goal == NODES else (True,), placements):
+        tried = patches_for(placed, pods, result.goal, places, confine=confine)
+        best = min(best or tried, tried, key=lambda patches: inf if patches.figure is None else patches.figure)
+        if best.figure == result.best:
             break
     if best is None:
-        return Patches([], found.now)
-    return best if best.figure is not None and best.figure < found.now else best._replace(patches=[])
+        return Patches([], result.now)
+    return best if best.figure is not None and best.figure < result.now else best._replace(patches=[])
 
 
 def _first_with_gain(optima: Mapping[str, Optimum]) -> str:
+    """Return the first goal, in order of urgency, that moves can improve. Default to the goal ``nodes``."""
     return next((goal for goal in (PENDING_PODS, NODES, LOAD) if optima[goal].plan.moves), NODES)
 
 
 def _as_played(layout: Layout, goal: str, plan: Plan, run: Played) -> Plan:
-    """*plan* up to the move that fails in *run*; on the clock other Pending pods may get the room, too."""
+    """Correct *plan* by its simulation *run*: drop a failed move and all later ones, or use the actual Pending count.
+
+    In the simulation, other Pending pods may take the freed capacity.
+    """
     if run.failure:
         moves, places = plan.moves[: len(run.turns) - 1], layout.places.copy()
         for move in moves:
@@ -220,6 +271,7 @@ def _as_played(layout: Layout, goal: str, plan: Plan, run: Played) -> Plan:
 
 
 def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: str, run: Played) -> Optimised:
+    """Build the result from the *optima* of all goals and the simulated moves for *goal*."""
     state, layout, plan = placed.state, pods.layout, optima[goal].plan
     best = sorted(zip(map(state.pod_key, pods.rows), optima[goal].places.tolist(), strict=True))
     staying = sorted((state.pod_key(pod), int(state.pod_node[pod]), why) for pod, why in pods.staying.items())
@@ -253,14 +305,17 @@ def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: 
 
 
 def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Note]:
-    """That the successors of *pods* are taken to request what these do, where their templates say otherwise."""
-    own = ((pod, state.templates[state.pod_template[pod]], state.owners[state.pod_owner[pod]]) for pod in pods)
-    other = (
+    """Yield a note if any of *pods* has other requests than its template.
+
+    Its replacement is assumed to match the pod.
+    """
+    entries = ((pod, state.templates[state.pod_template[pod]], state.owners[state.pod_owner[pod]]) for pod in pods)
+    differing = (
         pod
-        for pod, template, owner in own
+        for pod, template, owner in entries
         if any(template.requests.get(name, 0) != amount for name, amount in owner.template.requests.items())
     )
-    if names := sorted({workload_of(state, pod) for pod in other}):
+    if names := sorted({workload_of(state, pod) for pod in differing}):
         reason = "set by a webhook, not by a resize"
         yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
 
@@ -269,21 +324,22 @@ def _name(state: ClusterState, node: int) -> str:
     return "" if node == PENDING else state.nodes[node].name
 
 
-def _goal_row(found: Optimum) -> dict[str, Any]:
-    plan = found.plan
+def _goal_row(result: Optimum) -> dict[str, Any]:
+    plan = result.plan
     return {
-        "goal": found.goal,
-        "now": found.now,
+        "goal": result.goal,
+        "now": result.now,
         "reached": plan.figure,
         "moves": len(plan.moves),
-        "fewest_moves": min(found.fewest_moves, len(plan.moves)),
-        "best": found.best,
-        "bound": found.bound,
-        "covers_rules": found.is_exact,
+        "fewest_moves": min(result.fewest_moves, len(plan.moves)),
+        "best": result.best,
+        "bound": result.bound,
+        "covers_rules": result.is_exact,
     }
 
 
 def _move_rows(state: ClusterState, rows: Sequence[int], plan: Plan, run: Played) -> Iterator[dict[str, Any]]:
+    """Yield a ``PLANNED_MOVES`` row for each move. *rows* maps the layout's pods to their indices in *state*."""
     for number, move in enumerate(plan.moves):
         pod, turn = rows[move.pod], run.turns[number] if number < len(run.turns) else None
         evicted_s, ready_s = (turn.evicted_s, turn.ready_s) if turn else (None, None)
@@ -300,9 +356,11 @@ def _move_rows(state: ClusterState, rows: Sequence[int], plan: Plan, run: Played
 
 
 def _node_rows(layout: Layout, places: Ints) -> Iterator[dict[str, Any]]:
+    """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*."""
     state, emptied = layout.waiting.state, layout.emptied(places)
     requested = (
-        state.requested[:, [CPU, MEMORY]] + layout.used(one)[:, [CPU, MEMORY]] for one in (layout.places, places)
+        state.requested[:, [CPU, MEMORY]] + layout.used(placement)[:, [CPU, MEMORY]]
+        for placement in (layout.places, places)
     )
     before, after = ((100 * amounts / layout.offered).tolist() for amounts in requested)
     for row in np.flatnonzero(state.node_exists).tolist():
@@ -320,35 +378,43 @@ def _node_rows(layout: Layout, places: Ints) -> Iterator[dict[str, Any]]:
 
 
 def _nodes_at(state: ClusterState, rows: Sequence[int], places: Ints) -> Ints:
-    """(pods,) the nodes of all pods of *state*, once those in *rows* are at *places*."""
+    """Return the node of every pod in *state*, once the pods with the indices *rows* are at *places*."""
     nodes = state.pod_node.astype(np.int64)
     nodes[list(rows)] = places
     return nodes
 
 
 def _on_one_node(state: ClusterState, rows: Sequence[int], places: Ints) -> set[str]:
-    """The workloads of *state* that have several pods and all on one node, once those in *rows* are at *places*."""
-    nodes, of_workload = _nodes_at(state, rows, places), defaultdict[str, list[int]](list)
+    """Return the workloads that have several pods, all on one node, once the pods *rows* are at *places*."""
+    nodes, nodes_by_workload = _nodes_at(state, rows, places), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
-        of_workload[workload_of(state, pod)].append(int(nodes[pod]))
-    return {name for name, own in of_workload.items() if len(own) > 1 and len(set(own)) == 1}
+        nodes_by_workload[workload_of(state, pod)].append(int(nodes[pod]))
+    return {name for name, hosts in nodes_by_workload.items() if len(hosts) > 1 and len(set(hosts)) == 1}
 
 
 def _worse_loss(layout: Layout, plan: Plan, goal: str) -> WorstLoss | None:
-    """The worst loss of one node after *plan*, without the emptied ones; None unless it leaves more pods Pending."""
+    """Return the worst single-node failure after *plan*, or None unless it leaves more pods Pending than before.
 
-    def worst_at(places: Ints, gone: Sequence[int]) -> tuple[int, str]:
+    For the goal ``nodes``, the emptied nodes are removed first.
+    """
+
+    def find_worst(places: Ints, removed: Sequence[int]) -> tuple[int, str]:
         state = Mover(layout, places).state
-        for pod in np.flatnonzero(state.pod_exists & np.isin(state.pod_node, [PENDING, *gone])).tolist():
+        for pod in np.flatnonzero(state.pod_exists & np.isin(state.pod_node, [PENDING, *removed])).tolist():
             state.delete(pod)
-        for node in gone:
+        for node in removed:
             state.remove_node(node)
-        losses = (simulate_rescheduling(state, nodes, layout.waiting.profile) for nodes in single_losses(state))
+        failures = (simulate_rescheduling(state, nodes, layout.waiting.profile) for nodes in single_losses(state))
         return max(
-            ((len(one.pending), state.nodes[one.nodes[0]].name) for one in losses), key=itemgetter(0), default=(0, "")
+            ((len(failure.pending), state.nodes[failure.nodes[0]].name) for failure in failures),
+            key=itemgetter(0),
+            default=(0, ""),
         )
 
-    pending, node = worst_at(plan.places, np.flatnonzero(layout.emptied(plan.places)).tolist() if goal == NODES else [])
-    return (
-        WorstLoss(node, pending, before) if pending and pending > (before := worst_at(layout.places, [])[0]) else None
+    pending, node = find_worst(
+        plan.places, np.flatnonzero(layout.emptied(plan.places)).tolist() if goal == NODES else []
     )
+    if not pending:
+        return None
+    before, _ = find_worst(layout.places, [])
+    return WorstLoss(node, pending, before) if pending > before else None

@@ -1,4 +1,4 @@
-"""For one goal: the best placement that was found, the bound that none passes, and the shortest plan towards it."""
+"""Find the best placement for one goal, a lower bound, and the shortest plan of moves towards it."""
 
 from typing import NamedTuple
 
@@ -15,9 +15,10 @@ from gxsim.util.progress import SIMULATE, step
 
 
 class Optimum(NamedTuple):
-    """The figure of *goal* is *now*, and at best *bound*; *places* (pods,) have *best*, and *plan* gets there or near.
+    """The result for one ``goal``: its metric ``now``, the ``best`` value found (at ``places``), and a lower ``bound``.
 
-    No plan reaches the figure of that one in less than *fewest_moves*. The bound *is_exact* where it knows all rules.
+    ``plan`` reaches that value or comes close. ``fewest_moves`` is a lower bound on the moves needed for the plan's
+    value. ``is_exact`` is True if the bound accounts for all scheduling constraints.
     """
 
     goal: str
@@ -31,38 +32,42 @@ class Optimum(NamedTuple):
 
 
 def optimum(layout: Layout, goal: str) -> Optimum:
-    """Greedy moves first; unless a bound by sums proves these the best, the solver looks for a better placement."""
-    now, bound, fewest = _first_bound(layout, goal)
+    """Optimise *layout* for *goal*: greedily first, then with the solvers unless a simple bound already proves
+    optimality.
+    """
+    now, bound, consolidation = _first_bound(layout, goal)
     if bound == now:
         return Optimum(goal, now, Plan([], layout.places, now, []), now, layout.places, now, 0, is_exact=True)
     with step(SIMULATE, "moves") as progress:
 
-        def show(figure: int) -> None:
-            progress.subject = f"moves for the goal {goal}, gap {1 - bound / figure:.1%}"
-            progress.advance(now - figure, now - bound)
+        def show(metric: int) -> None:
+            progress.subject = f"moves for the goal {goal}, gap {1 - bound / metric:.1%}"
+            progress.advance(now - metric, now - bound)
 
         plan = plan_to(layout, goal, MoveSearch(layout).targets(goal, bound, show))
-        found = Optimum(goal, now, plan, plan.figure, plan.places, bound, 0, is_exact=False)
+        result = Optimum(goal, now, plan, plan.figure, plan.places, bound, 0, is_exact=False)
         if (solver := BestPlaces(layout)).is_small:
-            found = _solved(found, solver)
-        if found.best > found.bound and goal != LOAD:
-            found = _packed(found, layout, fewest)
-    plan = found.plan
+            result = _solved(result, solver)
+        if result.best > result.bound and goal != LOAD:
+            result = _packed(result, layout, consolidation)
+    plan = result.plan
     if plan.moves and not any(layout.group[move.pod] in layout.keys_of_others for move in plan.moves):
         targets = {move.pod: move.target for move in plan.moves}
         plan = min(plan_to(layout, goal, targets, is_steered=False), plan, key=_rank)
-    fewest_moves = max(found.fewest_moves, layout.fewest_moves(goal, plan.figure), bool(plan.moves))
-    if plan.figure < found.best:
-        found = found._replace(best=plan.figure, places=plan.places)
-    if found.best < found.bound:  # a placement that passes a bound refutes it, and the simpler one stands
-        found = found._replace(bound=bound if bound <= found.best else 0, is_exact=False)
+    fewest_moves = max(result.fewest_moves, layout.fewest_moves(goal, plan.figure), bool(plan.moves))
+    if plan.figure < result.best:
+        result = result._replace(best=plan.figure, places=plan.places)
+    if result.best < result.bound:  # a placement below the bound refutes it, so fall back to the simpler bound
+        result = result._replace(bound=bound if bound <= result.best else 0, is_exact=False)
     if fewest_moves > len(plan.moves):  # refuted in the same way
         fewest_moves = min(1, len(plan.moves))
-    return found._replace(plan=plan, fewest_moves=int(fewest_moves))
+    return result._replace(plan=plan, fewest_moves=int(fewest_moves))
 
 
 def bound_of(layout: Layout, goal: str) -> int:
-    """A figure of *goal* below which no placement gets: by sums, and on a small cluster by the solver."""
+    """Return a lower bound on the metric of *goal*: from resource totals and, in a small cluster, from the exact
+    solver.
+    """
     now, bound, _ = _first_bound(layout, goal)
     if bound < now and (solver := BestPlaces(layout)).is_small:
         return max(bound, int(solver.better_than(goal, now).bound))
@@ -70,10 +75,12 @@ def bound_of(layout: Layout, goal: str) -> int:
 
 
 def _first_bound(layout: Layout, goal: str) -> tuple[int, int, FewestNodes | None]:
-    """The present figure of *goal*, its bound by sums, and the search for nodes that gave it."""
-    now, fewest = layout.figure(goal, layout.places), _fewest_nodes(layout) if goal == NODES else None
-    bound = _bound_by_sums(layout, goal, fewest)
-    return now, bound if bound <= now else 0, fewest
+    """Return the current metric of *goal*, its bound from resource totals, and the consolidation search, if one was
+    used.
+    """
+    now, consolidation = layout.figure(goal, layout.places), _fewest_nodes(layout) if goal == NODES else None
+    bound = _bound_by_sums(layout, goal, consolidation)
+    return now, bound if bound <= now else 0, consolidation
 
 
 def _rank(plan: Plan) -> tuple[int, int]:
@@ -81,60 +88,61 @@ def _rank(plan: Plan) -> tuple[int, int]:
 
 
 def _fewest_nodes(layout: Layout) -> FewestNodes | None:
-    """None where no pod that may move has a node."""
-    free_nodes, costs = np.flatnonzero(layout.may_go).tolist(), np.ones(len(layout.may_go))
-    return FewestNodes(layout.relaxed, free_nodes, costs, Survive(), cordons=True) if layout.relaxed.groups else None
+    """Set up the search for the fewest nodes, or return None if no movable pod has a node."""
+    candidates, costs = np.flatnonzero(layout.may_go).tolist(), np.ones(len(layout.may_go))
+    return FewestNodes(layout.relaxed, candidates, costs, Survive(), cordons=True) if layout.relaxed.groups else None
 
 
-def _bound_by_sums(layout: Layout, goal: str, fewest: FewestNodes | None) -> int:
+def _bound_by_sums(layout: Layout, goal: str, consolidation: FewestNodes | None) -> int:
+    """Return a lower bound on the metric of *goal* that needs no exact solver."""
     if goal != NODES:
         return layout.least_load() if goal == LOAD else layout.least_pending()
-    return layout.nodes - (round(fewest.bound) if fewest else int(layout.may_go.sum()))
+    return layout.nodes - (round(consolidation.bound) if consolidation else int(layout.may_go.sum()))
 
 
-def _solved(found: Optimum, solver: BestPlaces) -> Optimum:
-    """*found* with what one variable for each group and node makes of its figure, and then of its moves."""
-    layout, goal, found = solver.layout, found.goal, found._replace(is_exact=True)
-    if found.best > found.bound:
-        places, bound = solver.better_than(goal, found.best)
-        found = found._replace(bound=max(found.bound, int(bound)))
+def _solved(result: Optimum, solver: BestPlaces) -> Optimum:
+    """Improve *result* with the exact solver: first its metric, then its number of moves."""
+    layout, goal, result = solver.layout, result.goal, result._replace(is_exact=True)
+    if result.best > result.bound:
+        places, bound = solver.better_than(goal, result.best)
+        result = result._replace(bound=max(result.bound, int(bound)))
         if places is not None:
             nearest = solver.nearer_than(goal, layout.figure(goal, places), layout.moves_to(places))
-            found = _with(found, layout, places if nearest.places is None else nearest.places)
-            if found.plan.figure == layout.figure(goal, places):
-                return found._replace(fewest_moves=int(nearest.bound))
-    if len(found.plan.moves) > layout.fewest_moves(goal, found.plan.figure):
-        places, bound = solver.nearer_than(goal, found.plan.figure, len(found.plan.moves))
-        found = (found if places is None else _with(found, layout, places))._replace(fewest_moves=int(bound))
-    return found
+            result = _with(result, layout, places if nearest.places is None else nearest.places)
+            if result.plan.figure == layout.figure(goal, places):
+                return result._replace(fewest_moves=int(nearest.bound))
+    if len(result.plan.moves) > layout.fewest_moves(goal, result.plan.figure):
+        places, bound = solver.nearer_than(goal, result.plan.figure, len(result.plan.moves))
+        result = (result if places is None else _with(result, layout, places))._replace(fewest_moves=int(bound))
+    return result
 
 
-def _with(found: Optimum, layout: Layout, places: Ints) -> Optimum:
-    """*found* with *places*, and with the plan towards them, where these are better."""
-    goal, moved = found.goal, np.flatnonzero(places != layout.places).tolist()
+def _with(result: Optimum, layout: Layout, places: Ints) -> Optimum:
+    """Update *result* with the placement *places* and a plan towards it, where these are better."""
+    goal, moved = result.goal, np.flatnonzero(places != layout.places).tolist()
     moved.sort(key=lambda pod: -layout.sizes[pod])
     groups = {int(layout.group[pod]) for pod in moved}
     is_whole = any(row in layout.keys_of_others or layout.waiting.groups[row].has_spread for row in groups)
-    figure = layout.figure(goal, places)
+    metric = layout.figure(goal, places)
     plan = plan_to(layout, goal, {pod: int(places[pod]) for pod in moved}, is_whole=is_whole)
-    if _rank(plan) < _rank(found.plan):
-        found = found._replace(plan=plan)
-    if found.plan.figure <= min(found.best, figure):
-        return found._replace(best=found.plan.figure, places=found.plan.places)
-    return (
-        found._replace(best=figure, places=places) if figure < found.best and passes_filters(layout, places) else found
-    )
+    if _rank(plan) < _rank(result.plan):
+        result = result._replace(plan=plan)
+    if result.plan.figure <= min(result.best, metric):
+        return result._replace(best=result.plan.figure, places=result.plan.places)
+    if metric < result.best and passes_filters(layout, places):
+        return result._replace(best=metric, places=places)
+    return result
 
 
-def _packed(found: Optimum, layout: Layout, fewest: FewestNodes | None) -> Optimum:
-    """*found* with a packing by patterns, in which nearly all pods have other nodes, and with their bound."""
+def _packed(result: Optimum, layout: Layout, consolidation: FewestNodes | None) -> Optimum:
+    """Improve the best placement and the bound of *result* by repacking, which may move nearly every pod."""
     packing = None
-    if fewest:
-        packing = fewest.packing(saved=layout.nodes - found.best)
-        found = found._replace(bound=max(found.bound, _bound_by_sums(layout, NODES, fewest)))
-    elif found.goal == PENDING_PODS and not found.bound:
+    if consolidation:
+        packing = consolidation.packing(saved=layout.nodes - result.best)
+        result = result._replace(bound=max(result.bound, _bound_by_sums(layout, NODES, consolidation)))
+    elif result.goal == PENDING_PODS and not result.bound:
         packing = FewestNodes(layout.waiting, (), np.ones(len(layout.may_go)), Survive(), cordons=True).packing(
             saved=-1
         )
-    places = found.places if packing is None else packing.state.pod_node[layout.rows].astype(np.int64)
-    return found._replace(best=layout.figure(found.goal, places), places=places)
+    places = result.places if packing is None else packing.state.pod_node[layout.rows].astype(np.int64)
+    return result._replace(best=layout.figure(result.goal, places), places=places)

@@ -1,4 +1,4 @@
-"""A plan of moves on the clock: how long each takes, and what Services lose meanwhile."""
+"""Simulate a plan of moves: how long each takes, and which Services it disrupts."""
 
 import math
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from gxsim.simulation.eviction_plan import Moves, Order, Turn
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-MOVES_BY_NODES = 10_000  # moves that are played times the nodes, which each cordons; chosen: some seconds
+MOVES_BY_NODES = 10_000  # each move cordons every node; this keeps a run to a few seconds
 FEWEST_PLAYED = 10
 DISRUPTED = TableSchema(
     "disrupted",
@@ -33,7 +33,10 @@ DISRUPTED = TableSchema(
 
 
 class Played(NamedTuple):
-    """The *turns* of the first moves, which took *took_s* and left so many pods *pending*; the last may have failed."""
+    """The simulated moves (``turns``), their total duration, and the pods still ``pending``.
+
+    The last move may have failed.
+    """
 
     turns: Sequence[Turn] = ()
     took_s: float = 0.0
@@ -42,14 +45,17 @@ class Played(NamedTuple):
 
     @property
     def failure(self) -> str:
-        """Why the last move failed; empty where none did."""
+        """The reason why the last move failed, or an empty string."""
         return self.turns[-1].failure if self.turns else ""
 
 
 def played(start: Start, plan: Plan, rows: Sequence[int]) -> Played:
-    """*plan* from *start*, in which the pods of its Layout have these *rows*; of a long one the first moves."""
-    state, most = start.state.copy(), max(FEWEST_PLAYED, MOVES_BY_NODES // len(start.state.nodes))
-    orders = [Order(rows[move.pod], move.target) for move in plan.moves[:most]]
+    """Simulate *plan* from *start*, or only its first moves if it is long.
+
+    *rows* maps the layout's pods to pod indices.
+    """
+    state, max_moves = start.state.copy(), max(FEWEST_PLAYED, MOVES_BY_NODES // len(start.state.nodes))
+    orders = [Order(rows[move.pod], move.target) for move in plan.moves[:max_moves]]
     run = simulation(start, state, Streams(start.seed), (), follows_load=False)
     operator = Moves(run=run, orders=orders, closed=plan.closed, steers=plan.is_steered)
     operator.begin(BEGIN_S)
@@ -62,9 +68,10 @@ def played(start: Start, plan: Plan, rows: Sequence[int]) -> Played:
 
 
 def _disrupted(outages: Outages) -> Table:
+    """Build the table of everything that had fewer ready pods during the moves, longest downtime first."""
     rows = []
-    for subject, whole in outages.series.items():
-        series, without_s = since(whole, BEGIN_S), outages.lasting_s.get(subject, 0.0)
+    for subject, full_series in outages.series.items():
+        series, without_s = since(full_series, BEGIN_S), outages.lasting_s.get(subject, 0.0)
         if series.answering.min() < series.answering_at_start:
             row: dict[str, object] = {
                 "kind": "Service" if subject.kind == SERVICE else subject.kind,
@@ -72,4 +79,4 @@ def _disrupted(outages: Outages) -> Table:
             }
             row |= {"ready": series.answering_at_start, "fewest_ready": int(series.answering.min())}
             rows.append((-without_s, subject, row | {"without_s": None if without_s == math.inf else without_s}))
-    return DISRUPTED.table(row for _, _, row in sorted(rows, key=lambda one: one[:2]))
+    return DISRUPTED.table(row for _, _, row in sorted(rows, key=lambda entry: entry[:2]))

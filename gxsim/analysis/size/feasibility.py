@@ -1,4 +1,4 @@
-"""Whether the scheduler by itself finds a node for every pod, now and after each loss that is to be survived."""
+"""Check that the scheduler places every pod, both now and after each failure that must be survived."""
 
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
@@ -27,23 +27,26 @@ Nodes = tuple[int, ...]
 
 
 class Shortage(NamedTuple):
-    """The Pending *pods* of a *state*, without the nodes or the *zone* that are *lost*; empty: nothing is."""
+    """The indices of the ``pods`` that are Pending in ``state``.
+
+    ``lost`` names the failed nodes or zone, and is empty if the pods are Pending without any failure.
+    """
 
     state: ClusterState
     profile: Profile
     pods: list[int]
     lost: str = ""
     zone: str = ""
-    pinned: int = 0  # further pods that are tied to the lost nodes, so that more capacity does not help them
+    pinned: int = 0  # further pods that are pinned to the failed nodes, which more capacity would not help
 
     @property
     def workload(self) -> str:
-        """That of the first pod."""
+        """The workload of the first Pending pod."""
         return workload_of(self.state, self.pods[0])
 
     @property
     def reason(self) -> Reason | None:
-        """Why the first pod is Pending."""
+        """The reason why the first pod is Pending."""
         return pending_reason(Framework(self.state, self.profile).decide(self.pods[0]))
 
     @property
@@ -54,7 +57,7 @@ class Shortage(NamedTuple):
 
 
 def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, str]]:
-    """The nodes of each loss that is played, and its zone if it is one."""
+    """Yield the node indices of each failure to *survive*, with the zone name for a zone failure and "" otherwise."""
     if survive.zone:
         yield from ((zone.nodes, zone.name) for zone in zone_failures(state, include_only_zone=True))
     if survive.nodes:
@@ -62,42 +65,46 @@ def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, st
         yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
 
 
-def is_pinned_to_nodes(state: ClusterState, pod: int, lost: Collection[int], *, is_zone: bool = False) -> bool:
-    """Whether no further node would take *pod* in place of the *lost* ones; *is_zone*: their zone is lost with them.
+def is_pinned_to_nodes(state: ClusterState, pod: int, failed_nodes: Collection[int], *, is_zone: bool = False) -> bool:
+    """Return True if *pod* can run only on *failed_nodes*, so that adding a node would not help.
 
-    A network disk outlives its node, and another in its zone would reach it.
+    *is_zone* means that their whole zone failed. Otherwise a network disk does not pin the pod, because a new node in
+    the same zone could attach it.
     """
     template = state.templates[state.pod_template[pod]]
-    blocker = rescheduling_blocker(state, pod, lost, Disruption.DRAIN)
+    blocker = rescheduling_blocker(state, pod, failed_nodes, Disruption.DRAIN)
     if blocker and (is_zone or blocker.code is not ReasonCode.ZONAL_VOLUME or volume_blocker(state, pod, ())):
         return True
-    others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in lost)
+    others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in failed_nodes)
     return names_nodes(template) and not any(selects_node(template, node) for node in others)
 
 
 def unattached_pods(state: ClusterState) -> list[int]:
-    """The pods that have a node and do not start there, as another node has their volume.
+    """Return the indices of the scheduled pods that cannot start because their volume is attached to another node.
 
-    Those that a snapshot shows running have theirs.
+    Pods that a snapshot shows as running are known to have their volumes.
     """
-    has_claims = np.array([bool(template.claims) for template in state.templates], bool)
-    bound = state.pod_active & (state.pod_node != PENDING) & has_claims[state.pod_template]
-    is_shown = state.pod_running & (state.pod_origin == ORIGIN_SNAPSHOT)
-    others = sorted(np.flatnonzero(bound & ~is_shown).tolist(), key=lambda pod: not state.pod_running[pod])
-    holders = VolumeHolders(state, np.flatnonzero(bound & is_shown).tolist() if others else ())
+    has_pvcs = np.array([bool(template.claims) for template in state.templates], bool)
+    bound = state.pod_active & (state.pod_node != PENDING) & has_pvcs[state.pod_template]
+    is_observed = state.pod_running & (state.pod_origin == ORIGIN_SNAPSHOT)
+    others = sorted(np.flatnonzero(bound & ~is_observed).tolist(), key=lambda pod: not state.pod_running[pod])
+    holders = VolumeHolders(state, np.flatnonzero(bound & is_observed).tolist() if others else ())
     return [pod for pod in others if holders.take(pod) is not None]
 
 
-def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_out: Collection[str]) -> Shortage | None:
-    """The first case in which pods of *state* have no node, but for those *left_out*, by ``namespace/name``."""
-    if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in left_out]:
+def shortage_of(state: ClusterState, profile: Profile, survive: Survive, ignored: Collection[str]) -> Shortage | None:
+    """Return the first situation in which pods of *state* are Pending: now, or after a failure to *survive*.
+
+    Return None if all pods always fit. Pods in *ignored* (``namespace/name``) may be Pending now.
+    """
+    if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in ignored]:
         return Shortage(state, profile, pods)
     for nodes, zone in losses_of(state, survive):
         moving = [pod for pod in pods_on(state, nodes) if not is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))]
         # No number of nodes helps against a Terminating pod's anti-affinity, so sizing assumes that the pod is gone.
-        loss = simulate_rescheduling(state, nodes, profile, moving=moving, disruption=Disruption.DRAIN)
-        if pods := [decision.pod for decision in loss.pending]:
-            lost = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
+        rescheduled = simulate_rescheduling(state, nodes, profile, moving=moving, disruption=Disruption.DRAIN)
+        if pods := [decision.pod for decision in rescheduled.pending]:
+            failure = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
             pinned = sum(not owner_blocker(state, pod) for pod in set(pods_on(state, nodes)).difference(moving))
-            return Shortage(loss.state, profile, pods, lost, zone, pinned)
+            return Shortage(rescheduled.state, profile, pods, failure, zone, pinned)
     return None

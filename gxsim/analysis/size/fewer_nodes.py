@@ -1,4 +1,4 @@
-"""The nodes of a cluster that can go, so that every pod still has a node, also after a loss."""
+"""Find the nodes that can be removed while every pod still fits, also after a failure."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -26,25 +26,24 @@ from gxsim.analysis.placement.movable import nodes_that_may_go
 from gxsim.analysis.placement.starved_pods import find_cpu_shortages
 from gxsim.analysis.size.feasibility import Shortage, is_pinned_to_nodes, shortage_of, unattached_pods
 from gxsim.analysis.size.fewest_nodes import ROUNDING, FewestNodes
-from gxsim.kube.controllers.admission.admission import Admission, Refused
-from gxsim.kube.controllers.admission.observed_denials import refused_template
-from gxsim.kube.controllers.admission.observed_mutations import admitted
-from gxsim.kube.controllers.admission.webhook_calls import failed_call
+from gxsim.kube.controllers.admission.admission import Admission, Refused, failed_call
+from gxsim.kube.controllers.admission.observed_mutations import admitted, refused_template
 from gxsim.kube.state import CPU, MEMORY, ClusterState, workload_of
 from gxsim.kube.state.usage import overuse
 from gxsim.loader.case import Case
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.progress import SIMULATE, step
 
-PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
-MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, after which no more are tried
+PODS_BY_ROLLOUTS = 6000  # pods times removals, up to which each removal is also simulated in full
+MOST_REFUSALS = 8  # after which the search of a large cluster stops
 
 
 class Removal(NamedTuple):
-    """The rows of the *nodes* that go, in their order, and the *state* then; *shortage* is why no further one does.
+    """The indices of the removable ``nodes``, in order of removal, and the resulting ``state``.
 
-    No packing saves more than *bound*, which is None where the cluster lacks room for a loss as it is. Where a
-    *packing* saves more than the scheduler, *packed* are the nodes that it does without.
+    ``shortage`` is why no further node can be removed. ``bound`` is an upper bound on the savings of any packing, or
+    None if the cluster cannot survive the failure as it is. If a ``packing`` saves more than the scheduler does,
+    ``packed`` lists the nodes that it removes.
     """
 
     nodes: list[int]
@@ -54,39 +53,40 @@ class Removal(NamedTuple):
     packed: Sequence[int] = ()
     packing: ClusterState | None = None
     is_interrupted: bool = False
-    refusal: str = ""  # why no further node is removed, if not for a shortage
+    refusal: str = ""  # why no further node is removed, if the cause is not a shortage
 
 
 def removal(
     case: Case, state: ClusterState, probe: Waiting, *, costs: Floats, survive: Survive, left_out: Collection[str]
 ) -> Removal:
-    """Take nodes out of the *state* of *case* one by one, the dearest by *costs* (nodes,) and then the emptiest first.
+    """Remove nodes from *state* one by one: the most expensive by *costs* first, then the emptiest.
 
-    Servers and entries stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
-    Ctrl-C ends the search with the nodes so far, once their losses are played.
+    Control-plane nodes, entry points, NotReady nodes and nodes with a local PV or a pinned pod are kept. *probe* is the
+    packing problem of all pods, used for the bound. Pods in *ignored* may be Pending. Ctrl-C returns the nodes found so
+    far, once they pass the failure check.
     """
-    if lacking := shortage_of(state, case.profile, survive, left_out):
-        return Removal([], state, lacking, None)
-    may_go = nodes_that_may_go(state, case.model, ())
-    free_nodes = [node for node in np.flatnonzero(may_go).tolist() if can_be_emptied(state, node)]
-    packings, unsafe = FewestNodes(probe, free_nodes, costs, survive), _find_unsafe_nodes(state, free_nodes)
+    if shortage := shortage_of(state, case.profile, survive, left_out):
+        return Removal([], state, shortage, None)
+    removable = nodes_that_may_go(state, case.model, ())
+    candidates = [node for node in np.flatnonzero(removable).tolist() if can_be_emptied(state, node)]
+    packings, unsafe = FewestNodes(probe, candidates, costs, survive), _find_unsafe_nodes(state, candidates)
     simulates = int(np.count_nonzero(state.pod_active)) * len(packings.gone) <= PODS_BY_ROLLOUTS
     new_search = partial(_Emptying, case, state, costs, survive, left_out, unsafe=unsafe, simulates=simulates)
-    emptying = new_search()
-    found = None
-    with step(SIMULATE, "removable nodes", lambda: min(1.0, emptying.saved / (packings.bound or 1))) as shown:
+    search = new_search()
+    plan = None
+    with step(SIMULATE, "removable nodes", lambda: min(1.0, search.saved / (packings.bound or 1))) as progress:
         try:
-            for _ in emptying.take_out(free_nodes, packings.bound):
-                shown.subject = f"removable nodes, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
-            found = emptying.checked()
-            packing = None if found.refusal else packings.packing(float(costs[found.nodes].sum()))
+            for _ in search.take_out(candidates, packings.bound):
+                progress.subject = f"removable nodes, gap {1 - (costs.sum() - packings.bound) / search.cost_left:.1%}"
+            plan = search.checked()
+            packing = None if plan.refusal else packings.packing(float(costs[plan.nodes].sum()))
             if packing and unsafe.keys().isdisjoint(packing.gone) and not overuse(packing.state, case.model.usage):
-                found = found._replace(packed=packing.gone, packing=packing.state)
-            if _differ(state, free_nodes, costs) and costs[found.nodes].sum() * ROUNDING < packings.bound:
-                found = _or_as_packed(found, new_search(), packings)
+                plan = plan._replace(packed=packing.gone, packing=packing.state)
+            if _differ(state, candidates, costs) and costs[plan.nodes].sum() * ROUNDING < packings.bound:
+                plan = _or_as_packed(plan, new_search(), packings)
         except KeyboardInterrupt:
-            found = (found or emptying.checked())._replace(is_interrupted=True)
-    return found._replace(bound=packings.checked_bound(float(costs[found.nodes].sum())))
+            plan = (plan or search.checked())._replace(is_interrupted=True)
+    return plan._replace(bound=packings.checked_bound(float(costs[plan.nodes].sum())))
 
 
 def _find_unsafe_nodes(state: ClusterState, nodes: Sequence[int]) -> dict[int, str]:
@@ -100,23 +100,26 @@ def _find_unsafe_nodes(state: ClusterState, nodes: Sequence[int]) -> dict[int, s
 
 
 def _differ(state: ClusterState, nodes: Sequence[int], costs: Floats) -> bool:
-    """Whether it matters which of *nodes* go."""
+    """Return True if *nodes* differ in cost or size, so that it matters which of them are removed."""
     return len({(costs[node], state.allocatable[node].tobytes()) for node in nodes}) > 1
 
 
-def _or_as_packed(found: Removal, emptying: "_Emptying", packings: FewestNodes) -> Removal:
-    """*found*, unless the scheduler saves more with the nodes that the best packing does without."""
-    for _ in emptying.take_out(found.packed or packings.gone, packings.bound):
+def _or_as_packed(plan: Removal, search: "_Emptying", packings: FewestNodes) -> Removal:
+    """Rerun *search* on the nodes that the best packing removes. Return that result if it saves more than *plan*."""
+    for _ in search.take_out(plan.packed or packings.gone, packings.bound):
         pass
-    other, costs = emptying.checked(), emptying.costs
-    if (saved := costs[other.nodes].sum()) <= costs[found.nodes].sum() * ROUNDING:
-        return found
-    is_less = saved * ROUNDING < costs[list(found.packed)].sum()
-    return other._replace(packed=found.packed, packing=found.packing) if is_less else other
+    other, costs = search.checked(), search.costs
+    if (saved := costs[other.nodes].sum()) <= costs[plan.nodes].sum() * ROUNDING:
+        return plan
+    saves_less_than_packing = saved * ROUNDING < costs[list(plan.packed)].sum()
+    return other._replace(packed=plan.packed, packing=plan.packing) if saves_less_than_packing else other
 
 
 class _Emptying:
-    """Removes nodes whose pods fit elsewhere, except *unsafe* ones. With *simulates*, each must pass ``whatif``."""
+    """Greedily removes nodes whose pods fit elsewhere, except the *unsafe* ones.
+
+    With *simulates*, each removal must also pass a full simulation, as in ``whatif``.
+    """
 
     def __init__(
         self,
@@ -124,15 +127,15 @@ class _Emptying:
         state: ClusterState,
         costs: Floats,
         survive: Survive,
-        left_out: Collection[str],
+        ignored: Collection[str],
         *,
         unsafe: Mapping[int, str],
         simulates: bool,
     ):
         self._unsafe = unsafe
         self._revisions = [Revision.first(case)] if simulates else []  # by the number of removed nodes
-        self.case, self.costs, self.survive, self.left_out = case, costs, survive, left_out
-        self._gone, self._states = list[int](), {0: state}  # some of those on the way, by the nodes that are gone
+        self.case, self.costs, self.survive, self.left_out = case, costs, survive, ignored
+        self._gone, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
         self._shortage: Shortage | None = None
         self._successors, self._refusal = _Successors(state), ""
 
@@ -144,38 +147,43 @@ class _Emptying:
     def cost_left(self) -> float:
         return float(self.costs.sum()) - self.saved or 1.0
 
-    def take_out(self, nodes: Collection[int], most_saved: float) -> Iterator[None]:
-        """Yield after each of *nodes* that goes. Of many nodes, losses are left to ``checked``."""
-        state, costs, gone, profile = self._states[0], self.costs, self._gone, self.case.profile
+    def take_out(self, nodes: Collection[int], max_saved: float) -> Iterator[None]:
+        """Try to remove each of *nodes* without saving more than *max_saved*, and yield after each success.
+
+        In a large cluster, the failure check is deferred to ``verified_plan``.
+        """
+        state, costs, removed, profile = self._states[0], self.costs, self._gone, self.case.profile
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
-        every, refusals = max(1, len(nodes) // 40), 0
+        checkpoint_interval, shortages = max(1, len(nodes) // 40), 0
         with_jobs = {state.node_index[name] for name in running_jobs(state, state.node_index)}
         for node in sorted(nodes, key=lambda node: (-costs[node], node in with_jobs, load[node], -node)):
-            if self.saved + costs[node] > most_saved * ROUNDING or not can_be_emptied(state, node):
+            if self.saved + costs[node] > max_saved * ROUNDING or not can_be_emptied(state, node):
                 continue
-            if refusal := self._unsafe.get(node) or self._successors.refusal(node):
-                self._refusal = refusal
+            if blocker := self._unsafe.get(node) or self._successors.refusal(node):
+                self._refusal = blocker
                 continue
             drained = simulate_rescheduling(state, [node], profile, disruption=Disruption.DRAIN)
             after = _delete_node(drained.state, node)
-            if failure := shortage_of(after, profile, self.survive if every == 1 else Survive(), self.left_out):
-                self._shortage, refusals = self._shortage or failure, refusals + 1
-                if refusals >= MOST_REFUSALS and every > 1:
+            if failure := shortage_of(
+                after, profile, self.survive if checkpoint_interval == 1 else Survive(), self.left_out
+            ):
+                self._shortage, shortages = self._shortage or failure, shortages + 1
+                if shortages >= MOST_REFUSALS and checkpoint_interval > 1:
                     break
                 continue
-            if full := nodes_out_of_memory(drained, self.case.model):
-                self._refusal = f"{full[0]} runs out of memory at the pods' actual usage"
+            if overcommitted := nodes_out_of_memory(drained, self.case.model):
+                self._refusal = f"{overcommitted[0]} runs out of memory at the pods' actual usage"
                 continue
             changed = [node, *(int(after.pod_node[replacement]) for _, replacement in drained.moved)]
             cpu_shortage = next(find_cpu_shortages(state, after, self.case.model, changed), "")
-            if refusal := cpu_shortage or _newly_unattached(state, after) or self._try_removal(state.nodes[node].name):
-                self._refusal = refusal
+            if blocker := cpu_shortage or _newly_unattached(state, after) or self._try_removal(state.nodes[node].name):
+                self._refusal = blocker
                 continue
-            state, refusals, self._shortage = after, 0, None
-            gone.append(node)
-            self._states[len(gone)] = state
-            if (len(gone) - 1) % every:
-                del self._states[len(gone) - 1]
+            state, shortages, self._shortage = after, 0, None
+            removed.append(node)
+            self._states[len(removed)] = state
+            if (len(removed) - 1) % checkpoint_interval:
+                del self._states[len(removed) - 1]
             yield
 
     def _try_removal(self, name: str) -> str:
@@ -194,22 +202,27 @@ class _Emptying:
         return ""
 
     def checked(self) -> Removal:
-        """The most nodes so far without which the cluster survives each loss; a small one as ``whatif`` leaves it."""
-        state, states, shortage, refusal = self._states[0], self._states, self._shortage, self._refusal
+        """Return the largest checkpoint of removals that survives every failure and causes no new rejection or attach
+        error.
+        """
+        state, states, shortage, blocker = self._states[0], self._states, self._shortage, self._refusal
         revisions = self._revisions
         for count in sorted(states, reverse=True)[:-1]:
             current = revisions[count].placed.state if revisions else states[count]
-            if more := _newly_refused(state, current) or _newly_unattached(state, current):
-                refusal, shortage = more, None
+            if problem := _newly_refused(state, current) or _newly_unattached(state, current):
+                blocker, shortage = problem, None
                 continue
             failure = shortage_of(current, self.case.profile, self.survive, self.left_out)
             if not (failure := failure or (self._after_removal(revisions[count]) if revisions else None)):
-                return Removal(self._gone[:count], current, shortage, None, refusal=refusal)
-            refusal, shortage = "", failure
-        return Removal([], state, shortage, None, refusal=refusal)
+                return Removal(self._gone[:count], current, shortage, None, refusal=blocker)
+            blocker, shortage = "", failure
+        return Removal([], state, shortage, None, refusal=blocker)
 
     def _after_removal(self, revision: Revision) -> Shortage | None:
-        """The first further node without which ``whatif`` leaves pods Pending; its controllers have another order."""
+        """Return a shortage if ``whatif`` would leave pods Pending after removing any one further node from *revision*.
+
+        Its controllers recreate pods in a different order than the quick check. Large clusters are not checked.
+        """
         state, profile = revision.placed.state, self.case.profile
         nodes = np.flatnonzero(nodes_that_may_go(state, self.case.model, ())).tolist()
         if int(np.count_nonzero(state.pod_active)) * len(nodes) > PODS_BY_ROLLOUTS:
@@ -222,14 +235,17 @@ class _Emptying:
 
 
 class _Successors:
-    """What admission says of the pods that take the places of those of *state*, without the clock."""
+    """Checks whether admission accepts the replacements of evicted pods, without simulating time."""
 
     def __init__(self, state: ClusterState):
         self._state, self._trial = state, state.copy()
         self._admission = Admission(self._trial)
 
     def refusal(self, node: int) -> str:
-        """That admission refuses the successor of a pod of *node*; empty: it does not. Each node is asked for once."""
+        """Describe why admission rejects the replacement of a pod on *node*, or return an empty string.
+
+        Call this at most once for each node.
+        """
         state = self._state
         for pod in pods_on(state, [node]):
             if not belongs_to_node(state, pod) and (denial := self._denial(pod)):
@@ -237,42 +253,47 @@ class _Successors:
         return ""
 
     def _denial(self, pod: int) -> Denial | None:
-        """*pod* leaves its share of quotas to its successor, which counts from then on."""
+        """Replace *pod* in the trial state, transferring its quota usage, and return the denial if the replacement is
+        rejected.
+        """
         state, trial, owner = self._state, self._trial, int(self._state.pod_owner[pod])
         name, template = state.pod_names[pod], state.owners[owner].template
-        stored, refused = admitted(state, owner, template), refused_template(state, owner)
-        denial = refused.denial if refused and refused.share is None else failed_call(state, stored)
+        stored, observed = admitted(state, owner, template), refused_template(state, owner)
+        denial = observed.denial if observed and observed.share is None else failed_call(state, stored)
         trial.delete(pod)
         try:
             self._admission.check_pod(trial, name, template, now=0.0, owner=owner)
-        except Refused as refusal:
-            denial = refusal.denial
+        except Refused as rejection:
+            denial = rejection.denial
         trial.create(name, state.templates[state.pod_template[pod]] if denial else stored, now=0.0, owner=owner)
         return denial
 
 
 def _newly_unattached(before: ClusterState, after: ClusterState) -> str:
-    """That more pods wait for the volume of another node *after* than *before*; empty: no more do."""
+    """Describe a workload with more Multi-Attach errors *after* than *before*, or return an empty string."""
     new = Counter(workload_of(after, pod) for pod in unattached_pods(after))
-    more = new and new - Counter(workload_of(before, pod) for pod in unattached_pods(before))
-    return f"a pod of {min(more)} cannot start because its volume is attached to another node" if more else ""
+    increase = new and new - Counter(workload_of(before, pod) for pod in unattached_pods(before))
+    return f"a pod of {min(increase)} cannot start because its volume is attached to another node" if increase else ""
 
 
 def _newly_refused(before: ClusterState, after: ClusterState) -> str:
-    """That admission refuses a pod *after* that it did not refuse *before*; empty: it does not."""
+    """Describe a workload with more rejected pods *after* than *before*, or return an empty string."""
     missing = {row["workload"]: row["missing"] for row in refused_pods(before).rows()}
     rows = (row for row in refused_pods(after).rows() if row["missing"] > missing.get(row["workload"], 0))
     return next((f"admission rejects a pod of {row['workload']} ({row['why']})" for row in rows), "")
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:
-    """Whether each pod of *node* ends with it, or may go to another."""
+    """Return True if every pod on *node* is a DaemonSet or static pod, or can run on another node."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
-    gone = [node, *np.flatnonzero(~state.node_exists).tolist()]
-    return all(belongs_to_node(state, pod) or not is_pinned_to_nodes(state, pod, gone, is_zone=True) for pod in pods)
+    unavailable = [node, *np.flatnonzero(~state.node_exists).tolist()]
+    return all(
+        belongs_to_node(state, pod) or not is_pinned_to_nodes(state, pod, unavailable, is_zone=True) for pod in pods
+    )
 
 
 def _delete_node(state: ClusterState, node: int) -> ClusterState:
+    """Delete *node* and its remaining pods from *state* in place, and return *state*."""
     for pod in np.flatnonzero(state.pod_exists & (state.pod_node == node)).tolist():
         state.delete(pod)
     state.remove_node(node)

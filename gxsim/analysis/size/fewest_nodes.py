@@ -1,4 +1,4 @@
-"""The fewest or cheapest of the present nodes that hold all pods if any may move, and the bound that proves it."""
+"""Find the fewest or cheapest existing nodes that hold all pods if any pod may move, with a proven bound."""
 
 from collections.abc import Collection, Iterator
 from itertools import islice
@@ -10,40 +10,46 @@ from gxsim.analysis.binpacking.groups import Waiting
 from gxsim.analysis.binpacking.kinds import Kinds, Survive
 from gxsim.analysis.binpacking.mixes import Mixes
 from gxsim.analysis.binpacking.patterns import Floats, Ints
-from gxsim.analysis.size.packing_after_losses import MOST_PACKINGS, further_nodes, packing_after_losses
-from gxsim.analysis.size.repacking import alike_nodes, waiting_without
+from gxsim.analysis.size.repacking import (
+    MOST_PACKINGS,
+    alike_nodes,
+    further_nodes,
+    packing_after_losses,
+    waiting_without,
+)
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import ClusterState
 
-MOST_REFUTED = 4  # chosen: sets of nodes that are shown to hold no packing, each of which may lower the bound
-ROUNDING = 1 + 1e-9  # of sums of costs
+MOST_REFUTED = 4  # node sets proven infeasible; each may tighten the bound
+ROUNDING = 1 + 1e-9  # relative tolerance for sums of costs
 
 
 class Packing(NamedTuple):
-    """A *state* in which the filters of the scheduler have given every pod a node, without those that are *gone*."""
+    """A ``state`` in which every pod passed the scheduler's filters on some node other than the ``removed`` ones."""
 
     state: ClusterState
     gone: list[int]
 
 
 class FewestNodes:
-    """The pods of *probe* on its first nodes, with *costs* (nodes,), also after a loss that they are to *survive*.
+    """Searches for the most valuable set of nodes that a packing of the pods of *probe* can do without.
 
-    Only *free_nodes* may go, and no placement saves more than ``bound``; ``gone`` are the best to remove. If it
-    *cordons*, they stay in the cluster.
+    *costs* has one entry for each of the first nodes of *probe*, and only *candidates* may be removed. ``removed``
+    holds the best nodes to remove, and ``bound`` an upper bound on the savings. With *cordons*, removed nodes are
+    cordoned instead of deleted.
     """
 
     def __init__(
-        self, probe: Waiting, free_nodes: Collection[int], costs: Floats, survive: Survive, *, cordons: bool = False
+        self, probe: Waiting, candidates: Collection[int], costs: Floats, survive: Survive, *, cordons: bool = False
     ):
-        self.probe, self.costs, self.cordons, free = probe, costs, cordons, set(free_nodes)
-        there = np.flatnonzero(probe.state.node_exists[: len(costs)]).tolist()
-        self._alike = alike_nodes(probe, there, [(costs[node], node in free) for node in there])
+        self.probe, self.costs, self.cordons, removable = probe, costs, cordons, set(candidates)
+        existing = np.flatnonzero(probe.state.node_exists[: len(costs)]).tolist()
+        self._alike = alike_nodes(probe, existing, [(costs[node], node in removable) for node in existing])
         firsts, self._all = [nodes[0] for nodes in self._alike], np.array([len(nodes) for nodes in self._alike])
-        self._kinds, least = Kinds(probe, firsts, survive), self._all * [node not in free for node in firsts]
+        self._kinds, min_counts = Kinds(probe, firsts, survive), self._all * [node not in removable for node in firsts]
         sizes, zones = np.ones(len(firsts)), self._kinds.zones
-        self._mixes = Mixes(costs=costs[firsts], least=least, most=self._all, sizes=sizes, zones=zones)
-        self._trivial_bound = float(costs[self._gone(least)].sum())
+        self._mixes = Mixes(costs=costs[firsts], least=min_counts, most=self._all, sizes=sizes, zones=zones)
+        self._trivial_bound = float(costs[self._gone(min_counts)].sum())
         self._cheapest(by_patterns=False)
 
     def checked_bound(self, saved: float) -> float:
@@ -51,22 +57,24 @@ class FewestNodes:
         return self._trivial_bound if saved > self.bound * ROUNDING else max(self.bound, saved)
 
     def packing(self, saved: float) -> Packing | None:
-        """One that saves more than *saved*, if any is found; ``bound`` falls on the way."""
+        """Return a packing that saves more than *saved*, or None if none is found. This may tighten ``bound``."""
         saved *= ROUNDING
         for _ in range(MOST_REFUTED):
-            if self.bound <= saved or (least := self._cheapest(by_patterns=True)) is None or self._kinds.is_open:
+            if self.bound <= saved or (min_counts := self._cheapest(by_patterns=True)) is None or self._kinds.is_open:
                 break
-            for kept in islice(self._to_pack(least, saved), MOST_PACKINGS):
+            for kept in islice(self._to_pack(min_counts, saved), MOST_PACKINGS):
                 if isinstance(state := self._packing(kept), ClusterState):
                     return Packing(state, self._gone(kept))
-                if state is False and (kept == least).all() and not self.cordons:  # pods that run may break rules
-                    self._mixes.exclude(least)
+                # running pods may violate their constraints
+                if state is False and (kept == min_counts).all() and not self.cordons:
+                    self._mixes.exclude(min_counts)
                     break
             else:
                 break
         return None
 
     def _cheapest(self, *, by_patterns: bool) -> Ints | None:
+        """Return the cheapest node counts per kind to keep, and update ``removed`` and ``bound`` to match."""
         kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
         self.gone = [] if kept is None else self._gone(kept)
         # A program that even rules out keeping every node is stricter than the running cluster, so it bounds nothing.
@@ -75,26 +83,34 @@ class FewestNodes:
         return kept
 
     def _gone(self, kept: Ints) -> list[int]:
-        """The nodes beyond the first so many *kept* (kinds,)."""
+        """Return the indices of the nodes that are removed if the first *kept* nodes of each kind stay."""
         return sorted(node for nodes, count in zip(self._alike, kept.tolist(), strict=True) for node in nodes[count:])
 
-    def _to_pack(self, least: Ints, saved: float) -> Iterator[Ints]:
-        """*least* (kinds,) and ever more nodes, the kinds in turn, as long as that saves more than *saved*."""
-        spare = self._all - least
+    def _to_pack(self, min_counts: Ints, saved: float) -> Iterator[Ints]:
+        """Yield *min_counts* and ever larger mixes, adding kinds in turn, as long as they save more than *saved*."""
+        spare = self._all - min_counts
         kinds = [kind for turn in range(spare.max()) for kind in np.flatnonzero(spare > turn).tolist()]
-        for more in further_nodes(int(least.sum())):
-            kept = least + np.bincount(np.array(kinds[:more], np.intp), minlength=len(least))
+        for extra in further_nodes(int(min_counts.sum())):
+            kept = min_counts + np.bincount(np.array(kinds[:extra], np.intp), minlength=len(min_counts))
             if self.costs[self._gone(kept)].sum() > saved and not self._kinds.leaves_pods(kept):
                 yield kept
 
     def _packing(self, kept: Ints) -> ClusterState | bool:
-        state, kind_of = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
+        """Try to pack all pods onto the *kept* nodes per kind.
+
+        Return the state, False if impossible, or True if inconclusive.
+        """
+        state, node_kinds = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
         for kind, nodes in enumerate(self._alike):
-            kind_of[nodes[: kept[kind]]] = kind
+            node_kinds[nodes[: kept[kind]]] = kind
         for pod in set(state.pending_pods()).difference(*(group.pods for group in self.probe.groups)):
-            state.delete(pod)  # for which no node is planned
-        waiting, is_kept = self.probe._replace(state=state), kind_of >= 0
+            state.delete(pod)  # no node is planned for it
+        problem, is_kept = self.probe._replace(state=state), node_kinds >= 0
         if self.cordons:
-            groups = [group._replace(allowed=group.allowed & is_kept) for group in waiting.groups]
-            return self._kinds.packing(waiting._replace(groups=groups, free=waiting.free * is_kept[:, None]), kind_of)
-        return packing_after_losses(waiting_without(waiting, np.flatnonzero(~is_kept).tolist()), self._kinds, kind_of)
+            groups = [group._replace(allowed=group.allowed & is_kept) for group in problem.groups]
+            return self._kinds.packing(
+                problem._replace(groups=groups, free=problem.free * is_kept[:, None]), node_kinds
+            )
+        return packing_after_losses(
+            waiting_without(problem, np.flatnonzero(~is_kept).tolist()), self._kinds, node_kinds
+        )

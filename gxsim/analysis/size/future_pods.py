@@ -1,4 +1,4 @@
-"""Room for the pods that do not run now, such as those of CronJobs and autoscalers, and what other nodes take of it."""
+"""Check capacity for pods that do not run now, such as those of CronJobs and HPAs, before and after a change."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from gxsim.util.units import counted
 
 
 class LaterPods:
-    """Which of them find a node beside the pods that are *placed*."""
+    """Whether pods that will be created later fit beside the pods of a placement."""
 
     def __init__(self, placed: Placed):
         self._profile = placed.case.profile
@@ -32,8 +32,10 @@ class LaterPods:
 
     @cached_property
     def refusals(self) -> dict[str, str]:
-        """For each Job, CronJob and Deployment without pods, why one of them alone finds no node; empty: it does."""
-        state, refusals = trial_state(self._state), dict[str, str]()
+        """The reason why one pod of each idle Job, CronJob and Deployment would not fit, or an empty string if it
+        would.
+        """
+        state, reasons = trial_state(self._state), dict[str, str]()
         admission, framework = Admission(state), Framework(state, replace(self._profile, preemption=False))
         running = set(roots(state)[state.pod_active].tolist())
         for row, owner in enumerate(state.owners):
@@ -42,40 +44,42 @@ class LaterPods:
                 continue
             try:
                 pod = admission.create_pod(state, f"{owner.name}-later", owner.template, now=0.0, owner=row)
-            except Refused:  # on any nodes
+            except Refused:  # different nodes would not change this
                 continue
             if owner.template.ephemeral_volumes:
                 bind_immediately(state)
             why = brief_text(pending_reason(framework.decide(pod)))
-            refusals[f"{owner.kind} {owner.key}"] = why
+            reasons[f"{owner.kind} {owner.key}"] = why
             state.delete(pod)
-        return refusals
+        return reasons
 
     def harms(self, changed: LaterPods) -> Iterator[str]:
-        """What has room here, and not in the *changed* cluster."""
+        """Describe each future pod or HPA maximum that fits in this cluster but not in the *changed* one."""
         for name, why in changed.refusals.items():
             if why and self.refusals.get(name) == "":
                 yield f"the next pod of {name} fits no node ({why})"
         yield from self.lost_maxima(changed)
 
     def lost_maxima(self, changed: LaterPods) -> list[str]:
-        """The autoscalers that reach their maximum here, and not in the *changed* cluster."""
+        """Describe each HPA that can reach its maxReplicas in this cluster but not in the *changed* one."""
         return [_fewer(old, new) for old, new in self._with_less_room(changed) if not old["limited_by"]]
 
     def caveats(self, changed: LaterPods) -> Iterator[str]:
-        """What is short here already and shorter in the *changed* cluster, or only short when all comes at once."""
+        """Describe a minor regression in the *changed* cluster: an HPA with less capacity, or more Pending pods at
+        peak.
+        """
         if rows := self._with_less_room(changed):
             yield _fewer(*rows[0]) + (f" ({len(rows)} HPAs are affected)" if rows[1:] else "")
-        elif (more := changed.peak.pending - self.peak.pending) > 0:
-            yield f"if all rollouts and Jobs run at once, no node fits {counted(more, 'more pod')}"
+        elif (increase := changed.peak.pending - self.peak.pending) > 0:
+            yield f"if all rollouts and Jobs run at once, no node fits {counted(increase, 'more pod')}"
 
     def _with_less_room(self, changed: LaterPods) -> list[tuple[dict[str, Any], dict[str, Any]]]:
-        """The rows of each autoscaler for which fewer pods fit in the *changed* cluster: here and there."""
+        """Return the old and new table row of each HPA for which fewer pods fit in the *changed* cluster."""
         old = {row["autoscaler"]: row for row in self.peak.autoscalers.rows()}
         pairs = ((old.get(row["autoscaler"], row), row) for row in changed.peak.autoscalers.rows())
-        return [(was, row) for was, row in pairs if row["fit"] < was["fit"]]
+        return [(old_row, row) for old_row, row in pairs if row["fit"] < old_row["fit"]]
 
 
 def _fewer(old: dict[str, Any], new: dict[str, Any]) -> str:
-    room = f"{new['fit']} of its {new['max_replicas']} pods instead of {old['fit']}"
-    return f"HPA {new['autoscaler']} has capacity for {room}"
+    capacity = f"{new['fit']} of its {new['max_replicas']} pods instead of {old['fit']}"
+    return f"HPA {new['autoscaler']} has capacity for {capacity}"

@@ -1,4 +1,4 @@
-"""Price against resilience: the table with a row for each loss that ``size`` can leave room for."""
+"""Build the ``resilience`` table, which gives the cost of surviving each kind of failure."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -34,41 +34,44 @@ RESILIENCE = TableSchema(
 
 
 def mix_text(rows: Rows) -> str:
-    """``4 nodes cpu=16 and 1 node cpu=8`` for *rows* of the table ``mixes``, with their zones if they have any."""
+    """Format *rows* of the ``mixes`` table, such as ``4 nodes cpu=16 and 1 node cpu=8``, followed by any zones."""
     shapes, zones = Counter[str](), Counter[str]()
-    for one in rows:
-        shapes[one["shape"]] += one["nodes"]
-        zones[one["zone"]] += one["nodes"]
+    for row in rows:
+        shapes[row["shape"]] += row["nodes"]
+        zones[row["zone"]] += row["nodes"]
     text = listed([f"{counted(count, 'node')} {shape}" for shape, count in shapes.most_common()], len(shapes))
-    where = [f"{count} in {zone}" for zone, count in sorted(zones.items()) if zone]
-    return text + f" ({', '.join(where)})" * bool(where)
+    zone_counts = [f"{count} in {zone}" for zone, count in sorted(zones.items()) if zone]
+    return f"{text} ({', '.join(zone_counts)})" if zone_counts else text
 
 
 def cost_of(rows: Rows) -> float | None:
-    """What *rows* of the table ``mixes`` cost a month; None where that is unknown, or in several currencies."""
-    if any(one["cost_per_month"] is None for one in rows) or len({one["currency"] for one in rows}) > 1:
+    """Return the monthly cost of *rows* of the ``mixes`` table, or None if a price is missing or currencies differ."""
+    if any(row["cost_per_month"] is None for row in rows) or len({row["currency"] for row in rows}) > 1:
         return None
-    return float(sum(one["cost_per_month"] for one in rows))
+    return float(sum(row["cost_per_month"] for row in rows))
 
 
-def level_row(survive: str, nodes: Sequence[Node], *, added: Rows, removed: Rows, **facts: object) -> dict[str, object]:
-    """The row of a level that is reached with *nodes*; *added* and *removed* are rows of the table ``mixes``."""
+def level_row(survive: str, nodes: Sequence[Node], *, added: Rows, removed: Rows, **cells: object) -> dict[str, object]:
+    """Build the row for the failure *survive*, which the cluster survives with *nodes*.
+
+    *added* and *removed* are rows of the ``mixes`` table, and *cells* are further cells of the row.
+    """
     prices, sign, changed = [*map(checked_price, nodes)], -1 if removed else 1, added or removed
     total, change = per_month(prices), cost_of(changed)
-    currencies = [one["currency"] for one in changed if change is not None]
+    currencies = [row["currency"] for row in changed if change is not None]
     currencies += [price.currency for price in prices if price and total is not None]
     return unreached_row(survive, "") | {
         "nodes": len(nodes),
         "cost_per_month": None if total is None or len(set(currencies)) > 1 else round(total, 4),
-        "nodes_added": sign * sum(one["nodes"] for one in changed),
+        "nodes_added": sign * sum(row["nodes"] for row in changed),
         "cost_added_per_month": None if change is None else round(sign * change, 4),
         "currency": next(iter(currencies), ""),
-        "mix": mix_text(added) if added else ", ".join(one["shape"] for one in removed),
-        **facts,
+        "mix": mix_text(added) if added else ", ".join(row["shape"] for row in removed),
+        **cells,
     }
 
 
 def unreached_row(survive: str, why_not: str) -> dict[str, object]:
-    """The row of a level for which no nodes were found."""
+    """Build the row for a failure that no set of nodes was found to survive."""
     empty = {column.name: "" if column.type is str else None for column in RESILIENCE.columns}
     return {**empty, "survive": survive, "why_not": why_not}

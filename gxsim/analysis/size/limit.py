@@ -1,4 +1,4 @@
-"""What decides the number of nodes in an answer of ``size``: what the scheduler lacks where there are fewer."""
+"""Explain what determines the node count in ``size``, by checking what fails with fewer nodes."""
 
 from collections import Counter
 from collections.abc import Collection, Sequence
@@ -26,17 +26,19 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 RESOURCE, RULE, LOSS, STAYING = "resource", "rule", "loss", "nodes that stay"
-MOST_ASKED = 20  # chosen: owners of Pending pods of which one pod is looked at
-FEWER_SHARE = 0.01  # of many nodes, so many are taken out: their number is not sought to the last one
-OF_NODES = ("NodeAffinity", "TaintToleration")  # the filters that say which nodes are meant for a pod
+MOST_ASKED = 20  # one Pending pod of each is examined
+FEWER_SHARE = 0.01  # of a large mix, whose size is only searched to this precision
+OF_NODES = ("NodeAffinity", "TaintToleration")  # decide which nodes are intended for a pod
 
 
 class Limit(NamedTuple):
-    """Why fewer nodes do not do. Its *kind* is one of four.
+    """The reason why fewer nodes are not enough. ``kind`` is one of:
 
-    RESOURCE: *name* is short for a pod of *workload*; its *share* is requested on the so many *nodes* that are meant
-    for that pod. RULE: the plugin *name* refuses it even on nodes with room, for this *violation*.
-    LOSS: a loss would leave no node. STAYING: all nodes are servers, or have a pod that cannot leave.
+    - ``RESOURCE``: a pod of ``workload`` lacks the resource ``name``, of which ``share`` is requested on the ``nodes``
+      nodes that are intended for that pod.
+    - ``RULE``: the scheduler plugin ``name`` rejects the pod with ``violation``, even on nodes with capacity.
+    - ``LOSS``: the failure would leave no node.
+    - ``STAYING``: every node is a control-plane node or has a pod that cannot move.
     """
 
     kind: str
@@ -48,7 +50,10 @@ class Limit(NamedTuple):
 
 
 class Fewer(NamedTuple):
-    """The nodes of *state* are enough to *survive* a loss, but for the pods *left_out*; why are fewer not?"""
+    """Finds the limit for a ``state`` that has enough nodes to ``survive`` a failure.
+
+    Pods in ``ignored`` may be Pending.
+    """
 
     state: ClusterState
     profile: Profile
@@ -56,7 +61,10 @@ class Fewer(NamedTuple):
     left_out: Collection[str]
 
     def limit_of_mix(self, pools: Pools, counts: Sequence[int]) -> Limit | None:
-        """Where the nodes are *counts* of *pools*: with fewer of the commonest. None where that is not known."""
+        """Find the limit of the mix *counts* by removing nodes of its most common pool.
+
+        Return None if it is unknown.
+        """
         fewer = [*counts]
         commonest = max(reversed(range(len(fewer))), key=fewer.__getitem__)
         fewer[commonest] = max(0, fewer[commonest] - max(1, int(FEWER_SHARE * sum(fewer))))
@@ -65,7 +73,9 @@ class Fewer(NamedTuple):
         return self._limit_in(without_stranded(place_case(pools.case(fewer)).state, self.profile))
 
     def limit_of_rest(self, model: Model) -> Limit | None:
-        """Where the nodes are what a removal leaves: without the emptiest that could go."""
+        """Find the limit of the nodes that remain after a removal, by also removing the emptiest one that can be
+        emptied.
+        """
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         staying = control_plane_roles(state, model).nodes | {state.node_index.get(name) for name in entry_nodes(model)}
@@ -79,60 +89,75 @@ class Fewer(NamedTuple):
                 trial.delete(pod)
             else:
                 moved.append(recreate(trial, pod))
-        for pod in np.flatnonzero(trial.pod_exists & (trial.pod_node == node)).tolist():  # those that have ended
+        for pod in np.flatnonzero(trial.pod_exists & (trial.pod_node == node)).tolist():  # finished pods
             trial.delete(pod)
         trial.remove_node(node)
         place(trial, moved, profile=self.profile)
         return self._limit_in(trial)
 
     def limit_of(self, shortage: Shortage) -> Limit | None:
-        """What *shortage* comes of. A rule goes before a resource, as larger nodes do not help against it."""
+        """Find the cause of *shortage*.
+
+        A scheduling rule takes precedence over a resource, as larger nodes would not fix it.
+        """
         state = shortage.state
-        is_left = nodes_left(state)
-        if not is_left.any():
+        is_surviving = nodes_left(state)
+        if not is_surviving.any():
             return Limit(LOSS)
         pods = [*{int(state.pod_owner[pod]): pod for pod in shortage.pods}.values()][:MOST_ASKED]
         rules = tuple(name for name in filters_of(self.profile) if name != NodeResourcesFit.name)
-        with_room = Framework(state, replace(self.profile, filters=rules))
+        without_resources = Framework(state, replace(self.profile, filters=rules))
         for pod in pods:
-            if not (with_room.feasible(pod) & is_left).any():
-                return _rule(with_room, pod, is_left)
+            if not (without_resources.feasible(pod) & is_surviving).any():
+                return _rule(without_resources, pod, is_surviving)
         diagnosis = Framework(state, self.profile).explain(pods[0]).diagnosis
-        refusals = map(diagnosis.refusal, np.flatnonzero(with_room.feasible(pods[0]) & is_left).tolist())
-        lacking = Counter(name for refusal in refusals if refusal for name in refusal.lacking)
+        rejections = map(diagnosis.refusal, np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist())
+        lacking = Counter(name for rejection in rejections if rejection for name in rejection.lacking)
         return self._resource(lacking, workload_of(state, pods[0])) if lacking else None
 
     def _limit_in(self, fewer: ClusterState) -> Limit | None:
+        """Return the limit that shows in the reduced state *fewer*, or None if all pods still fit there."""
         shortage = shortage_of(fewer, self.profile, self.survive, self.left_out)
         return self.limit_of(shortage) if shortage else None
 
     def _resource(self, lacking: Counter[str], workload: str) -> Limit:
-        """The resource that is *lacking* on most nodes; of several the fullest."""
-        state, meant = self.state, self.state.node_exists
-        own = (pod for pod in np.flatnonzero(state.pod_active).tolist() if workload_of(state, pod) == workload)
-        if (pod := next(own, None)) is not None and not belongs_to_node(state, pod):
-            meant = meant & Framework(state, replace(self.profile, filters=OF_NODES)).feasible(pod)
-        shares = dict(zip(state.resources, requested_shares(state, meant).tolist(), strict=True))
+        """Build the limit for the resource that is *lacking* on the most nodes.
+
+        Ties go to the most heavily requested.
+        """
+        state, intended = self.state, self.state.node_exists
+        workload_pods = (
+            pod for pod in np.flatnonzero(state.pod_active).tolist() if workload_of(state, pod) == workload
+        )
+        if (pod := next(workload_pods, None)) is not None and not belongs_to_node(state, pod):
+            intended = intended & Framework(state, replace(self.profile, filters=OF_NODES)).feasible(pod)
+        shares = dict(zip(state.resources, requested_shares(state, intended).tolist(), strict=True))
         name = max(lacking, key=lambda name: (lacking[name], shares.get(name, 0.0)))
-        return Limit(RESOURCE, name, workload, share=shares.get(name, 0.0), nodes=int(np.count_nonzero(meant)))
+        return Limit(RESOURCE, name, workload, share=shares.get(name, 0.0), nodes=int(np.count_nonzero(intended)))
 
 
 def nodes_left(state: ClusterState) -> NDArray[np.bool_]:
-    """(nodes,) those that exist and are not lost."""
+    """Return a mask of the nodes that exist and are not unreachable."""
     is_reached = [all(taint.key != UNREACHABLE_KEY for taint in taints) for taints in state.taints]
     return state.node_exists & np.array(is_reached, bool)
 
 
 def requested_shares(state: ClusterState, nodes: NDArray[np.bool_]) -> NDArray[np.float64]:
-    """(resources,) the share of what *nodes* (nodes,) offer that is requested."""
+    """Return the requested fraction of each resource, summed over the nodes in the mask *nodes*."""
     return np.asarray(state.requested[nodes].sum(axis=0) / np.maximum(state.allocatable[nodes].sum(axis=0), 1))
 
 
-def _rule(framework: Framework, pod: int, is_left: NDArray[np.bool_]) -> Limit | None:
-    """The commonest refusal of *pod* by the nodes that are left; rather by those that are meant for it."""
+def _rule(framework: Framework, pod: int, is_surviving: NDArray[np.bool_]) -> Limit | None:
+    """Build the limit from the most common reason why the surviving nodes reject *pod*.
+
+    Reasons from nodes that are intended for the pod take precedence.
+    """
     diagnosis = framework.explain(pod).diagnosis
-    refusals = Counter(filter(None, map(diagnosis.refusal, np.flatnonzero(is_left).tolist())))
-    if not refusals:
+    rejections = Counter(filter(None, map(diagnosis.refusal, np.flatnonzero(is_surviving).tolist())))
+    if not rejections:
         return None
-    first = max(refusals, key=lambda one: (one.plugin not in (*OF_NODES, "NodeUnschedulable"), refusals[one]))
-    return Limit(RULE, first.plugin, workload_of(framework.state, pod), first.violations[0])
+    top = max(
+        rejections,
+        key=lambda rejection: (rejection.plugin not in (*OF_NODES, "NodeUnschedulable"), rejections[rejection]),
+    )
+    return Limit(RULE, top.plugin, workload_of(framework.state, pod), top.violations[0])

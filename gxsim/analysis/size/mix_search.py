@@ -1,4 +1,8 @@
-"""The cheapest further nodes on which the scheduler places every pod, and how far that is from the best packing."""
+"""Find the cheapest additional nodes on which the scheduler places every pod, and the gap to the best packing.
+
+The scheduler's result comes first. The best packing can be a tenth cheaper, but kube-scheduler leaves pods Pending on
+those nodes, so it only measures what spreading costs.
+"""
 
 import math
 from collections.abc import Collection, Iterator, Sequence
@@ -15,27 +19,35 @@ from gxsim.analysis.core.reschedule import belongs_to_node
 from gxsim.analysis.headroom.headroom import without_stranded
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.size.feasibility import Shortage, shortage_of
-from gxsim.analysis.size.packing_after_losses import MOST_PACKINGS, further_nodes, packing_after_losses
 from gxsim.analysis.size.pools import Pools
-from gxsim.analysis.size.repacking import alike_nodes, unbound
+from gxsim.analysis.size.repacking import MOST_PACKINGS, alike_nodes, further_nodes, packing_after_losses, unbound
 from gxsim.kube.state import CPU, PENDING, ClusterState
 from gxsim.loader.files.size_limits import MOST_NODES
 from gxsim.util.progress import SIMULATE, step
 
-Counts = tuple[int, ...]  # nodes of each pool
-# Chosen, so that an answer takes a second or two for some hundred pods:
-PODS_BY_TRIALS = 2400  # pods of the cluster times mixes that the scheduler is given only as they are cheaper
-MOST_MIXES = 12  # that are looked at in the order of their costs
-FINEST_SHARE = 0.01  # of all nodes, to which the number that the scheduler needs is sought
+Counts = tuple[int, ...]  # number of nodes per pool
+# These limits keep a search over a few hundred pods within a second or two.
+PODS_BY_TRIALS = 2400  # pods times the cheaper mixes that are tried with the scheduler
+MOST_MIXES = 12  # examined in order of cost
+FINEST_SHARE = 0.01  # of the node count, as a fraction of all nodes
 
 
 @dataclass(slots=True, kw_only=True)
 class Findings:
-    """``scheduled`` is the cheapest mix found that the scheduler fills, ``packed`` a cheaper one with its ``packing``.
+    """The result of a ``MixSearch``.
 
-    No mix costs less than ``bound``, which is inf where none is enough. ``runner_up`` is the next cheapest without all
-    nodes of the first. ``shortage`` is what the scheduler leaves of ``packed``, else of the ``largest`` mix it got.
-    ``placed`` is the cluster with the nodes of ``scheduled``.
+    Attributes
+    ----------
+    scheduled, placed
+        The cheapest mix found on which the scheduler places every pod, and the cluster with those nodes.
+    packed, packing
+        A cheaper mix that only holds all pods if they are packed, and that packing.
+    bound
+        A lower bound on the cost of any sufficient mix, or inf if none is sufficient.
+    runner_up
+        The next cheapest mix that does not contain all nodes of ``scheduled``.
+    shortage, largest
+        The pods that the scheduler leaves Pending on ``packed``, or else on ``largest``, the largest mix tried.
     """
 
     scheduled: Counts | None = None
@@ -46,111 +58,132 @@ class Findings:
     runner_up: Counts | None = None
     shortage: Shortage | None = None
     largest: Counts | None = None
-    fits_no_node: bool = False  # whether the pods of the shortage fit none even alone
+    fits_no_node: bool = False  # whether the pods of the shortage do not even fit on an empty node
     is_interrupted: bool = False
 
 
 def _finest(nodes: int) -> int:
-    """The fewest that are worth a trial beside so many *nodes*."""
+    """Return the smallest change in node count that is worth trying in a cluster of *nodes* nodes."""
     return max(1, int(FINEST_SHARE * nodes))
 
 
 class MixSearch:
-    """Among *pools* with *costs* (pools,); *probe* has one node of each, and the pods *left_out* do not count."""
+    """Searches for the cheapest node counts of *pools*, given the cost of one node of each.
+
+    *probe* is the packing problem with one node of each pool. Pods in *ignored* may stay Pending.
+    """
 
     def __init__(self, pools: Pools, probe: Waiting, *, costs: Floats, survive: Survive, left_out: Collection[str]):
         self.pools, self.costs, self.survive, self.left_out = pools, costs, survive, left_out
         self._present = alike_nodes(probe, range(pools.present))
-        new = range(pools.present, len(probe.free))
-        self._kinds = Kinds(probe, [*(nodes[0] for nodes in self._present), *new], survive)
+        new_nodes = range(pools.present, len(probe.free))
+        self._kinds = Kinds(probe, [*(nodes[0] for nodes in self._present), *new_nodes], survive)
         self._given = [len(nodes) for nodes in self._present]
         self._most = np.array(
-            [pool.most * any(g.allowed[n] for g in probe.groups) for pool, n in zip(pools.pools, new, strict=True)]
+            [
+                pool.most * any(group.allowed[node] for group in probe.groups)
+                for pool, node in zip(pools.pools, new_nodes, strict=True)
+            ]
         )
-        homeless = (pod for group in probe.groups if not group.allowed.any() for pod in group.pods)
-        self._homeless = set(map(probe.state.pod_key, homeless))
+        unplaceable = (pod for group in probe.groups if not group.allowed.any() for pod in group.pods)
+        self._homeless = set(map(probe.state.pod_key, unplaceable))
         self._pods = sum(len(group.pods) for group in probe.groups)
         self._most = np.minimum(self._most, self._pods + survive.nodes + survive.zone)
-        sizes = np.ones(len(new)) if np.ptp(costs) else probe.free[new, CPU] / max(probe.free[new, CPU].max(), 1)
-        none = np.zeros(len(self._given))
+        sizes = (
+            np.ones(len(new_nodes))
+            if np.ptp(costs)
+            else probe.free[new_nodes, CPU] / max(probe.free[new_nodes, CPU].max(), 1)
+        )
+        zeros = np.zeros(len(self._given))
         self._mixes = Mixes(
-            costs=np.append(none, costs),
-            least=self._whole([0] * len(new)),
+            costs=np.append(zeros, costs),
+            least=self._whole([0] * len(new_nodes)),
             most=self._whole(self._most.tolist()),
-            sizes=np.append(none, sizes),
+            sizes=np.append(zeros, sizes),
             zones=self._kinds.zones,
         )
         self._shortages: dict[Counts, Shortage | None] = {}
-        self._placed: dict[Counts, Placed] = {}  # without a shortage
+        self._placed: dict[Counts, Placed] = {}  # only mixes without a shortage
         self._trials = min(MOST_MIXES, PODS_BY_TRIALS // (self._pods * (1 + any(survive))))
 
     def findings(self) -> Findings:
-        """Ctrl-C ends the search with the best answer so far, if there is one."""
-        found = Findings()
+        """Run the search. Ctrl-C returns the best result so far, if there is one."""
+        result = Findings()
         with step(SIMULATE, "node mixes") as self._step:
             try:
-                self._search(found)
+                self._search(result)
             except KeyboardInterrupt:
-                if found.scheduled is None:
+                if result.scheduled is None:
                     raise
-                found.is_interrupted = True
-        if found.packed is not None and self._is_below(self._cost(found.packed), found.scheduled):
-            found.shortage = self._shortages[found.packed]
+                result.is_interrupted = True
+        if result.packed is not None and self._is_below(self._cost(result.packed), result.scheduled):
+            result.shortage = self._shortages[result.packed]
         else:
-            found.packed = found.packing = None
-        cost = math.inf if found.scheduled is None else self._cost(found.scheduled)
-        is_refuted = found.bound > cost + TOLERANCE * self.costs.max()  # it reserves capacity for pods that only wait
+            result.packed = result.packing = None
+        cost = math.inf if result.scheduled is None else self._cost(result.scheduled)
+        is_refuted = result.bound > cost + TOLERANCE * self.costs.max()  # the bound reserves capacity for pinned pods
         if is_refuted or not self._mixes.is_exact:
-            found.bound, found.runner_up = 0.0, None
-        found.bound = min(found.bound, cost)
-        return found
+            result.bound, result.runner_up = 0.0, None
+        result.bound = min(result.bound, cost)
+        return result
 
-    def _search(self, found: Findings) -> None:
+    def _search(self, result: Findings) -> None:
+        """Fill in *result*: grow a mix until it fits, shrink it, then try cheaper mixes to raise the bound."""
         if self._homeless:
-            found.largest = ones = tuple(min(1, pool.most) for pool in self.pools.pools)
-            case = self.pools.case(ones)
+            result.largest = one_per_pool = tuple(min(1, pool.most) for pool in self.pools.pools)
+            case = self.pools.case(one_per_pool)
             state = unbound(case, self.left_out)
             pods = [pod for pod in state.pending_pods() if state.pod_key(pod) in self._homeless]
-            found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
-            found.fits_no_node = True
+            result.bound, result.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
+            result.fits_no_node = True
             return
-        self._step.advance(0)  # a step with a share is shown in place of those within it
+        self._step.advance(0)  # with a fraction, this step is shown instead of its nested steps
         first = self._next(by_patterns=self._pods > MOST_FOR_GREEDY)
-        found.bound = math.inf if first is None else self._cost(first)
-        self._grow(found, tuple(self._most.tolist()) if first is None else next(self._to_pack(first), first))
+        result.bound = math.inf if first is None else self._cost(first)
+        self._grow(result, tuple(self._most.tolist()) if first is None else next(self._to_pack(first), first))
         self._step.advance(1, 3)
-        if found.scheduled is not None:
-            self._shrink(found)
+        if result.scheduled is not None:
+            self._shrink(result)
         self._step.advance(2, 3)
         if first is not None:
-            self._go_through_cheaper(found, first)
-        if found.scheduled is not None and not self._is_below(found.bound, found.scheduled) and np.ptp(self.costs):
-            found.runner_up = self._runner_up(found.scheduled)
+            self._go_through_cheaper(result, first)
+        if result.scheduled is not None and not self._is_below(result.bound, result.scheduled) and np.ptp(self.costs):
+            result.runner_up = self._runner_up(result.scheduled)
 
     # ---- the scheduler ----------------------------------------------------------------------------------------------
 
     def _shortage(self, counts: Counts) -> Shortage | None:
+        """Schedule the cluster with the mix *counts* and return its shortage, or None if all pods fit.
+
+        Results are cached.
+        """
         if counts not in self._shortages:
             placed = place_case(case := self.pools.case(counts))
             shortage = shortage_of(
                 without_stranded(placed.state, case.profile), case.profile, self.survive, self.left_out
             )
-            self._placed |= {} if shortage else {counts: placed}
+            if not shortage:
+                self._placed[counts] = placed
             self._shortages[counts] = shortage
         return self._shortages[counts]
 
     def _is_scheduled(self, counts: Counts) -> bool:
+        """Return True if the scheduler places every pod on the mix *counts*."""
         return not self._kinds.rules_out(self._whole(counts)) and self._shortage(counts) is None
 
-    def _take(self, found: Findings, counts: Counts) -> None:
-        found.scheduled, found.placed, found.shortage = counts, self._placed[counts], None
-        self._step.subject = f"node mixes, gap {max(0, 1 - found.bound / (self._cost(counts) or 1)):.1%}"
+    def _take(self, result: Findings, counts: Counts) -> None:
+        """Record *counts* as the best mix so far."""
+        result.scheduled, result.placed, result.shortage = counts, self._placed[counts], None
+        self._step.subject = f"node mixes, gap {max(0, 1 - result.bound / (self._cost(counts) or 1)):.1%}"
 
-    def _grow(self, found: Findings, counts: Counts) -> None:
-        """Add nodes for the Pending pods: of the cheapest pool for them, then of all, until more do not help."""
+    def _grow(self, result: Findings, counts: Counts) -> None:
+        """Add nodes to *counts* until the Pending pods fit or more nodes stop helping.
+
+        The first three attempts add nodes of the cheapest suitable shape, and later ones add nodes of all shapes.
+        """
         seen = list[tuple[str, int]]()
         while sum(counts) + self.pools.present and (shortage := self._shortage(counts)):
-            found.shortage, found.largest, tries = shortage, counts, len(seen)
+            result.shortage, result.largest, tries = shortage, counts, len(seen)
             seen.append((shortage.workload, len(shortage.pods)))
             needed = np.minimum(self._needed(shortage) * 2 ** max(0, tries - 1), self._most - counts)
             if not needed.any() or (tries > 4 and len(set(seen[-3:])) == 1) or sum(counts) >= MOST_NODES:
@@ -163,10 +196,13 @@ class MixSearch:
             else:
                 counts = tuple((needed + counts).tolist())
         if sum(counts) + self.pools.present:
-            self._take(found, counts)
+            self._take(result, counts)
 
     def _needed(self, shortage: Shortage) -> Ints:
-        """(pools,) the nodes of each that hold the Pending pods; 0 of those that cannot help."""
+        """Estimate, for each pool, how many of its nodes would hold the Pending pods.
+
+        A pool that cannot help gets 0.
+        """
         state, first = shortage.state, len(self._given)
         requests = state.template_requests[state.pod_template[shortage.pods]].sum(axis=0)
         free = np.maximum(self._kinds.free[first:, : len(requests)], 1)
@@ -176,110 +212,128 @@ class MixSearch:
         return np.asarray(np.clip(nodes, _finest(int(state.node_exists.sum())), self._pods) * helps, np.int64)
 
     def _at_first_refusal(self, shortage: Shortage, free: Ints) -> Floats:
-        """(pools,) the nodes with *free* (pools, resources) that keep all as empty as they were at the first refusal.
+        """Estimate, for each pool, how many nodes keep the load at the level where the first pod did not fit.
 
-        The scheduler fills nodes evenly, so that it refuses a first pod at much the same load on any number of them.
+        *free* has shape (pools, resources). The scheduler fills nodes evenly, so the first pod fails at about the same
+        load for any number of nodes.
         """
         state, first = shortage.state, min(shortage.pods)
         pods = np.array([pod for pod in np.flatnonzero(state.pod_active).tolist() if not belongs_to_node(state, pod)])
         if shortage.lost or not (pods < first).any():
             return np.zeros(len(free))
         requests = state.template_requests[state.pod_template[pods]].astype(float)
-        before, room = requests[pods < first].sum(axis=0), state.allocatable[state.node_exists].sum(axis=0, dtype=float)
-        room -= state.requested[state.node_exists].sum(axis=0) - requests[state.pod_node[pods] != PENDING].sum(axis=0)
-        fullest = (before / np.maximum(room, 1)).argmax()
-        lacking = room[fullest] * (requests[:, fullest].sum() / before[fullest] - 1)
+        before, capacity = (
+            requests[pods < first].sum(axis=0),
+            state.allocatable[state.node_exists].sum(axis=0, dtype=float),
+        )
+        capacity -= state.requested[state.node_exists].sum(axis=0) - requests[state.pod_node[pods] != PENDING].sum(
+            axis=0
+        )
+        fullest = (before / np.maximum(capacity, 1)).argmax()
+        lacking = capacity[fullest] * (requests[:, fullest].sum() / before[fullest] - 1)
         return np.asarray(np.minimum(np.rint(lacking / free[:, fullest]), len(shortage.pods)), float)
 
     def _alike(self, pool: int | np.integer) -> list[int]:
-        """The pools of the same shape as *pool*, in any zone."""
+        """Return the indices of the pools with the same shape as *pool*, in any zone."""
         label = self.pools.pools[int(pool)].label
         return [number for number, other in enumerate(self.pools.pools) if other.label == label]
 
-    def _with_more(self, counts: Counts, pools: Sequence[int], more: int) -> Counts:
-        """*counts* with *more* nodes of *pools*, or fewer, so that these get as even as they can."""
+    def _with_more(self, counts: Counts, pools: Sequence[int], delta: int) -> Counts:
+        """Return *counts* with *delta* nodes added to *pools* (removed if negative), keeping those pools as even as
+        possible.
+        """
         result = [*counts]
-        for _ in range(abs(more)):
-            if more < 0:
+        for _ in range(abs(delta)):
+            if delta < 0:
                 result[max(pools[::-1], key=result.__getitem__)] -= 1
             elif open_pools := [pool for pool in pools if result[pool] < self._most[pool]]:
                 result[min(open_pools, key=result.__getitem__)] += 1
         return tuple(result)
 
-    def _shrink(self, found: Findings) -> None:
-        """Take nodes out again, of the dearest shape first; their number is found by halving.
+    def _shrink(self, result: Findings) -> None:
+        """Remove as many nodes from the best mix as possible by bisection, the most expensive shape first.
 
-        Of many nodes few are tried first, as ``_grow`` has come close.
+        In a large cluster, small reductions are tried first, because ``_grow`` is already close.
         """
         for pools in dict.fromkeys(tuple(self._alike(pool)) for pool in np.argsort(-self.costs, kind="stable")):
-            start = found.scheduled
+            start = result.scheduled
             assert start is not None
             failed = {sum(start) - sum(counts) for counts, shortage in self._shortages.items() if shortage}
             known = (fewer for fewer in failed if self._shortages.get(self._with_more(start, pools, -fewer)))
-            possible, too_many = 0, min([sum(start[pool] for pool in pools) + 1, *(one for one in known if one > 0)])
-            while too_many - possible > (finest := _finest(sum(start))):
-                fewer = min((possible + too_many) // 2, 2 * possible + finest if finest > 1 else too_many)
+            possible, too_many = (
+                0,
+                min([sum(start[pool] for pool in pools) + 1, *(count for count in known if count > 0)]),
+            )
+            while too_many - possible > (min_step := _finest(sum(start))):
+                fewer = min((possible + too_many) // 2, 2 * possible + min_step if min_step > 1 else too_many)
                 if self._is_scheduled(counts := self._with_more(start, pools, -fewer)):
                     possible = fewer
-                    self._take(found, counts)
+                    self._take(result, counts)
                 else:
                     too_many = fewer
 
-    # ---- the proof --------------------------------------------------------------------------------------------------
+    # ---- the lower bound --------------------------------------------------------------------------------------------
 
-    def _go_through_cheaper(self, found: Findings, counts: Counts | None) -> None:
-        """Try the mixes in the order of their costs; the bound rises with each that no placement fits."""
+    def _go_through_cheaper(self, result: Findings, counts: Counts | None) -> None:
+        """Try cheaper mixes in order of cost, starting at *counts*.
+
+        Each one that is proven infeasible raises the bound.
+        """
         is_proving = True
         for _ in range(MOST_MIXES):
             if is_proving:
-                found.bound = math.inf if counts is None else self._cost(counts)
-            if counts is None or not self._is_below(self._cost(counts), found.scheduled):
+                result.bound = math.inf if counts is None else self._cost(counts)
+            if counts is None or not self._is_below(self._cost(counts), result.scheduled):
                 break
-            self._trials -= counts not in self._shortages
+            if counts not in self._shortages:
+                self._trials -= 1
             if (self._trials >= 0 or counts in self._shortages) and self._is_scheduled(counts):
-                self._take(found, counts)
+                self._take(result, counts)
                 break
             if not (is_proving and self._kinds.rules_out(self._whole(counts), self._mixes, by_patterns=True)):
                 if is_proving and (packing := self._packing(counts)):
                     is_proving = False
-                    self._take_packing(found, counts, packing)
+                    self._take_packing(result, counts, packing)
                 if self._trials <= 0 and not is_proving:
                     break
                 self._mixes.exclude(self._whole(counts))
             counts = self._next()
 
-    def _take_packing(self, found: Findings, counts: Counts, packing: ClusterState | bool) -> None:
-        """Note the *packing* of *counts*; where none was found, look for one on a few nodes more."""
+    def _take_packing(self, result: Findings, counts: Counts, packing: ClusterState | bool) -> None:
+        """Record the *packing* of *counts* in *result*. If it was inconclusive, try again with a few more nodes."""
         first = counts
         for larger in islice(self._to_pack(first), MOST_PACKINGS):
-            if isinstance(packing, ClusterState) or not self._is_below(self._cost(larger), found.scheduled):
+            if isinstance(packing, ClusterState) or not self._is_below(self._cost(larger), result.scheduled):
                 break
             if larger != first:
                 counts, packing = larger, self._packing(larger)
         if isinstance(packing, ClusterState):
             if self._shortage(counts):
-                found.packed, found.packing = counts, packing
+                result.packed, result.packing = counts, packing
             else:
-                self._take(found, counts)
+                self._take(result, counts)
 
     def _to_pack(self, counts: Counts) -> Iterator[Counts]:
-        """*counts* and ever more of their commonest shape, as far as a packing is worth trying."""
+        """Yield *counts* and mixes with ever more nodes of its most common shape, skipping those unlikely to pack."""
         pools = self._alike(np.argmax(counts))
-        mixes = dict.fromkeys(self._with_more(counts, pools, more) for more in further_nodes(sum(counts)))
+        mixes = dict.fromkeys(self._with_more(counts, pools, extra) for extra in further_nodes(sum(counts)))
         return (mix for mix in mixes if not self._kinds.leaves_pods(self._whole(mix)))
 
     def _packing(self, counts: Counts) -> ClusterState | bool:
-        """As ``packing_after_losses`` of *counts*."""
+        """Try to pack all pods onto the mix *counts*.
+
+        Return the state, False if impossible, or True if inconclusive.
+        """
         if self._kinds.is_open or self._kinds.leaves_pods(self._whole(counts)):
             return True
-        case, new = self.pools.case(counts), np.repeat(np.arange(len(counts)) + len(self._given), counts)
-        kind_of = np.append(np.zeros(self.pools.present, np.int64), new)
+        case, new_kinds = self.pools.case(counts), np.repeat(np.arange(len(counts)) + len(self._given), counts)
+        node_kinds = np.append(np.zeros(self.pools.present, np.int64), new_kinds)
         for kind, nodes in enumerate(self._present):
-            kind_of[nodes] = kind
-        return packing_after_losses(waiting_in(unbound(case, self.left_out), case.profile), self._kinds, kind_of)
+            node_kinds[nodes] = kind
+        return packing_after_losses(waiting_in(unbound(case, self.left_out), case.profile), self._kinds, node_kinds)
 
     def _runner_up(self, best: Counts) -> Counts | None:
-        """The next mix after *best*, where no doubt is left that it is the next."""
+        """Return the next cheapest mix after *best*, or None if a cheaper alternative cannot be ruled out."""
         self._mixes.exclude_larger(self._whole(best))
         while self._trials > 0 and (counts := self._next()) is not None:
             self._trials -= 1
@@ -294,16 +348,17 @@ class MixSearch:
         return None
 
     def _next(self, *, by_patterns: bool = False) -> Counts | None:
-        """The cheapest mix that is left, as ``Kinds.cheapest`` finds it."""
-        whole = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
-        return None if whole is None else tuple(whole[len(self._given) :].tolist())
+        """Return the node counts per pool of the cheapest mix that is not ruled out, or None."""
+        all_counts = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
+        return None if all_counts is None else tuple(all_counts[len(self._given) :].tolist())
 
     def _whole(self, counts: Collection[int]) -> Ints:
-        """(kinds,) the nodes of the input and *counts*."""
+        """Return the node counts per kind: the existing nodes, followed by the new ones in *counts*."""
         return np.array([*self._given, *counts], np.int64)
 
     def _cost(self, counts: Counts) -> float:
         return float(self.costs @ counts)
 
     def _is_below(self, cost: float, counts: Counts | None) -> bool:
+        """Return True if *cost* is lower than the cost of the mix *counts*, or if there is no mix."""
         return counts is None or cost < self._cost(counts) - SAME_COST * self.costs.max()

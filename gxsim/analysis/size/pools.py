@@ -1,4 +1,4 @@
-"""The nodes that ``size`` may buy, and a cluster with any numbers of them."""
+"""Define the node pools that ``size`` can choose from, and build clusters with any number of their nodes."""
 
 import re
 from collections import Counter, defaultdict
@@ -31,9 +31,9 @@ from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, labels_of_twin, zo
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.util.units import counted, human_cpu, listed
 
-ZONES = ("a", "b", "c")  # where zones matter and nothing names any
-MOST_OWN = 5  # shapes of the cluster's own workers that are offered where the user names none
-# The columns of a file of shapes, which are those of gxsim's own table of machine types, as fields of a shape.
+ZONES = ("a", "b", "c")  # assumed if zones matter and the input names none
+MOST_OWN = 5  # offered from the cluster's workers if the user gives no shape
+# Maps each column of a shapes file, which are those of gxsim's machine type table, to a field of a node shape.
 COLUMNS = {
     "type": "name={}",
     "allocatable_cpu_milli": "cpu={}m",
@@ -52,9 +52,9 @@ _TOPOLOGY_KEY = re.compile(r"(topology|failure-domain)\..*/(zone|region)")  # su
 
 
 class Pool(NamedTuple):
-    """Up to *most* nodes like *node*, which the user calls *label*; *shape* gives them to ``--node-shape``.
+    """Up to ``max_nodes`` nodes like ``node``. ``label`` is its display name, and ``shape`` its ``--node-shape`` value.
 
-    *like* is the node of the input that they are copies of; empty for a shape.
+    ``like`` names the existing node that they are cloned from, if any.
     """
 
     label: str
@@ -69,19 +69,20 @@ class Pool(NamedTuple):
 
 
 def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list[Note]]:
-    """The *named* shapes, whose types may be rows of a CSV *file*, else all its rows; and what to know of them.
+    """Resolve the *named* shapes against a CSV *file* of machine types, or return all its rows if none is named.
 
-    Fields behind the name of a type go before those of its rows. Raises ScenarioError.
+    Also return notes on prices and skipped rows. Fields after a type name override those in the file. Raises
+    ScenarioError for an invalid file.
     """
     rows, shapes, used = _rows_in(file), list[str](), list[dict[str, str]]()
     unknown = [] if named else [row for row in rows if not (row[NEEDED[1]] or row[NEEDED[2]])]
     for text in named:
         name, _, rest = text.partition(",")
         fields = dict(written_fields(rest)) if rest else {}
-        own = [row for row in rows if row["type"].lower() == name.strip().lower().removeprefix(f"{TYPE}=")]
-        own = [row for row in own if row["zone"] in ("", fields.get("zone", row["zone"]))] or own[:1]
-        shapes += [_shape_of(row, fields) for row in own] or [text]
-        used += own
+        matches = [row for row in rows if row["type"].lower() == name.strip().lower().removeprefix(f"{TYPE}=")]
+        matches = [row for row in matches if row["zone"] in ("", fields.get("zone", row["zone"]))] or matches[:1]
+        shapes += [_shape_of(row, fields) for row in matches] or [text]
+        used += matches
     if not named:
         used = [row for row in rows if row not in unknown]
         shapes = [_shape_of(row, {}) for row in used]
@@ -97,7 +98,7 @@ def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list
 
 
 def _rows_in(file: str | Path) -> list[dict[str, str]]:
-    """The cells of each row of *file*, with its place under ``where``."""
+    """Read the non-empty rows of a shapes *file*. Each row has its file and line under ``where``."""
     numeric = [name for name in COLUMNS if name not in _TEXT_COLUMNS]
     table = read_table(Path(file), numeric)
     table.reject_total_row("type")
@@ -105,14 +106,18 @@ def _rows_in(file: str | Path) -> list[dict[str, str]]:
     columns |= {name: table.amounts(name, optional=name not in NEEDED) for name in numeric}
     rows = []
     for index, (line, _) in enumerate(table.rows):
-        row = {name: cells[index].replace(",", ".") for name, cells in columns.items()}  # a comma ends a shape's field
+        # a comma separates a shape's fields
+        row = {name: cells[index].replace(",", ".") for name, cells in columns.items()}
         if any(row.values()):
             rows.append(row | {"where": f"{file}:{line}"})
     return rows
 
 
-def _shape_of(row: Mapping[str, str], given: Mapping[str, str]) -> str:
-    """The shape of a *row*, with the fields that are *given* in place of its own. Raises ScenarioError."""
+def _shape_of(row: Mapping[str, str], overrides: Mapping[str, str]) -> str:
+    """Convert a *row* of a shapes file into a node shape, with *overrides* applied.
+
+    Raises ScenarioError if it is invalid.
+    """
     if empty := [name for name in NEEDED if not row[name]]:
         raise ScenarioError(row["where"], f"{empty[0]} is empty")
     cells = {**row, "price_per_hour": row["price_per_hour"] and row["price_per_hour"] + row["currency"]}
@@ -121,7 +126,7 @@ def _shape_of(row: Mapping[str, str], given: Mapping[str, str]) -> str:
         [*_pools(_written(fields), (), ())]
     except ScenarioError as error:
         raise ScenarioError(row["where"], *error.args[1:]) from None
-    return _written(fields | dict(given))
+    return _written(fields | dict(overrides))
 
 
 def _written(fields: Mapping[str, str]) -> str:
@@ -131,10 +136,10 @@ def _written(fields: Mapping[str, str]) -> str:
 def pools_of(
     shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool, keeps_nodes: bool = True
 ) -> tuple[list[Pool], list[Note]]:
-    """A pool for each of *shapes* in its zone, else in each zone of *cluster*; and what is assumed.
+    """Build a pool for each of *shapes* in its zone, or in every zone of *cluster*, and notes on the assumptions.
 
-    Without shapes the commonest workers are offered. Zones are assumed only where no node of the cluster is
-    part of the plan, which *keeps_nodes* says. Raises ScenarioError.
+    Without shapes, the most common workers are offered. If *needs_zones* and no zone is named, three are assumed,
+    unless the plan keeps existing nodes (*keeps_nodes*). Raises ScenarioError for an invalid shape.
     """
     present = cluster.nodes
     zones = sorted({*map(zone_of, present)} - {""})
@@ -148,7 +153,8 @@ def pools_of(
     assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; set zone= in a shape", first=True)
     priced, notes = in_one_currency([pool.node for pool in pools])
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
-    notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
+    if are_assumed and any(pool.zone for pool in pools):
+        notes.append(assumed)
     pools = _with_own_labels(pools, _selected_labels(cluster))
     keys = _topology_keys(cluster)
     pools = [_with_topology(pool, present, keys) for pool in _with_own_names(pools)]
@@ -156,17 +162,22 @@ def pools_of(
 
 
 def _topology_keys(cluster: Cluster) -> list[str]:
-    """The further labels for a zone or a region by which volumes or pods select nodes, or pods spread."""
+    """Return the non-standard zone and region labels that the cluster's PVs or pods select or spread by."""
     terms = (term for volume in cluster.volumes if volume.node_affinity for term in volume.node_affinity.terms)
-    keys = {one.key for term in terms for one in term.expressions} | _selected_keys(cluster)
-    for one in cluster.templates:
-        rules = (*one.pod_affinity.required, *one.pod_anti_affinity.required)
-        keys |= {rule.topology_key for rule in rules} | {rule.topology_key for rule in one.topology_spread_constraints}
+    keys = {expression.key for term in terms for expression in term.expressions} | _selected_keys(cluster)
+    for template in cluster.templates:
+        rules = (*template.pod_affinity.required, *template.pod_anti_affinity.required)
+        keys |= {rule.topology_key for rule in rules} | {
+            rule.topology_key for rule in template.topology_spread_constraints
+        }
     return sorted(filter(_TOPOLOGY_KEY.fullmatch, keys - {ZONE}))
 
 
 def _with_topology(pool: Pool, present: Sequence[Node], keys: Sequence[str]) -> Pool:
-    """*pool* with the labels *keys* of the *present* nodes of its zone: the cloud and its disk drivers set them."""
+    """Return *pool* with the labels *keys* copied from the *present* nodes of its zone.
+
+    In a real cluster, the cloud provider and its CSI drivers set these labels.
+    """
     if pool.like or not keys:
         return pool
     peers = [replace(node, labels={**node.labels, ZONE: zone}) if (zone := zone_of(node)) else node for node in present]
@@ -178,42 +189,49 @@ def _with_topology(pool: Pool, present: Sequence[Node], keys: Sequence[str]) -> 
 
 
 def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Pool]:
-    """*pools*, of which those with the same label get the fields in which they differ.
+    """Make the display names of *pools* unique by appending the shape fields in which they differ.
 
-    A shape keeps one label in all zones, whatever it costs there; so do copies of nodes with the same taints and the
-    same of the *selected* labels.
+    A shape keeps one name across zones, even if its price differs. So do clones of nodes that have the same taints and
+    *selected* labels.
     """
-    alike = defaultdict[str, list[tuple[str, object, dict[str, str]]]](list)
+    by_label = defaultdict[str, list[tuple[str, object, dict[str, str]]]](list)
     fields = [{**dict(written_fields(pool.shape)), "name": "", "zone": ""} for pool in pools]
     kinds = [
-        (pool.node.taints, *map(pool.node.labels.get, selected)) if pool.like else {**own, "price": ""}
-        for pool, own in zip(pools, fields, strict=True)
+        (pool.node.taints, *map(pool.node.labels.get, selected)) if pool.like else {**pool_fields, "price": ""}
+        for pool, pool_fields in zip(pools, fields, strict=True)
     ]
-    for pool, kind, own in zip(pools, kinds, fields, strict=True):
-        alike[pool.label].append((pool.zone, kind, own))
+    for pool, kind, pool_fields in zip(pools, kinds, fields, strict=True):
+        by_label[pool.label].append((pool.zone, kind, pool_fields))
     result = list[Pool]()
-    for pool, kind, own in zip(pools, kinds, fields, strict=True):
-        others = [one for zone, other_kind, one in alike[pool.label] if zone == pool.zone or other_kind != kind]
-        differing = {name: value for name, value in own.items() if any(one.get(name) != value for one in others)}
-        if any(one.keys() - {"price"} != own.keys() - {"price"} for one in others) or len(differing) > 1:
-            differing.pop("price", None)  # which the answer names anyway
+    for pool, kind, pool_fields in zip(pools, kinds, fields, strict=True):
+        others = [other for zone, other_kind, other in by_label[pool.label] if zone == pool.zone or other_kind != kind]
+        differing = {
+            name: value for name, value in pool_fields.items() if any(other.get(name) != value for other in others)
+        }
+        if any(other.keys() - {"price"} != pool_fields.keys() - {"price"} for other in others) or len(differing) > 1:
+            differing.pop("price", None)  # the result shows the price separately
         result.append(pool._replace(label=f"{pool.label},{_written(differing)}") if differing else pool)
     return result
 
 
 def _selected_labels(cluster: Cluster) -> list[str]:
-    """The keys of the labels by which pods select nodes, but for zone and host name."""
+    """Return the label keys by which pods select nodes, except zone and hostname."""
     return sorted(_selected_keys(cluster) - {*ZONE_LABELS, HOSTNAME})
 
 
 def _selected_keys(cluster: Cluster) -> set[str]:
+    """Return all label keys in the node selectors and required node affinities of the cluster's pods."""
     templates = cluster.templates
-    terms = (term for one in templates if one.node_affinity for term in one.node_affinity.terms)
-    return {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
+    terms = (term for template in templates if template.node_affinity for term in template.node_affinity.terms)
+    selector_keys = {key for template in templates for key in template.node_selector}
+    return selector_keys | {expression.key for term in terms for expression in term.expressions}
 
 
 def _own_shapes(cluster: Cluster) -> list[str]:
-    """A worker of each of the commonest shapes, in each zone that has it; labels that pods select tell shapes apart."""
+    """Return a ``like=NODE`` shape for each of the most common worker shapes, in each zone that has it.
+
+    Workers count as different shapes if they differ in a label that pods select.
+    """
     selected = _selected_labels(cluster)
     workers = [node for node in cluster.nodes if node.labels.keys().isdisjoint(ROLES) or not node.taints]
     workers = workers or [*cluster.nodes]
@@ -228,28 +246,35 @@ def _own_shapes(cluster: Cluster) -> list[str]:
 
 
 def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[Pool]:
+    """Yield the pools for one *shape*: one per zone in *zones*, or a single one if the shape sets a zone or clones a
+    node.
+    """
     where, fields = Argument("shape", shape), dict(written_fields(shape))
-    most = fields.pop("max", None) or fields.pop("count", None) or str(MOST_NODES)
-    if not most.isdecimal():
-        raise ScenarioError(where, f"expected a number of nodes such as max=10, got {most!r}")
+    max_nodes = fields.pop("max", None) or fields.pop("count", None) or str(MOST_NODES)
+    if not max_nodes.isdecimal():
+        raise ScenarioError(where, f"expected a number of nodes such as max=10, got {max_nodes!r}")
     by_name = {node.name: node for node in present}
     is_copy = "like" in fields or fields.get(TYPE) in by_name
     if is_copy and len(fields.keys() - {"count"}) > 1:
         raise ScenarioError(where, "a copy of a node takes only max; for other fields give cpu and memory, or a type")
-    is_one = is_copy or "zone" in fields or not zones
-    for zone in [""] if is_one else zones:
+    is_single = is_copy or "zone" in fields or not zones
+    for zone in [""] if is_single else zones:
         text = _written(fields | {"zone": zone} if zone else fields)
         try:
             plain = without_types(Argument("shape", text), [*map(Present.of, present)])[0]
-            own = {name: value for name, value in written_fields(plain) if name != "count"}
-            if (like := own.get("like", "").removeprefix("node/")) and like not in by_name:
+            expanded_fields = {name: value for name, value in written_fields(plain) if name != "count"}
+            if (like := expanded_fields.get("like", "").removeprefix("node/")) and like not in by_name:
                 raise ScenarioError(where, f"there is no node {like!r}")
             node = new_node_like(by_name[like]) if like else nodes_of_shape(plain)[0]
         except ScenarioError as error:
             raise ScenarioError(where, *error.args[1:]) from None
         label = machine_type_of(node.labels) or fields.get("name") or (f"like {like}" if like else _cpu(node))
         yield Pool(
-            label, ",".join(f"{name}={value}" for name, value in own.items()), node, min(int(most), MOST_NODES), like
+            label,
+            ",".join(f"{name}={value}" for name, value in expanded_fields.items()),
+            node,
+            min(int(max_nodes), MOST_NODES),
+            like,
         )
 
 
@@ -258,15 +283,18 @@ def _cpu(node: Node) -> str:
 
 
 def _with_own_names(pools: Sequence[Pool]) -> list[Pool]:
-    """*pools* whose nodes have the names that ``--node-shape`` gives them, and no two the same."""
+    """Give the node of each pool a unique name prefix, the one that ``--node-shape`` would give it."""
     result, taken = list[Pool](), Counter[str]()
     for pool in pools:
-        stem = (
-            f"{pool.like}-twin" if pool.like else re.sub("[^a-z0-9]+", "-", pool.node.name.rpartition("-")[0].lower())
-        )
-        stem += f"-{pool.zone}" * bool(pool.zone and not pool.like and not stem.endswith(f"-{pool.zone}"))
+        if pool.like:
+            stem = f"{pool.like}-twin"
+        else:
+            stem = re.sub("[^a-z0-9]+", "-", pool.node.name.rpartition("-")[0].lower())
+            if pool.zone and not stem.endswith(f"-{pool.zone}"):
+                stem += f"-{pool.zone}"
         taken[stem] += 1
-        stem += f"{taken[stem]}" * (taken[stem] > 1)
+        if taken[stem] > 1:
+            stem += str(taken[stem])
         fields = ",".join(f"{name}={value}" for name, value in written_fields(pool.shape) if name != "name")
         shape = pool.shape if pool.like else f"{fields.removeprefix(f'{TYPE}=')},name={stem}"
         result.append(pool._replace(shape=shape, node=_renamed(pool.node, stem)))
@@ -278,24 +306,27 @@ def _renamed(node: Node, name: str) -> Node:
 
 
 def with_network_disks(case: Case, state: ClusterState) -> Case:
-    """*case* with the network disks that its claims got in *state*: they stay in their zones. Itself without any."""
+    """Return *case* with the zonal PVs that its PVCs were given in *state*, so that they keep their zones.
+
+    Return *case* itself if there are none.
+    """
     cluster, storage = case.cluster, state.storage
-    bound = {claim.key for claim in cluster.claims if claim.bound}
-    new = ((claim, storage.volumes.get(claim.volume)) for claim in storage.claims.values() if claim.key not in bound)
-    disks = [(claim, one) for claim, one in new if one and one.node_affinity and not disk_nodes(state, one)]
+    bound = {pvc.key for pvc in cluster.claims if pvc.bound}
+    provisioned = ((pvc, storage.volumes.get(pvc.volume)) for pvc in storage.claims.values() if pvc.key not in bound)
+    disks = [(pvc, pv) for pvc, pv in provisioned if pv and pv.node_affinity and not disk_nodes(state, pv)]
     if not disks:
         return case
-    claims = {claim.key: claim for claim in (*cluster.claims, *(claim for claim, _ in disks))}
+    pvcs = {pvc.key: pvc for pvc in (*cluster.claims, *(pvc for pvc, _ in disks))}
     volumes = {volume.name: volume for volume in (*cluster.volumes, *(volume for _, volume in disks))}
-    return replace(case, cluster=replace(cluster, claims=tuple(claims.values()), volumes=tuple(volumes.values())))
+    return replace(case, cluster=replace(cluster, claims=tuple(pvcs.values()), volumes=tuple(volumes.values())))
 
 
 def without_nodes(case: Case) -> Case:
-    """*case* with no node, and its pods as before they had one; volumes on the disks of nodes are made anew."""
+    """Return *case* without any node and with its pods unscheduled. Local PVs are dropped, to be provisioned again."""
     cluster, state = case.cluster, ClusterState(case.cluster)
     local = {volume.name for volume in cluster.volumes if disk_nodes(state, volume)}
-    claims = (
-        replace(one, volume="", bound=False, selected_node="") if one.volume in local else one for one in cluster.claims
+    pvcs = (
+        replace(pvc, volume="", bound=False, selected_node="") if pvc.volume in local else pvc for pvc in cluster.claims
     )
     pods = (unbind(pod) if pod.node_name else replace(pod, unschedulable="") for pod in cluster.pods)
     cluster = replace(
@@ -303,28 +334,32 @@ def without_nodes(case: Case) -> Case:
         nodes=(),
         shown_namespaces=shown_namespaces(cluster),
         pods=tuple(pod for pod in pods if pod),
-        claims=tuple(claims),
+        claims=tuple(pvcs),
         volumes=tuple(volume for volume in cluster.volumes if volume.name not in local),
     )
     reason = "local volumes are recreated; copy their data"
-    notes = [Note(category=ASSUMED, subject=counted(len(local), "volume"), reason=reason, first=True)] * bool(local)
+    notes = []
+    if local:
+        notes.append(Note(category=ASSUMED, subject=counted(len(local), "volume"), reason=reason, first=True))
     return replace(case, cluster=cluster, placement=None, notes=(*case.notes, *notes))
 
 
 class Pools:
-    """The *case* with further nodes of its *pools*; its own nodes come first."""
+    """Builds variants of a Case with additional nodes from ``pools``. The ``present`` existing nodes come first."""
 
     def __init__(self, case: Case, pools: Sequence[Pool]):
         self.pools, self.present = pools, len(case.cluster.nodes)
         given = {csi.name: csi for csi in case.cluster.csi_nodes}
-        twins = [replace(given[pool.like], name=pool.node.name) for pool in pools if pool.like in given]
+        cloned_csi_nodes = [replace(given[pool.like], name=pool.node.name) for pool in pools if pool.like in given]
         nodes = (*case.cluster.nodes, *(pool.node for pool in pools))
-        cluster, notes = with_missing_storage(replace(case.cluster, nodes=nodes, csi_nodes=(*given.values(), *twins)))
-        had = [note for note in case.notes if self.present or note != NO_CLASS]
-        self._case = replace(case, cluster=cluster, notes=tuple(dict.fromkeys((*had, *notes))))
+        cluster, notes = with_missing_storage(
+            replace(case.cluster, nodes=nodes, csi_nodes=(*given.values(), *cloned_csi_nodes))
+        )
+        kept_notes = [note for note in case.notes if self.present or note != NO_CLASS]
+        self._case = replace(case, cluster=cluster, notes=tuple(dict.fromkeys((*kept_notes, *notes))))
 
     def case(self, counts: Sequence[int]) -> Case:
-        """The case with so many nodes of each pool."""
+        """Return the Case with *counts* new nodes from each pool."""
         cluster: Cluster = self._case.cluster
         nodes, csi_nodes = [*cluster.nodes[: self.present]], {csi.name: csi for csi in cluster.csi_nodes}
         taken = {node.name for node in nodes}
@@ -333,7 +368,8 @@ class Pools:
             csi = csi_nodes.pop(node.name, None)
             for _, name in zip(range(count), names, strict=False):
                 nodes.append(_renamed(node, name))
-                csi_nodes |= {name: replace(csi, name=name)} if csi else {}
+                if csi:
+                    csi_nodes[name] = replace(csi, name=name)
         applied = cluster.applied_kinds | ({"Node"} if any(counts) else set())
         cluster = replace(cluster, nodes=tuple(nodes), csi_nodes=tuple(csi_nodes.values()), applied_kinds=applied)
         return replace(self._case, cluster=cluster)

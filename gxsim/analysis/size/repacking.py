@@ -1,11 +1,12 @@
-"""A cluster in which every pod that could run elsewhere waits for a node, so that a packing may give it any."""
+"""Unbind every pod that could run elsewhere, and pack them again so that each failure is survived."""
 
 from collections.abc import Collection, Hashable, Sequence
 
 import numpy as np
 
 from gxsim.analysis.binpacking.groups import Waiting, waiting_in
-from gxsim.analysis.binpacking.kinds import tied_pods
+from gxsim.analysis.binpacking.kinds import MOST_KINDS, Kinds, tied_pods
+from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.core.reschedule import Disruption, belongs_to_node, is_reschedulable, recreate
 from gxsim.analysis.core.start import unscheduled
 from gxsim.kube.scheduler import place, trial_state
@@ -14,12 +15,15 @@ from gxsim.loader.case import Case
 from gxsim.model.k8s.node import zone_of
 
 
-def unbound(case: Case, left_out: Collection[str] = ()) -> ClusterState:
-    """The state of *case* in which only those pods have a node that cannot leave it; those *left_out* are gone."""
+def unbound(case: Case, ignored: Collection[str] = ()) -> ClusterState:
+    """Return the state of *case* in which only the pods that cannot move have a node.
+
+    Pending pods in *ignored* are deleted.
+    """
     state = unscheduled(case)
     for pod in np.flatnonzero(state.pod_active).tolist():
         node = int(state.pod_node[pod])
-        if node == PENDING and state.pod_key(pod) in left_out:
+        if node == PENDING and state.pod_key(pod) in ignored:
             state.delete(pod)
         elif node != PENDING and not state.pod_static[pod] and is_reschedulable(state, pod, [node], Disruption.DRAIN):
             recreate(state, pod)
@@ -27,27 +31,74 @@ def unbound(case: Case, left_out: Collection[str] = ()) -> ClusterState:
     return state
 
 
-def waiting_without(waiting: Waiting, nodes: Sequence[int], *, is_zone: bool = False) -> Waiting:
-    """*waiting* once *nodes* are gone with their pods and those that wait for them; *is_zone*: they may be a zone."""
+def waiting_without(problem: Waiting, nodes: Sequence[int], *, is_zone: bool = False) -> Waiting:
+    """Return *problem* without *nodes*, their pods, and the Pending pods that are pinned to them.
+
+    *is_zone* means that the nodes may make up a whole zone, which also pins pods with a network disk.
+    """
     if not nodes:
-        return waiting
-    state = trial_state(waiting.state)
-    is_left = state.node_exists & ~np.isin(np.arange(len(state.nodes)), nodes)
-    homeless = (group for group in waiting.groups if not (group.allowed & is_left).any())
-    tied = [group for group in homeless if tied_pods(state, group, to_zone=is_zone)]
-    there = np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
-    for pod in (*there, *(pod for group in tied for pod in group.pods)):
+        return problem
+    state = trial_state(problem.state)
+    is_surviving = state.node_exists & ~np.isin(np.arange(len(state.nodes)), nodes)
+    unplaceable = (group for group in problem.groups if not (group.allowed & is_surviving).any())
+    pinned = [group for group in unplaceable if tied_pods(state, group, to_zone=is_zone)]
+    bound_pods = np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
+    for pod in (*bound_pods, *(pod for group in pinned for pod in group.pods)):
         state.delete(pod)
     for node in nodes:
         state.remove_node(node)
-    return waiting_in(state, waiting.profile)
+    return waiting_in(state, problem.profile)
 
 
-def alike_nodes(waiting: Waiting, nodes: Sequence[int], marks: Sequence[Hashable] | None = None) -> list[list[int]]:
-    """*nodes* in kinds: the same room, the same pods allowed, the same zone, and the same of *marks*."""
-    allowed = np.array([*{group.allowed.tobytes(): group.allowed for group in waiting.groups}.values()])
+def alike_nodes(problem: Waiting, nodes: Sequence[int], tags: Sequence[Hashable] | None = None) -> list[list[int]]:
+    """Group *nodes* into kinds with the same free capacity, allowed pods, zone and entry in *tags*."""
+    allowed = np.array([*{group.allowed.tobytes(): group.allowed for group in problem.groups}.values()])
     kinds = dict[Hashable, list[int]]()
-    for place_of_node, node in enumerate(nodes):
-        key = waiting.free[node].tobytes(), allowed[:, node].tobytes(), zone_of(waiting.state.nodes[node])
-        kinds.setdefault((key, marks and marks[place_of_node]), []).append(node)
+    for position, node in enumerate(nodes):
+        key = problem.free[node].tobytes(), allowed[:, node].tobytes(), zone_of(problem.state.nodes[node])
+        kinds.setdefault((key, tags and tags[position]), []).append(node)
     return [*kinds.values()]
+
+
+MOST_PACKINGS = 4  # attempts on ever more nodes, starting with the cheapest mix
+
+
+def further_nodes(nodes: int) -> list[int]:
+    """Return the numbers of extra nodes with which to retry a packing on *nodes* nodes, in increasing order."""
+    return [extra * max(1, nodes // 500) for extra in (0, 1, 2, 3, 5, 8, 13, 21)]
+
+
+def packing_after_losses(problem: Waiting, kinds: Kinds, node_kinds: Ints) -> ClusterState | bool:
+    """Find a packing of *problem*, provided that one also exists after each failure to survive.
+
+    *node_kinds* gives each node's kind, or -1. Return the packed state, False if no such packing exists, or True if the
+    search is inconclusive.
+    """
+    counts, state, is_inconclusive = np.bincount(node_kinds[node_kinds >= 0], minlength=len(kinds.zones)), None, False
+    for surviving in kinds.distinct_remainders(counts):
+        failed_nodes = [
+            int(node)
+            for kind, count in enumerate(counts - surviving)
+            for node in np.flatnonzero(node_kinds == kind)[:count]
+        ]
+        if state and not failed_nodes:
+            continue
+        restricted = _sparing(problem, failed_nodes) if kinds.is_local or not failed_nodes else None
+        surviving_kinds = np.where(np.isin(np.arange(len(node_kinds)), failed_nodes), -1, node_kinds)
+        remaining = restricted or waiting_without(problem, failed_nodes, is_zone=kinds.survive.zone)
+        if (result := kinds.packing(remaining, surviving_kinds)) is False:
+            return False
+        is_inconclusive |= result is True
+        state = result if restricted and isinstance(result, ClusterState) else state
+    is_sampled = kinds.survive.nodes and np.count_nonzero(counts) > MOST_KINDS
+    return True if is_inconclusive or is_sampled or state is None else state
+
+
+def _sparing(problem: Waiting, nodes: Sequence[int]) -> Waiting | None:
+    """Return *problem* with no pod allowed on *nodes*, so that its packing is valid with or without them.
+
+    Return None if a pod can only run on *nodes*.
+    """
+    is_surviving = ~np.isin(np.arange(len(problem.free)), nodes)
+    groups = [group._replace(allowed=group.allowed & is_surviving) for group in problem.groups]
+    return problem._replace(groups=groups) if not nodes or all(group.allowed.any() for group in groups) else None

@@ -1,4 +1,4 @@
-"""What new nodes need to take the place of workers: the labels that pods ask about, and the taints."""
+"""Derive the labels and taints that new nodes need in order to replace existing workers."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -15,19 +15,22 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 from gxsim.model.k8s.volume_drivers import ZONE
 
-OF_MACHINE = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # labels that a new node has of its own
+OF_MACHINE = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # a new node has its own values for these
 OF_EVERY_SHAPE = {OS: "linux", f"beta.{OS}": "linux"}
 
 
 class WorkerPool(NamedTuple):
-    """The *labels* and *taints* that workers share; they are no one pool if some tell them *apart*, by their keys."""
+    """The ``labels`` and ``taints`` of a set of workers.
+
+    ``differing_keys`` lists the label and taint keys that distinguish them. If there are any, they are not one pool.
+    """
 
     labels: dict[str, str]
     taints: tuple[Taint, ...]
     apart: list[str]
 
     def shape_like(self, shape: str, nodes: Sequence[Node]) -> str:
-        """*shape* with the labels that it does not give itself; a copy of one of *nodes* has its own."""
+        """Return *shape* plus the pool's labels that it does not set itself. A clone of one of *nodes* is unchanged."""
         fields = dict(written_fields(shape))
         if "like" in fields or fields.get(TYPE, "").removeprefix("node/") in {node.name for node in nodes}:
             return shape
@@ -35,42 +38,47 @@ class WorkerPool(NamedTuple):
         return ",".join((shape, *labels))
 
     def with_taints(self, documents: Documents, old: Sequence[Node]) -> Documents:
-        """*documents* in which all Nodes but the *old* ones have the taints, for which a shape has no field."""
+        """Return *documents* with the pool's taints on every Node except the *old* ones.
+
+        A node shape cannot set taints.
+        """
         names = {node.name for node in old}
-        taints = [{"key": one.key, "value": one.value, "effect": one.effect} for one in self.taints]
+        taints = [{"key": taint.key, "value": taint.value, "effect": taint.effect} for taint in self.taints]
         return [
-            Document({**one.value, "spec": {**(one.value.get("spec") or {}), "taints": taints}}, one.file)
-            if taints and one.kind == "Node" and one.value["metadata"]["name"] not in names
-            else one
-            for one in documents
+            Document(
+                {**document.value, "spec": {**(document.value.get("spec") or {}), "taints": taints}}, document.file
+            )
+            if taints and document.kind == "Node" and document.value["metadata"]["name"] not in names
+            else document
+            for document in documents
         ]
 
 
 def pool_of(workers: Sequence[Node], cluster: Cluster) -> WorkerPool:
-    """What *workers* have that matters to the pods of *cluster*; of values that no pod tells apart, the commonest."""
-    rules = {rule for one in cluster.templates for rule in _requirements(one) if rule.key not in OF_MACHINE}
-    domains = {key for one in cluster.templates for key in _topology_keys(one)} - OF_MACHINE
+    """Collect the taints of *workers*, and the most common value of each label that pods of *cluster* refer to."""
+    rules = {rule for template in cluster.templates for rule in _requirements(template) if rule.key not in OF_MACHINE}
+    domains = {key for template in cluster.templates for key in _topology_keys(template)} - OF_MACHINE
     keys = sorted(domains | {rule.key for rule in rules})
     values = {key: Counter(node.labels.get(key) for node in workers) for key in keys}
-    apart = {rule.key for rule in rules if len({rule.matches(node.labels) for node in workers}) > 1}
-    apart |= {key for key in domains if len(values[key]) > 1}
+    differing = {rule.key for rule in rules if len({rule.matches(node.labels) for node in workers}) > 1}
+    differing |= {key for key in domains if len(values[key]) > 1}
     taints = Counter(taint for node in workers for taint in set(new_node_like(node).taints))
-    apart |= {taint.key for taint, nodes in taints.items() if nodes < len(workers)}
+    differing |= {taint.key for taint, nodes in taints.items() if nodes < len(workers)}
     common = ((key, value) for key in keys for value, _ in values[key].most_common(1))
     labels = {key: value for key, value in common if value is not None and value != OF_EVERY_SHAPE.get(key)}
-    return WorkerPool(labels, tuple(sorted(taints)), sorted(apart))
+    return WorkerPool(labels, tuple(sorted(taints)), sorted(differing))
 
 
 def _requirements(template: PodTemplate) -> Iterator[Requirement]:
-    """What *template* requires or prefers of the labels of a node."""
+    """Yield the node label requirements of *template*, both required and preferred."""
     yield from (Requirement(key, "In", (value,)) for key, value in template.node_selector.items())
     required = template.node_affinity.terms if template.node_affinity else ()
-    for term in (*required, *(one.term for one in template.preferred_node_terms)):
+    for term in (*required, *(preference.term for preference in template.preferred_node_terms)):
         yield from term.expressions
 
 
 def _topology_keys(template: PodTemplate) -> Iterator[str]:
-    """Those without which a node may not take a pod of *template*."""
+    """Yield the topology keys of the hard affinity, anti-affinity and spread constraints of *template*."""
     yield from (term.topology_key for term in (*template.pod_affinity.required, *template.pod_anti_affinity.required))
     spreads = template.topology_spread_constraints
     yield from (rule.topology_key for rule in spreads if rule.when_unsatisfiable == "DoNotSchedule")
