@@ -1,1 +1,4 @@
-"""``gxsim explain`` and ``gxsim graph``: scheduling decisions and root causes. Start with ``explain``."""
+"""``gxsim explain`` and ``gxsim graph``: scheduling decisions, root causes and dependencies.
+
+Start with ``explain``. ``explain_failure`` traces an outage to its root cause.
+"""

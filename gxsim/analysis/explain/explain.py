@@ -1,4 +1,4 @@
-"""Why a pod goes where it goes: every node's first refusal, and every score."""
+"""Explain a scheduling decision: the filter result and scores of each node for one pod."""
 
 from dataclasses import dataclass, replace
 
@@ -34,10 +34,10 @@ EXPLAIN = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explained(Answer):
-    """The scheduler's answer for one pod with all others in place. ``nodes`` has one row per node, best first.
+    """The scheduler's decision for one pod, with all other pods in place. ``nodes`` has one row per node, best first.
 
-    ``runs_on`` is the node of the pod ("": it is Pending), ``chosen`` where the scheduler would put it now, ``message``
-    its sentence where no node fits. ``beginning`` is that of the cluster that was asked.
+    ``runs_on`` is the pod's current node, or empty if it is Pending. ``chosen`` is the node that the scheduler would
+    pick now. ``message`` is the scheduler's message if no node fits.
     """
 
     pod: str
@@ -49,61 +49,85 @@ class Explained(Answer):
 
 
 def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float = "") -> Explained | ExplainedFailure:
-    """Why the pod *name* is where it is: what the scheduler says of each node for it, or of *node* only.
+    """Explain where a pod is scheduled, or why an object is down.
 
-    The pod is taken out and scheduled anew with all others in place, as ``place`` puts them; several questions may
-    share one answer of ``place``.
-    *name* is a pod or a workload as in ``web-0``, ``deploy/web`` or ``shop/web``; of a workload the first waiting pod
-    is meant, else its first. Raises ScenarioError with the nearest name.
+    For a pod or workload, the pod is scheduled again with all other pods in place. With *at*, or for a Service, request
+    path or channel, the Scenario is simulated and the object's state is traced to its root cause.
 
-    With *at*, or of a Service, path or channel (``svc/cart``), it says why that fails: see ``explain_failure``.
+    Parameters
+    ----------
+    case : path, list of paths, Case or Placed
+        Manifests, a snapshot, a Scenario or a loaded Case. Pass a result of ``place`` to reuse it for several pods.
+    name : str
+        An object such as ``web-0``, ``deploy/web``, ``shop/web`` or ``svc/cart``. For a workload, its first Pending pod
+        is explained, or else its first pod.
+    node : str, optional
+        Report only this node.
+    at : str or float, optional
+        A time in the Scenario: a time of day such as ``"14:05"``, or an offset such as ``"10m"``.
+
+    Returns
+    -------
+    Explained or ExplainedFailure
+        The filter results and scores of each node, or the chain of causes.
+
+    Raises
+    ------
+    ScenarioError
+        If there is no such object or node, or *at* is outside the Scenario.
+
+    Examples
+    --------
+    >>> result = gxsim.explain("shop.yaml", "postgres-0")
+    >>> [row["node"] for row in result.nodes.rows() if row["fits"]] == [result.runs_on]
+    True
     """
     if at != "" or asks_for_causes(name):
         return explain_failure(case.case if isinstance(case, Placed) else case_of(case), name, at)
     placed = case if isinstance(case, Placed) else place(case)
     state = placed.state.copy()
-    only = find_node(state, node) if node else None
+    only_node = find_node(state, node) if node else None
     pod = min(find_pods(state, name), key=lambda pod: (state.pod_node[pod] != PENDING, pod))
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
-    template, owner, ordinal = (
-        state.templates[state.pod_template[pod]],
-        int(state.pod_owner[pod]),
-        state.pod_ordinal[pod],
-    )
+    template = state.templates[state.pod_template[pod]]
+    owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
     state.delete(pod, keep_claims=True)
-    row = state.create(state.pod_names[pod], template, owner=owner, ordinal=int(ordinal))
+    row = state.create(state.pod_names[pod], template, owner=owner, ordinal=ordinal)
     framework = Framework(state, placed.framework.profile)
     decision = framework.decide(row)
-    of_images = notes_on_images(state, [template])
+    image_notes = notes_on_images(state, [template])
     return Explained(
         pod=key,
         runs_on=state.nodes[node_before].name if node_before != PENDING else "",
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=str(pending_reason(decision) or ""),
-        nodes=_table(state, framework, row, only),
-        beginning=with_missing_kinds(placed.beginning, state, placed=[row]).with_notes(of_images),
+        nodes=_table(state, framework, row, only_node),
+        beginning=with_missing_kinds(placed.beginning, state, placed=[row]).with_notes(image_notes),
     )
 
 
-def _table(state: ClusterState, framework: Framework, pod: int, only: int | None) -> Table:
-    """One row per node: whether it fits, the first plugin that refuses and its reasons, or the weighted scores."""
-    answer = framework.explain(pod)
-    plugins = sorted(answer.scores)
+def _table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:
+    """Build the ``explain`` table for *pod*: each node's first failing filter, or its weighted scores.
+
+    If *only_node* is given, the table has just that node.
+    """
+    explanation = framework.explain(pod)
+    plugins = sorted(explanation.scores)
     rows = []
-    for index in np.argsort(-answer.total, kind="stable").tolist():
+    for index in np.argsort(-explanation.total, kind="stable").tolist():
         name = state.nodes[index].name
-        refusal = answer.diagnosis.refusal(index)
-        if only not in (None, index):
+        rejection = explanation.diagnosis.refusal(index)
+        if only_node not in (None, index):
             continue
-        fits = bool(answer.feasible[index])
+        fits = bool(explanation.feasible[index])
         rows.append(
             {
                 "node": name,
                 "fits": fits,
-                "plugin": refusal.plugin if refusal else "",
-                "reasons": "; ".join(refusal.reasons) if refusal else "",
-                "total": int(answer.total[index]) if fits else None,
-                **{plugin: int(answer.scores[plugin][index]) if fits else None for plugin in plugins},
+                "plugin": rejection.plugin if rejection else "",
+                "reasons": "; ".join(rejection.reasons) if rejection else "",
+                "total": int(explanation.total[index]) if fits else None,
+                **{plugin: int(explanation.scores[plugin][index]) if fits else None for plugin in plugins},
             }
         )
     about = f"The scheduler's filter result and weighted scores of each node for {state.pod_key(pod)}"

@@ -1,4 +1,4 @@
-"""Why a Service, a workload, a request path or a channel fails at one moment of a scenario: the chain of causes."""
+"""Trace the failure of a Service, workload, request path or channel at one moment to its root cause."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from gxsim.analysis.core.input_summary import Beginning, beginning
 from gxsim.analysis.core.result import Answer
 from gxsim.analysis.core.runner import Loss, Start, play
 from gxsim.analysis.core.tables import RunTables
-from gxsim.analysis.outage.explain_pods import summarise_unready_pods
+from gxsim.analysis.outage.loss_reasons import summarise_unready_pods
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import unknown_name
@@ -37,9 +37,9 @@ from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.util.units import clock_s, human_duration
 
 DAY_S = 86_400.0
-WITHOUT_PODS = (SERVICE, PATH, CHANNEL, GROUP, VOLUME)  # kinds whose name alone asks why they fail
-ALONE = {"dns": DNS, "controlplane": CONTROL_PLANE}  # what has no name but its kind
-JUST_AFTER_S = 1e-3  # a run does not play what is due at its horizon
+WITHOUT_PODS = (SERVICE, PATH, CHANNEL, GROUP, VOLUME)  # kinds for which explain always traces a failure
+ALONE = {"dns": DNS, "controlplane": CONTROL_PLANE}  # objects that are named by their kind alone
+JUST_AFTER_S = 1e-3  # a run does not simulate events at exactly its horizon
 CAUSES = TableSchema(
     "causes",
     "The chain of causes from the object to the root cause",
@@ -56,10 +56,10 @@ CAUSES = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExplainedFailure(Answer):
-    """The *state* of an object at ``at_s``, and the ``causes`` of it; none where it works.
+    """The ``state`` of an object at ``at_s``, and the chain of ``causes``, which is empty if it is healthy.
 
-    ``intervals`` are all in which it does not work, ``pods`` those on the chain that do not answer at that moment.
-    ``unknown`` are the workloads that it rests on and whose needs are not known.
+    ``intervals`` lists all periods in which it is unhealthy, and ``pods`` the pods in the chain that are not serving at
+    that moment. ``unknown`` names the workloads that it depends on whose own dependencies are unknown.
     """
 
     object: str
@@ -74,20 +74,21 @@ class ExplainedFailure(Answer):
 
     @property
     def first_cause(self) -> str:
-        """The object that failed first; empty where it works."""
+        """The root cause: the object that failed first, or an empty string if the object is healthy."""
         return str(self.causes.columns["object"][-1]) if len(self.causes) else ""
 
 
 def asks_for_causes(name: str) -> bool:
-    """Whether *name* is that of an object without pods of its own, such as ``svc/cart`` or ``path/checkout``."""
+    """Return True if *name* refers to an object without its own pods, such as ``svc/cart`` or ``path/checkout``."""
     words = name.split("/")
     return any(is_kind(word, kind) for word in words[:-1] for kind in WITHOUT_PODS)
 
 
 def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFailure:
-    """Why the object *name* does not work *at* a time of the scenario: ``14:05``, or ``10m`` from its start.
+    """Explain why the object *name* is unhealthy *at* a time in the Scenario, such as ``14:05`` or ``10m``.
 
-    Without a time, when its worst state begins. Raises ScenarioError with the nearest name.
+    The default is the start of its worst state. Raises ScenarioError for an unknown name or a time outside the
+    Scenario.
     """
     start, scenario = Start(case), case.scenario
     at_s = None if at == "" else _time_s(case, at)
@@ -99,8 +100,8 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
         at_s = max(health.intervals(vertex), key=lambda interval: interval.state, default=(0.0,))[0]
     chain = FirstCauses(health).chain(vertex, at_s)
     workloads = {health.own.pod_workloads[pod].key for reason in chain for pod in health.own.pods(reason.vertex)}
-    then = next(play(start, (), [Loss(faults=scenario.faults, horizon_s=at_s + JUST_AFTER_S)])).timeline
-    pods = [row for row in RunTables(case, then)["unrecovered"].typed_rows() if row["workload"] in workloads]
+    timeline_until = next(play(start, (), [Loss(faults=scenario.faults, horizon_s=at_s + JUST_AFTER_S)])).timeline
+    pods = [row for row in RunTables(case, timeline_until)["unrecovered"].typed_rows() if row["workload"] in workloads]
     assumed = notes_on_removed_members(timeline.state, case.model)
     return ExplainedFailure(
         object=vertex.title,
@@ -118,9 +119,9 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
 def _causes(
     health: Health, chain: Sequence[CausalStep], at_s: float, pods: Sequence[Mapping[str, Any]]
 ) -> Iterator[dict[str, Any]]:
-    """Rows of the *chain* as it is at *at_s*, when *pods* do not answer.
+    """Yield a ``CAUSES`` row for each step of *chain*, as of *at_s*. *pods* are the pods that are not serving then.
 
-    What is over by then stands in the past tense, and what it has left behind says what holds it now.
+    A cause that has ended is described in the past tense. An effect that outlasts it also gives its current cause.
     """
     ends_s = [_end_s(health, step, at_s) for step in chain]
     for step, end_s, next_end_s in zip_longest(chain, ends_s, ends_s[1:]):
@@ -134,10 +135,10 @@ def _causes(
         yield {"object": step.vertex.written, "state": state, "since_s": step.since_s, "why": why, "until_s": end_s}
 
 
-def _end_s(health: Health, reason: CausalStep, at_s: float) -> float | None:
-    """When the object of *reason* got better than that says, if it did until *at_s*."""
-    times_s, states = health.status(reason.vertex)
-    better_s = times_s[(times_s > reason.since_s) & (times_s <= at_s) & (states < reason.state)]
+def _end_s(health: Health, step: CausalStep, at_s: float) -> float | None:
+    """Return when the object of *step* recovered from that step's state, or None if it has not by *at_s*."""
+    times_s, states = health.status(step.vertex)
+    better_s = times_s[(times_s > step.since_s) & (times_s <= at_s) & (states < step.state)]
     return float(better_s[0]) if len(better_s) else None
 
 
@@ -151,7 +152,7 @@ def _with_current_cause(original: Reason, current: Reason | None) -> Reason:
 
 
 def _time_s(case: Case, at: str | float) -> float:
-    """Seconds from the start of the scenario until *at*; a time of day is the first such moment."""
+    """Convert *at* to seconds since the start of the Scenario. A time of day means its first occurrence."""
     try:
         time_s = (clock_s(at) - case.scenario.clock_s) % DAY_S if isinstance(at, str) else at
     except ValueError:
@@ -163,8 +164,13 @@ def _time_s(case: Case, at: str | float) -> float:
 
 
 def _find(health: Health, name: str) -> Vertex:
-    """The object that *name* means; a name without a kind is that of a workload first, as everywhere in ``explain``."""
-    targets = {Target(kind=v.kind, name=v.name, namespace=v.namespace): v for v in health.vertices}
+    """Return the vertex for the object *name*, preferring a workload if no kind is given.
+
+    Raises ScenarioError if unknown.
+    """
+    targets = {
+        Target(kind=vertex.kind, name=vertex.name, namespace=vertex.namespace): vertex for vertex in health.vertices
+    }
     workloads = [target for target, vertex in targets.items() if vertex in health.graph.workloads]
     target = choose(name, workloads) or choose(name, targets)
     if target is not None:

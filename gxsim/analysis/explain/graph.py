@@ -1,4 +1,4 @@
-"""What each workload needs: the dependency graph as tables."""
+"""Present the dependency graph of a cluster as tables."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -59,7 +59,11 @@ KNOWN_NEEDS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GraphAnswer(Answer):
-    """The tables of a ``graph``. ``edges`` and ``known`` are their rows, ``needs`` is what the Model states."""
+    """The result of ``graph``.
+
+    ``edges`` and ``known`` hold the data behind the tables ``dependencies`` and ``workloads``. ``needs`` holds the
+    dependencies that the Model configures.
+    """
 
     dependencies: Table
     workloads: Table
@@ -80,35 +84,69 @@ def graph(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> GraphAnswer:
-    """What each workload of *paths* needs: as a Model states it, and as host names in the manifests suggest.
+    """List the dependencies of each workload, as configured in a Model or inferred from host names in manifests.
 
-    *paths* are files of any kind, a bundled name or a Case; they need no nodes. *namespace* keeps what is in it, and
-    the dependencies on that. The other arguments are those of ``gxsim.load``. Raises ScenarioError.
+    Parameters
+    ----------
+    paths : path, list of paths or Case
+        Manifests, a snapshot, a Model, a bundled Scenario or a loaded Case. The input needs no nodes.
+    namespace : str, optional
+        Keep only the dependencies from or to this namespace.
+    node_shapes, scheduler, variables, strict : optional
+        See ``load``.
+
+    Returns
+    -------
+    GraphAnswer
+        The dependencies, and how much is known about those of each workload.
+
+    Raises
+    ------
+    ScenarioError
+        If the input is invalid or has no such namespace.
+
+    Examples
+    --------
+    >>> result = gxsim.graph("shop.yaml")
+    >>> inferred = [row for row in result.dependencies.rows() if row["source"] == "inferred"]
+    >>> [row["to"] for row in inferred if row["from"] == "Deployment/web"]
+    ['Service/cart', 'Service/postgres']
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     if namespace and namespace not in case.cluster.namespaces:
         hint = unknown_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")
     placed = place_case(case)
-    whole = graph_of(placed.state, case.model)
-    every = (*whole.dependencies, *whole.restrictions.removed)
-    edges = [d for d in every if namespace in ("", d.source.namespace, d.target.namespace)]
-    edges.sort(key=lambda d: (d.origin == FROM_OBJECTS, not d.source.namespace, *_order(d.source), *_order(d.target)))
-    known = {w: whole.known[w] for w in sorted(whole.known, key=_order) if namespace in ("", w.namespace)}
+    full_graph = graph_of(placed.state, case.model)
+    all_edges = (*full_graph.dependencies, *full_graph.restrictions.removed)
+    edges = [edge for edge in all_edges if namespace in ("", edge.source.namespace, edge.target.namespace)]
+    edges.sort(
+        key=lambda edge: (
+            edge.origin == FROM_OBJECTS,
+            not edge.source.namespace,
+            *_order(edge.source),
+            *_order(edge.target),
+        )
+    )
+    known = {
+        workload: full_graph.known[workload]
+        for workload in sorted(full_graph.known, key=_order)
+        if namespace in ("", workload.namespace)
+    }
     workloads = (
         {
             "namespace": workload.namespace,
             "workload": with_kind(workload),
             "needs": needs,
-            "dependencies": sum(dependency.origin != FROM_OBJECTS for dependency in whole.needs(workload)),
+            "dependencies": sum(dependency.origin != FROM_OBJECTS for dependency in full_graph.needs(workload)),
         }
         for workload, needs in known.items()
     )
     return GraphAnswer(
-        dependencies=DEPENDENCIES.table(_row(edge, whole) for edge in edges),
+        dependencies=DEPENDENCIES.table(_row(edge, full_graph) for edge in edges),
         workloads=KNOWN_NEEDS.table(workloads),
-        beginning=placed.beginning.with_graph(whole),
-        graph=whole,
+        beginning=placed.beginning.with_graph(full_graph),
+        graph=full_graph,
         edges=tuple(edges),
         known=known,
         needs=case.model.needs,
@@ -116,7 +154,7 @@ def graph(
 
 
 def with_kind(vertex: Vertex) -> str:
-    """``Service/db``."""
+    """Format *vertex* as ``Kind/name``, such as ``Service/db``."""
     return f"{vertex.kind}/{vertex.name}"
 
 
@@ -125,11 +163,11 @@ def _order(vertex: Vertex) -> tuple[str, str, str]:
 
 
 def refusal_of(dependency: Dependency, graph: Graph) -> tuple[str, str]:
-    """Whether network policies refuse *dependency*, in a word, and why; both empty where they do not."""
-    refused = graph.restrictions.refused.get(dependency)
-    if refused is None:
+    """Return whether NetworkPolicies deny *dependency* (as in the column ``refused``) and why, or two empty strings."""
+    denial = graph.restrictions.refused.get(dependency)
+    if denial is None:
         return "", ""
-    return REMOVED if dependency in graph.restrictions.removed else REFUSED[refused.state], refused.why
+    return REMOVED if dependency in graph.restrictions.removed else REFUSED[denial.state], denial.why
 
 
 def _row(dependency: Dependency, graph: Graph) -> dict[str, object]:

@@ -1,1 +1,4 @@
-"""``gxsim forecast``: predict when disks and nodes are full. Start with ``forecast``."""
+"""``gxsim forecast``: predict when disks and nodes are full.
+
+Start with ``forecast``, which builds the storage tables. ``growth`` predicts when pods no longer fit.
+"""

@@ -1,4 +1,4 @@
-"""When volumes and disks are full, what to buy when, and what a loss of data costs."""
+"""Forecast when volumes and disks fill up, when to resize them, and the impact of losing their data."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -22,8 +22,16 @@ from gxsim.simulation.storage import forecast as storage
 from gxsim.simulation.storage.assumptions import deciding_inputs, left_out, without_store
 from gxsim.simulation.storage.drivers import Coupling, Draws, couplings
 from gxsim.simulation.storage.failing_services import Outage, outages
-from gxsim.simulation.storage.forecast import QUANTILES, Forecast, ImageLimit, LostStandby, Purchase, Row
-from gxsim.simulation.storage.moves import Move, restarts_s
+from gxsim.simulation.storage.forecast import (
+    QUANTILES,
+    Forecast,
+    ImageLimit,
+    LostStandby,
+    Move,
+    Purchase,
+    Row,
+    restarts_s,
+)
 from gxsim.simulation.storage.rpo_rto import Exposure, SecondLoss, exposures, repair_notes, second_losses
 from gxsim.simulation.storage.statements import Finding, judge
 from gxsim.util.rng import Streams
@@ -32,14 +40,14 @@ QUANTILE_NAMES = tuple(f"p{100 * quantile:.0f}" for quantile in QUANTILES)
 
 
 def _by_quantile(name: str, meaning: str) -> list[Column]:
-    """A column for each quantile over the draws of the model's ranges."""
+    """Build one column per quantile for the metric *name*, which is sampled from the Model's ranges."""
     return [
         Column(f"{quantile}_{name}", float, f"{meaning}; {quantile[1:]}th percentile") for quantile in QUANTILE_NAMES
     ]
 
 
 GIVEN_BY = ("gxsim forecast",)
-DISK = (  # what a row of the forecast is about
+DISK = (  # the columns that identify a disk or volume
     Column("name", str, "Name of the disk or volume"),
     Column(
         "kind",
@@ -204,14 +212,27 @@ GROWTH_BY_TRAFFIC = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StorageForecast(Answer):
-    """``levels`` of every disk and volume, and what follows from them; ``tables`` has all of it.
+    """The result of ``forecast``. ``tables`` presents all of it.
 
-    ``growth`` compares what the traffic writes with what is stated per day; ``from_traffic`` says which was taken.
-    ``assumes`` has the inputs that decide the dates of the headline, by row; ``left_out`` what is not counted;
-    ``without_store`` the workloads of which it is unknown what a loss costs; ``pairs_left_out`` how many pairs of
-    nodes with volumes ``second_losses`` does not have. ``pod_growth`` says when growing workloads lack room, if
-    that was asked; then ``levels`` has no row where no Model says how data grows.
-    ``image_limit`` says when the kubelet begins to remove images from the disk that is full first.
+    Attributes
+    ----------
+    levels : Forecast
+        The fill level of each disk and volume over time. Empty if only pod growth was requested and no Model
+        configures data growth.
+    growth : sequence of Coupling
+        Configured daily growth compared with that derived from traffic. ``from_traffic`` says which was used.
+    assumes : mapping of int to sequence of str
+        The inputs that decide the earliest dates, by row of ``levels``.
+    left_out : sequence of str
+        What the forecast does not count.
+    without_store : sequence of str
+        Workloads for which the impact of data loss is unknown.
+    pairs_left_out : int
+        Number of node pairs with volumes that ``second_losses`` omits.
+    pod_growth : PodGrowthForecast or None
+        When growing workloads run out of capacity. Set only if a growth rate was given.
+    image_limit : ImageLimit or None
+        When the kubelet starts image garbage collection on the disk that fills up first.
     """
 
     levels: Forecast
@@ -260,12 +281,44 @@ def forecast(
     namespace: str = "",
     growth: str | None = None,
 ) -> StorageForecast:
-    """How disks and volumes of *case* fill over *horizon_days* (or ``3y``), and what a loss of their data costs.
+    """Forecast when disks and volumes fill up, and the impact of losing their data.
 
-    The model's ranges are drawn *paths* times. *from_traffic* takes growth per write, where the model gives it, in
-    place of growth per day. With *namespace* the answer is about its volumes and Services, the volumes with which
-    these fail, and the disks of nodes. *growth*, such as ``3%/month``, also asks in which month the whole cluster lacks
-    room for more replicas, which grow as by ``grow`` of ``whatif``; that needs no Model. Raises ScenarioError.
+    Data growth comes from ``growth`` in a Model.
+
+    Parameters
+    ----------
+    case : path, list of paths or Case
+        Manifests or a snapshot with a Model, a Scenario, or a loaded Case.
+    horizon_days : float or str, default 1096
+        Length of the forecast, in days or as a duration such as ``"3y"``.
+    from_traffic : bool, default False
+        Use the growth per write instead of the growth per day, where the Model has both.
+    paths : int, default 10000
+        Number of Monte Carlo samples of the Model's ranges.
+    seed : int, optional
+        Random seed. Defaults to the Scenario's seed.
+    namespace : str, optional
+        Report only this namespace's volumes and Services, the volumes that they depend on, and node disks.
+    growth : str, optional
+        A replica growth rate such as ``"3%/month"``. Also forecast the month in which pods no longer fit in the
+        cluster. Replicas grow as with ``grow`` in ``whatif``. This needs no Model.
+
+    Returns
+    -------
+    StorageForecast
+        Fill dates with quantiles, resize deadlines, and RPO and RTO per workload.
+
+    Raises
+    ------
+    ScenarioError
+        If the input or an argument is invalid.
+
+    Examples
+    --------
+    >>> result = gxsim.forecast(["shop.yaml", "model.yaml"], paths=1000)
+    >>> volume = next(row for row in result.tables["disks"].rows() if row["kind"] == "volume")
+    >>> round(volume["p50_full_days"] / 30)  # months
+    7
     """
     whole_days = days("horizon_days", horizon_days)
     check_forecast(whole_days, paths)
@@ -305,14 +358,14 @@ def forecast(
         pod_growth=pod_growth,
     )
     answer = _of_scope(answer, scope) if namespace else answer
-    rows, first = answer.levels.rows, answer.levels.headline_rows()
+    rows, headline_rows = answer.levels.rows, answer.levels.headline_rows()
     return replace(
-        answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in first}
+        answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in headline_rows}
     )
 
 
 def _without_disks(pod_growth: Growth, beginning: Beginning, horizon_days: int) -> StorageForecast:
-    """The answer where nothing says how data grows."""
+    """Build a result with only the pod growth forecast, for input that configures no data growth."""
     levels = Forecast(
         rows=(),
         horizon_days=horizon_days,
@@ -337,32 +390,36 @@ def _without_disks(pod_growth: Growth, beginning: Beginning, horizon_days: int) 
 
 
 def _of_scope(answer: StorageForecast, scope: Scope) -> StorageForecast:
-    """*answer* without the volumes, workloads and Services that do not count."""
-    harms = [
-        replace(one, fails=tuple(filter(scope.has, one.fails)), may_fail=tuple(filter(scope.has, one.may_fail)))
-        for one in answer.outages
+    """Return *answer* restricted to the volumes, workloads and Services that concern *scope*."""
+    scoped_outages = [
+        replace(
+            outage, fails=tuple(filter(scope.has, outage.fails)), may_fail=tuple(filter(scope.has, outage.may_fail))
+        )
+        for outage in answer.outages
     ]
-    harmful = {row for one in harms if one.fails or one.may_fail for row in one.rows}
-    kept = [i for i, row in enumerate(answer.levels.rows) if scope.has(row.workload) or i in harmful]
-    levels, places = answer.levels.of_rows(kept), {row: place for place, row in enumerate(kept)}
+    affecting_rows = {row for outage in scoped_outages if outage.fails or outage.may_fail for row in outage.rows}
+    kept = [i for i, row in enumerate(answer.levels.rows) if scope.has(row.workload) or i in affecting_rows]
+    levels, new_index = answer.levels.of_rows(kept), {row: position for position, row in enumerate(kept)}
     names = {row.name for row in levels.rows}
     return replace(
         answer,
         levels=levels,
-        purchases=[one for one in answer.purchases if one.row.name in names],
-        moves=[one for one in answer.moves if one.claim in names],
-        exposures=[one for one in answer.exposures if one.namespace == scope.namespace],
-        growth=[one for one in answer.growth if one.growth.namespace == scope.namespace],
+        purchases=[purchase for purchase in answer.purchases if purchase.row.name in names],
+        moves=[move for move in answer.moves if move.claim in names],
+        exposures=[exposure for exposure in answer.exposures if exposure.namespace == scope.namespace],
+        growth=[coupling for coupling in answer.growth if coupling.growth.namespace == scope.namespace],
         outages=[
-            replace(one, rows=rows) for one in harms if (rows := tuple(places[i] for i in one.rows if i in places))
+            replace(outage, rows=rows)
+            for outage in scoped_outages
+            if (rows := tuple(new_index[i] for i in outage.rows if i in new_index))
         ],
-        lost_standbys=[one for one in answer.lost_standbys if scope.has(one.workload)],
+        lost_standbys=[standby for standby in answer.lost_standbys if scope.has(standby.workload)],
         without_store=[*filter(scope.has, answer.without_store)],
     )
 
 
 def _table(schema: TableSchema, rows: Iterable[Mapping[str, Any]]) -> Table:
-    """A table of *rows* with None for what is unknown, which is NaN in the arithmetic."""
+    """Build a table from *rows*, converting NaN (unknown) to None."""
     return schema.table(
         {name: None if isinstance(value, float) and np.isnan(value) else value for name, value in row.items()}
         for row in rows
@@ -370,7 +427,7 @@ def _table(schema: TableSchema, rows: Iterable[Mapping[str, Any]]) -> Table:
 
 
 def _quantiles(name: str, values: Iterable[float]) -> dict[str, float]:
-    """*values*, one for each quantile, under the names of their columns."""
+    """Return the cells for the quantile columns of the metric *name*, given one of *values* per quantile."""
     return {f"{quantile}_{name}": float(value) for quantile, value in zip(QUANTILE_NAMES, values, strict=True)}
 
 
@@ -395,6 +452,8 @@ def _disks(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
 
 
 def _rows(levels: Forecast) -> Table:
+    """Build the legacy ``rows`` table, which has all quantiles of a metric in one cell."""
+
     def days(threshold: int, i: int) -> dict[str, float]:
         return dict(zip(QUANTILE_NAMES, levels.dates[threshold, i].tolist(), strict=True))
 
@@ -468,10 +527,10 @@ def _second_losses(losses: Sequence[SecondLoss]) -> Table:
     return _table(SECOND_LOSSES, rows)
 
 
-def _failing_services(of_rows: Sequence[Outage], levels: Forecast) -> Table:
+def _failing_services(disk_outages: Sequence[Outage], levels: Forecast) -> Table:
     return FAILING_SERVICES.table(
         {"name": levels.rows[i].name, "service": service, "state": STATES[state], "what": outage.what}
-        for outage in of_rows
+        for outage in disk_outages
         for i in outage.rows
         for state, services in ((FAILS, outage.fails), (MAY_FAIL, outage.may_fail))
         for service in services

@@ -1,4 +1,9 @@
-"""In which month growing workloads find no room: with all nodes, and after the worst loss of one."""
+"""Forecast the month in which growing workloads no longer fit, with all nodes up and at N-1.
+
+Months are found by bisection, each as one change to today's cluster. If more pods happen to pack better than fewer, an
+earlier month may be short too. Only the first limit is reported: behind a full quota, the month in which CPU runs out
+is not searched.
+"""
 
 import math
 import re
@@ -39,10 +44,10 @@ from gxsim.model.k8s.denial import Denial
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.storage.drivers import MONTH_DAYS
 
-NOW, ONE_LESS = "now", "n-1"  # as the situations of headroom
+NOW, ONE_LESS = "now", "n-1"  # the same situations as in headroom
 PERIODS_PER_MONTH = {"week": MONTH_DAYS / 7, "month": 1.0, "year": 1 / 12}
-MOST_MONTHLY = 10  # times as many replicas; a month of more would ask for far more pods than any cluster takes
-MOST_FACTOR = 1e6  # no workload has so many replicas, and --grow takes no percentage of ten digits
+MOST_MONTHLY = 10  # faster growth would ask for far more pods than any cluster can hold
+MOST_FACTOR = 1e6  # no workload has that many replicas, and --grow accepts at most nine digits
 _RATE = re.compile(r"(?:(?P<name>[^=]+?) ?= ?)?\+?(?P<percent>\d{1,9}(?:\.\d{1,9})?) ?% ?/ ?(?P<period>\w+)")
 
 GIVEN_BY = ("gxsim forecast",)
@@ -84,7 +89,10 @@ AUTOSCALER_CAPS = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rate:
-    """So many ``percent`` more replicas in each ``period``; ``name`` is a namespace or a workload, as for --grow."""
+    """Compound replica growth of ``percent`` per ``period``.
+
+    ``name`` selects a namespace or workload, as for ``--grow``.
+    """
 
     percent: float
     period: str
@@ -92,18 +100,22 @@ class Rate:
 
     @property
     def monthly_log(self) -> float:
-        """The natural logarithm of the factor of one month."""
+        """The natural logarithm of the monthly growth factor."""
         return math.log1p(self.percent / 100) * PERIODS_PER_MONTH[self.period]
 
     def grow(self, month: int) -> str:
-        """The growth until *month* as ``--grow`` takes it; rounded, so that a year of ``10%/year`` is ``10%``."""
+        """Format the total growth until *month* as a ``--grow`` value.
+
+        It is rounded, so a year of ``10%/year`` is ``10%``.
+        """
         percent = 100 * math.expm1(min(month * self.monthly_log, math.log(MOST_FACTOR)))
-        return f"{self.name}{'=' * bool(self.name)}{f'{percent:.4f}'.rstrip('0').rstrip('.')}%"
+        amount = f"{percent:.4f}".rstrip("0").rstrip(".")
+        return f"{self.name}={amount}%" if self.name else f"{amount}%"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lack:
-    """So many ``pods`` of ``workload`` are Pending or refused; ``limited_by`` as in the table ``months``."""
+    """The number of Pending or rejected ``pods`` of one ``workload``, and what limits them."""
 
     workload: str
     pods: int
@@ -112,7 +124,9 @@ class Lack:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirstShortage:
-    """The first ``month`` with ``lacks``, most pods first; None: not within the horizon."""
+    """The first ``month`` in which pods do not fit (None if beyond the horizon), and the affected workloads, worst
+    first.
+    """
 
     month: int | None
     lacks: Sequence[Lack] = ()
@@ -121,11 +135,11 @@ class FirstShortage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Growth:
-    """The ``shortages`` by situation within so many ``months``, where so many ``workloads`` grow at ``rate``.
+    """The first shortage in each situation within ``months``, when a number of ``workloads`` grow at ``rate``.
 
-    ``waiting`` pods are Pending or refused today and do not count: they neither grow nor lack room that others have
-    taken. ``losses`` are those looked at today, of ``nodes``; None where there is one node only. ``node_autoscaler``
-    names what would add nodes, which is not played.
+    ``waiting`` counts pods that are already Pending or rejected for reasons unrelated to growth, which are ignored.
+    ``losses`` are the single-node failures checked for today's cluster, or None if it has only one node.
+    ``node_autoscaler`` names the autoscaler that could add nodes, which is not simulated.
     """
 
     rate: Rate
@@ -137,11 +151,11 @@ class Growth:
     nodes: int
     losses: NodeLosses | None
     node_autoscaler: str
-    staying: tuple[str, ...] = ()  # pods that no other node takes, for want of a controller or for their volume
+    staying: tuple[str, ...] = ()  # bare pods and pods pinned by a volume, which cannot be rescheduled
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        """``months`` and ``autoscaler_caps``."""
+        """The tables ``months`` and ``autoscaler_caps``, by name."""
         rows = (
             {
                 "situation": situation,
@@ -149,18 +163,18 @@ class Growth:
                 "grow": self.rate.grow(self.months if shortage.month is None else shortage.month),
                 "grow_before": self.rate.grow(shortage.month - 1) if shortage.month else "",
                 "worst_loss": shortage.worst_loss,
-                "workload": lack.workload,
-                "pods": lack.pods,
-                "limited_by": lack.limited_by,
+                "workload": missing.workload,
+                "pods": missing.pods,
+                "limited_by": missing.limited_by,
             }
             for situation, shortage in self.shortages.items()
-            for lack in shortage.lacks or [Lack(workload="", pods=0, limited_by="")]
+            for missing in shortage.lacks or [Lack(workload="", pods=0, limited_by="")]
         )
         return by_name(MONTHS.table(rows), self.caps)
 
 
 def rate_of(text: str) -> Rate:
-    """The Rate that ``3%/month`` or ``shop=40%/year`` means; raises ScenarioError."""
+    """Parse a growth rate such as ``3%/month`` or ``shop=40%/year``. Raises ScenarioError if it is invalid."""
     where, match = Argument("growth", str(text)), _RATE.fullmatch(str(text).strip())
     if not match or match["period"] not in PERIODS_PER_MONTH or not float(match["percent"]):
         raise ScenarioError(where, "expected a growth above 0 such as 3%/month, 1%/week or shop=40%/year")
@@ -171,40 +185,48 @@ def rate_of(text: str) -> Rate:
 
 
 def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
-    """When the cluster *first* lacks room at *rate*. A month is one ``--grow`` of today's cluster, and few are played.
+    """Forecast when the cluster in the revision *first* runs out of capacity at *rate*.
 
-    Raises ScenarioError.
+    Raises ScenarioError if the horizon is shorter than a month or the rate selects no workload.
     """
-    months = int((horizon_days + 0.5) / MONTH_DAYS)  # a horizon is rounded to days
+    months = int((horizon_days + 0.5) / MONTH_DAYS)  # the horizon was rounded to whole days
     if not months:
         raise ScenarioError(Argument("horizon_days"), "growth is counted in months; expected at least 31d")
     today, replicas = first.placed, _replicas(first, rate, 0)
     counted = {"/".join(key[1:]) for key in replicas} | _crowded_out(today)
-    waiting = Counter({lack.workload: lack.pods for lack in _waiting(today) if lack.workload not in counted})
+    waiting = Counter(
+        {missing.workload: missing.pods for missing in _waiting(today) if missing.workload not in counted}
+    )
     caps = _caps(first, rate, months)
     growing = sum(map(bool, replicas.values()))
-    last = max(caps.columns["month"], default=0) if len(caps) == growing else months  # nothing changes after it
+    # nothing changes once all are capped
+    last_month = max(caps.columns["month"], default=0) if len(caps) == growing else months
 
     @cache
     def placed(month: int) -> Placed:
         return _grown(first, rate, month).placed if month else today
 
     @cache
-    def with_all(month: int) -> FirstShortage:
-        more = (replace(lack, pods=lack.pods - waiting[lack.workload]) for lack in _waiting(placed(month)))
-        return FirstShortage(month=month, lacks=_most_first(lack for lack in more if lack.pods > 0))
+    def shortage_with_all_nodes(month: int) -> FirstShortage:
+        increases = (
+            replace(missing, pods=missing.pods - waiting[missing.workload]) for missing in _waiting(placed(month))
+        )
+        return FirstShortage(month=month, lacks=_most_first(missing for missing in increases if missing.pods > 0))
 
-    def lacks_with_one_less(month: int) -> bool:
-        return bool(with_all(month).lacks) or any(_after(placed(month), lost) for lost in _scheduling(placed(month)))
+    def is_short_at_n1(month: int) -> bool:
+        return bool(shortage_with_all_nodes(month).lacks) or any(
+            _after(placed(month), failed_nodes) for failed_nodes in _scheduling(placed(month))
+        )
 
     stride = max(1, int(math.log(2) / rate.monthly_log))
-    month = _first_month(lambda month: bool(with_all(month).lacks), last, stride)
-    shortages = {NOW: FirstShortage(month=None) if month is None else with_all(month)}
+    month = _first_month(lambda month: bool(shortage_with_all_nodes(month).lacks), last_month, stride)
+    shortages = {NOW: FirstShortage(month=None) if month is None else shortage_with_all_nodes(month)}
     if _scheduling(today):
-        month = _first_month(lacks_with_one_less, last if month is None else month, stride)
-        shortages[ONE_LESS] = (
-            FirstShortage(month=None) if month is None else _worst_loss(placed(month), with_all(month))
-        )
+        month = _first_month(is_short_at_n1, last_month if month is None else month, stride)
+        if month is None:
+            shortages[ONE_LESS] = FirstShortage(month=None)
+        else:
+            shortages[ONE_LESS] = _worst_loss(placed(month), shortage_with_all_nodes(month))
     return Growth(
         rate=rate,
         months=months,
@@ -220,39 +242,41 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
 
 
 def _crowded_out(placed: Placed) -> set[str]:
-    """The workloads with a Pending pod that some node would take, but for what other pods request there."""
+    """Return the workloads with a pod that is Pending only because other pods have requested the capacity."""
     state, profile = placed.state, placed.framework.profile
     pods = [pod for pod in state.pending_pods() if not state.templates[state.pod_template[pod]].scheduling_gates]
     if not pods:
         return set()
     rules = tuple(name for name in filters_of(profile) if name != NodeResourcesFit.name)
-    with_room, names = Framework(state, replace(profile, filters=rules)), set[str]()
+    without_resources, names = Framework(state, replace(profile, filters=rules)), set[str]()
     for pod in pods:
         is_large_enough = (state.template_requests[state.pod_template[pod]] <= state.allocatable).all(axis=1)
-        if (name := workload_of(state, pod)) not in names and (with_room.feasible(pod) & is_large_enough).any():
+        if (name := workload_of(state, pod)) not in names and (without_resources.feasible(pod) & is_large_enough).any():
             names.add(name)
     return names
 
 
-def _staying(state: ClusterState, losses: Sequence[Nodes]) -> Iterator[str]:
-    lost = ((pod, nodes) for nodes in losses for pod in pods_on(state, nodes) if not belongs_to_node(state, pod))
-    return (state.pod_key(pod) for pod, nodes in lost if not is_reschedulable(state, pod, nodes))
+def _staying(state: ClusterState, failures: Sequence[Nodes]) -> Iterator[str]:
+    """Yield the keys of the pods that cannot be rescheduled in one of the node *failures*."""
+    displaced = ((pod, nodes) for nodes in failures for pod in pods_on(state, nodes) if not belongs_to_node(state, pod))
+    return (state.pod_key(pod) for pod, nodes in displaced if not is_reschedulable(state, pod, nodes))
 
 
-def _first_month(lacks: Callable[[int], bool], last: int, stride: int) -> int | None:
-    """A month up to *last* that *lacks* room while the one before does not, by bisection.
+def _first_month(is_short: Callable[[int], bool], last: int, stride: int) -> int | None:
+    """Find by bisection a month up to *last* that *is_short* while the one before is not, or return None.
 
-    It looks ahead by *stride* months at a time, so that no month is played with far more pods than fit.
+    The search advances *stride* months at a time, so that no month with far too many pods is simulated.
     """
     fitting = -1
     for month in (*range(0, last, stride), last):
-        if lacks(month):
-            return bisect_left(range(month), True, lo=fitting + 1, key=lacks)
+        if is_short(month):
+            return bisect_left(range(month), True, lo=fitting + 1, key=is_short)
         fitting = month
     return None
 
 
 def _grown(first: Revision, rate: Rate, month: int) -> Revision:
+    """Return the revision of *first* after growing at *rate* until *month*."""
     try:
         return first.edited(edits({"grow": rate.grow(month)}))
     except ScenarioError as error:
@@ -262,7 +286,7 @@ def _grown(first: Revision, rate: Rate, month: int) -> Revision:
 
 
 def _replicas(first: Revision, rate: Rate, month: int) -> dict[Key, int]:
-    """The replicas that growth asks for in *month*, of the workloads that grow; nothing is rolled out for that."""
+    """Return the desired replicas of each growing workload in *month*, without simulating a rollout."""
     pairs = zip(first.documents, _grown(first, rate, month).documents, strict=True)
     replicas: dict[Key, int] = {}
     for grown in (new for old, new in pairs if new is not old):
@@ -272,66 +296,77 @@ def _replicas(first: Revision, rate: Rate, month: int) -> dict[Key, int]:
 
 
 def _caps(first: Revision, rate: Rate, months: int) -> Table:
-    """The workloads for which growth asks more than their autoscalers allow within *months*, the soonest first."""
+    """Build the table of workloads whose growth exceeds their HPA's maxReplicas within *months*, earliest first."""
     replicas = cache(lambda month: _replicas(first, rate, month))
     rows = []
-    for key, most in {one.target: one.most for one in first.loaded.cluster.autoscalers}.items():
+    for key, max_replicas in {hpa.target: hpa.most for hpa in first.loaded.cluster.autoscalers}.items():
         if not (today := replicas(0).get(key)):
             continue
-        estimate = max(0, int(math.log(max(most / today, 1)) / rate.monthly_log) - 1)  # early, as growth is rounded
-        month = next((month for month in range(estimate, months + 1) if replicas(month)[key] > most), None)
+        # start early, because replicas are rounded
+        estimate = max(0, int(math.log(max(max_replicas / today, 1)) / rate.monthly_log) - 1)
+        month = next((month for month in range(estimate, months + 1) if replicas(month)[key] > max_replicas), None)
         if month is not None:
-            rows.append({"workload": "/".join(key[1:]), "replicas": today, "max_replicas": most, "month": month})
+            rows.append(
+                {"workload": "/".join(key[1:]), "replicas": today, "max_replicas": max_replicas, "month": month}
+            )
     return AUTOSCALER_CAPS.table(sorted(rows, key=lambda row: (row["month"], row["workload"])))
 
 
 def _losses(placed: Placed) -> NodeLosses | None:
-    """The losses of one node that ``headroom`` looks at."""
+    """Return the single-node failures that ``headroom`` checks, or None if there is only one node."""
     state, model = placed.state, placed.case.model
     webhooks = WebhookLosses(state, model, median_pod(state), placed.framework.profile)
     return next(iter(node_losses(state, model, webhooks)), None)
 
 
 def _scheduling(placed: Placed) -> Sequence[Nodes]:
-    losses = _losses(placed)
-    return losses.scheduling if losses else ()
+    """Return the single-node failures after which pods can still be scheduled."""
+    failures = _losses(placed)
+    return failures.scheduling if failures else ()
 
 
-def _after(placed: Placed, lost: Nodes) -> list[Lack]:
-    """The pods for which no node fits once the nodes *lost* are gone."""
-    loss = simulate_rescheduling(placed.state, lost, placed.framework.profile)
-    names = [placed.state.nodes[node].name for node in lost]
-    decisions = {decision.pod: decision for decision in loss.pending}
-    return [*_pending(loss.state, decisions, decisions.__getitem__, lost=names)]
+def _after(placed: Placed, failed_nodes: Nodes) -> list[Lack]:
+    """Return the pods that are Pending after *failed_nodes* fail, by workload."""
+    rescheduled = simulate_rescheduling(placed.state, failed_nodes, placed.framework.profile)
+    names = [placed.state.nodes[node].name for node in failed_nodes]
+    decisions = {decision.pod: decision for decision in rescheduled.pending}
+    return [*_pending(rescheduled.state, decisions, decisions.__getitem__, failed_nodes=names)]
 
 
 def _worst_loss(placed: Placed, with_all: FirstShortage) -> FirstShortage:
-    """The loss that leaves most pods Pending; *with_all* where none leaves any, as when a quota refuses them."""
-    state, profile, losses = placed.state, placed.framework.profile, _scheduling(placed)
-    pending = for_each_loss(lambda lost: len(simulate_rescheduling(state, lost, profile).pending), losses)
+    """Return the shortage after the node failure that leaves the most pods Pending.
+
+    If no failure leaves any, as when a quota rejects them instead, return *with_all*, the shortage with all nodes up.
+    """
+    state, profile, failures = placed.state, placed.framework.profile, _scheduling(placed)
+    pending = for_each_loss(
+        lambda failed_nodes: len(simulate_rescheduling(state, failed_nodes, profile).pending), failures
+    )
     if not any(pending):
         return with_all
-    lost = losses[pending.index(max(pending))]
-    return replace(with_all, lacks=_most_first(_after(placed, lost)), worst_loss=state.nodes[lost[0]].name)
+    failed_nodes = failures[pending.index(max(pending))]
+    return replace(
+        with_all, lacks=_most_first(_after(placed, failed_nodes)), worst_loss=state.nodes[failed_nodes[0]].name
+    )
 
 
-def _most_first(lacks: Iterable[Lack]) -> list[Lack]:
-    return sorted(lacks, key=lambda lack: (-lack.pods, lack.workload))
+def _most_first(shortages: Iterable[Lack]) -> list[Lack]:
+    return sorted(shortages, key=lambda missing: (-missing.pods, missing.workload))
 
 
 def _waiting(placed: Placed) -> list[Lack]:
-    """One Lack for each workload with pods that are Pending or refused; a refusal is named first."""
+    """Return the Pending or rejected pods of each workload. A rejection takes precedence as the reason."""
     state = placed.state
     pods = state.pending_pods()
-    lacks = {lack.workload: lack for lack in _pending(state, pods, placed.framework.decide)}
+    shortages = {missing.workload: missing for missing in _pending(state, pods, placed.framework.decide)}
     denials = {event.name: event.denial for event in state.events if event.reason in NOT_CREATED}
     owners = {(owner.kind, owner.key): index for index, owner in enumerate(state.owners)}
     for row in placed.refused().rows():
-        owner = state.owners[top_owner(state, owners[row["kind"], row["workload"]])]  # of a ReplicaSet its Deployment
+        owner = state.owners[top_owner(state, owners[row["kind"], row["workload"]])]  # the Deployment, for a ReplicaSet
         name, denial = owner.key, denials.get(row["workload"])
-        count = row["missing"] + (lacks[name].pods if name in lacks else 0)
-        lacks[name] = Lack(workload=name, pods=count, limited_by=_refusal(denial) if denial else row["why"])
-    return [*lacks.values()]
+        count = row["missing"] + (shortages[name].pods if name in shortages else 0)
+        shortages[name] = Lack(workload=name, pods=count, limited_by=_refusal(denial) if denial else row["why"])
+    return [*shortages.values()]
 
 
 def _refusal(denial: Denial) -> str:
@@ -340,14 +375,16 @@ def _refusal(denial: Denial) -> str:
 
 
 def _pending(
-    state: ClusterState, pods: Iterable[int], decide: Callable[[int], Decision], *, lost: Sequence[str] = ()
+    state: ClusterState, pods: Iterable[int], decide: Callable[[int], Decision], *, failed_nodes: Sequence[str] = ()
 ) -> Iterator[Lack]:
-    """*pods* by workload, with the reasons against the last of each on the nodes that are not *lost*."""
+    """Group the Pending *pods* by workload, with the reasons why the last pod of each fits on no surviving node."""
     by_workload: dict[str, list[int]] = {}
     for pod in pods:
         by_workload.setdefault(workload_of(state, pod), []).append(pod)
-    for workload, own in by_workload.items():
-        decision = decide(own[-1])
-        refusals = (refusal for node, refusal in decision.blockers.items() if node not in lost)
-        limits = limiting_reason((refusal.violations, 1) for refusal in refusals)
-        yield Lack(workload=workload, pods=len(own), limited_by=limits or brief_text(pending_reason(decision)))
+    for workload, workload_pods in by_workload.items():
+        decision = decide(workload_pods[-1])
+        rejections = (rejection for node, rejection in decision.blockers.items() if node not in failed_nodes)
+        limits = limiting_reason((rejection.violations, 1) for rejection in rejections)
+        yield Lack(
+            workload=workload, pods=len(workload_pods), limited_by=limits or brief_text(pending_reason(decision))
+        )
